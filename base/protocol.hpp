@@ -14,6 +14,6 @@
 
 namespace starling {
 
-inline constexpr std::uint8_t protocol = 6;
+inline constexpr std::uint8_t protocol = 7;
 
 }  // namespace starling

@@ -21,4 +21,10 @@ void encode_value(Writer& out, const Value& value);
 [[nodiscard]] Bytes value_bytes(const Value& value);
 [[nodiscard]] std::optional<Value> value_from(ByteView bytes);
 
+// Whether one more element stands behind the value.  value_from() passes over it.
+[[nodiscard]] inline bool has_trailer(ByteView bytes) {
+    constexpr std::uint8_t list_of_two = 0x92;
+    return !bytes.empty() && bytes.front() == list_of_two;
+}
+
 }  // namespace starling

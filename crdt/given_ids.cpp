@@ -56,7 +56,10 @@ IdentifiedWrite IdentifiedWrite::of(std::string_view id, const std::vector<Opera
             imprint.add(value_bytes(value_from(each.value).value_or(Value())));
             continue;
         }
-        imprint.add(each.value).add(static_cast<std::uint64_t>(each.amount));
+        // A trailer depends on what the key held, which a repetition finds changed.
+        const auto bare = has_trailer(each.value) ? value_from(each.value) : std::nullopt;
+        imprint.add(bare ? value_bytes(*bare) : each.value);
+        imprint.add(static_cast<std::uint64_t>(each.amount));
     }
     return {name.finish64(), imprint.finish64()};
 }

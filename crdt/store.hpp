@@ -286,6 +286,9 @@ public:
 
     [[nodiscard]] const Origin& origin() const { return own_; }
 
+    // The next write has this dot or a later one.
+    [[nodiscard]] Dot next_dot() const { return {own_, next_counter()}; }
+
     [[nodiscard]] std::uint64_t root() const { return origins_.root(); }
 
     [[nodiscard]] const std::map<Origin, Head>& heads() const { return origins_.all(); }

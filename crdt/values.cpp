@@ -161,8 +161,7 @@ public:
         }
         change.conflicted = is_register(key_.type) && rows_.size() > 1;
         if (change.conflicted && key_.type == Type::lww) add_lost(change);
-        const bool all_shown = key_.type == Type::mv || is_undecided(key_.type, rows_);
-        if (change.conflicted && all_shown) add_all(change);
+        if (change.conflicted) change.contest = contest();
         changes.push_back(std::move(change));
     }
 
@@ -191,13 +190,15 @@ public:
     }
 
 private:
-    // In the order of View::siblings.
-    void add_all(Change& change) const {
-        const PackedRow& winner = winner_of(rows_);
-        change.all.push_back(copy_of(winner.value));
-        for (const PackedRow& row : rows_) {
-            if (&row != &winner) change.all.push_back(copy_of(row.value));
-        }
+    [[nodiscard]] View contest() const {
+        View view;
+        view.key = key_.key;
+        view.type = key_.type;
+        values_.show_register(view, rows_);
+        view.version = view.siblings.front().version;
+        view.time = view.siblings.front().time;
+        view.author = view.siblings.front().author;
+        return view;
     }
 
     // The values that just lost: those that came, and the one that was shown, behind the winner.

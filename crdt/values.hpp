@@ -62,6 +62,7 @@ struct View {
     bool undecided = false;         // lww: their clocks are too far apart to say which came last
     std::vector<Sibling> siblings;  // lww, mv: all of them when conflicted, the winner first
     std::vector<Bytes> elements;    // set: ascending
+    std::uint64_t blend = 0;        // names the concurrent writes, once a reader made this of them
 
     friend bool operator==(const View&, const View&) = default;
 };
@@ -79,11 +80,11 @@ struct Change {
     HybridTime time;
     Author author;
     Cause cause{};
-    std::uint64_t agreed = 0;  // agreed: its version
-    bool conflicted = false;   // lww, mv: concurrent writes remain
-    std::vector<Bytes> lost;   // lww: values that lost against a concurrent one just now
-    std::vector<Bytes> all{};  // lww, mv: values that are shown side by side, the winner first
-    bool ends_batch = false;   // the last change of an atomic batch
+    std::uint64_t agreed = 0;       // agreed: its version
+    bool conflicted = false;        // lww, mv: concurrent writes remain
+    std::vector<Bytes> lost;        // lww: values that lost against a concurrent one just now
+    std::optional<View> contest{};  // lww, mv: the key with its concurrent writes
+    bool ends_batch = false;        // the last change of an atomic batch
 
     friend bool operator==(const Change&, const Change&) = default;
 };

@@ -50,7 +50,9 @@ Volumes::Volumes(const RecordSource& records, const Origins& origins) {
     std::map<Origin, std::uint64_t> closed;
     records.scan(Table::volumes, [&](ByteView key, ByteView value) {
         const std::uint64_t number = load_u64(key.first(number_bytes));
-        if (volumes_.empty() || volumes_.back().number != number) volumes_.push_back({number});
+        if (volumes_.empty() || volumes_.back().number != number) {
+            volumes_.emplace_back().number = number;
+        }
         Volume& volume = volumes_.back();
         if (key.size() == number_bytes) {
             const auto began = decoded<Began>(decoder, value);

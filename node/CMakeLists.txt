@@ -2,9 +2,11 @@ target_sources(starling_node PRIVATE
   agent_ctx.cpp
   agent_service.cpp
   agreement_service.cpp
+  ancestry.cpp
   calls/call.cpp
   cassette_bytes.cpp
   claims.cpp
+  conflicts.cpp
   contracts.cpp
   core.cpp
   core_tick.cpp
@@ -38,6 +40,7 @@ target_sources(starling_node PRIVATE
   requests.cpp
   slot_queue.cpp
   standing_rules.cpp
+  state_operations.cpp
   state_rules.cpp
   state_service.cpp
   state_values.cpp

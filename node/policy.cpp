@@ -176,13 +176,14 @@ private:
                 unknown(where);
             }
         }
-        const auto strict = fields.find("strict");
-        const bool is_strict = strict != fields.end() && strict->second == Value(true);
-        if (is_strict) records.settles_by_time = false;  // it has no concurrent values
-        for (const std::string_view field :
-             {std::string_view("owners"), std::string_view("defer")}) {
-            if (is_strict || !fields.contains(field)) continue;
-            fault(below(place, field), "only strict records have it: add \"strict\": true");
+        if (records.strict) return records;
+        if (fields.contains("defer")) {
+            fault(below(place, "defer"), "only strict records have it: add \"strict\": true");
+        }
+        if (!records.owners.empty() && !records.owners.contains("")) {
+            fault(below(place, "owners"),
+                  "only fields of strict records have owners: add \"strict\": true, or name one "
+                  "agent for the whole prefix");
         }
         return records;
     }
@@ -235,11 +236,30 @@ private:
         if (fields == nullptr) return;
         for (const auto& [field, what] : *fields) {
             const std::string where = below(place, field);
-            if (field == "merge" && what != Value("latest")) fault(where, "it is \"latest\"");
-            records.settles_by_time = true;
-            if (field == "escalate") name_at(where, what);
-            if (field != "merge" && field != "escalate") unknown(where);
+            if (field == "merge") {
+                records.conflicts.merge = merge_at(where, what);
+            } else if (field == "owner") {
+                records.conflicts.winner = name_at(where, what);
+            } else if (field == "escalate") {
+                name_at(where, what);
+            } else {
+                unknown(where);
+            }
         }
+        if ((records.conflicts.merge == Merge::owner) == records.conflicts.winner.empty()) {
+            fault(below(place, "owner"),
+                  R"(it goes with "merge": "owner", and names the agent that wins)");
+        }
+    }
+
+    Merge merge_at(const std::string& place, const Value& value) {
+        if (value == Value("latest")) return Merge::latest;
+        if (value == Value("max")) return Merge::max;
+        if (value == Value("min")) return Merge::min;
+        if (value == Value("union")) return Merge::unite;
+        if (value == Value("owner")) return Merge::owner;
+        fault(place, "it is latest, max, min, union or owner");
+        return Merge::none;
     }
 
     Policy policy_;
@@ -287,9 +307,18 @@ std::optional<std::pair<std::string, std::string>> Policy::foreign_change(
     return std::nullopt;
 }
 
-bool Policy::settles_by_time(std::string_view key) const {
+ConflictRule Policy::conflict_rule(std::string_view key) const {
     const Records* records = records_of(key);
-    return records != nullptr && records->settles_by_time;
+    ConflictRule rule = records == nullptr ? ConflictRule() : records->conflicts;
+    rule.owner = owner_of(key);
+    return rule;
+}
+
+std::string Policy::owner_of(std::string_view key) const {
+    const Records* records = records_of(key);
+    if (records == nullptr) return {};
+    const auto whole = records->owners.find("");
+    return whole == records->owners.end() ? std::string() : whole->second;
 }
 
 bool Policy::has_owners(std::string_view key) const {

@@ -11,9 +11,9 @@
 //    "may_apply": ["human:eva"]}
 //
 //   strict     one history, on which a majority of the voters agrees; the others are shared
-//   owners     who alone changes a field, or the whole record
+//   owners     who alone changes the whole record, or a field of a strict one
 //   defer      whose turn it is while a condition holds: others begin no act
-//   conflicts  how concurrent values end; of strict keys there are none
+//   conflicts  how concurrent values end (node/conflicts.hpp); strict keys have none
 //   contract   what values look like: of a key, an event, a task, its result (node/contracts.hpp)
 //   agents     which nodes an agent speaks from, by name or id
 //   may_apply  who changes the rules; without it everybody
@@ -24,6 +24,7 @@
 #pragma once
 
 #include "base/condition.hpp"
+#include "node/conflicts.hpp"
 #include "node/contracts.hpp"
 #include "quorum/record.hpp"
 #include <starling/error.hpp>
@@ -68,8 +69,10 @@ public:
         std::string_view key, std::string_view agent, const Value& before,
         const Value& after) const;
 
-    // Whether the latest of concurrent values counts, and nobody need look at them.
-    [[nodiscard]] bool settles_by_time(std::string_view key) const;
+    [[nodiscard]] ConflictRule conflict_rule(std::string_view key) const;
+
+    // The agent that alone changes the whole record; empty: there is none.
+    [[nodiscard]] std::string owner_of(std::string_view key) const;
 
     [[nodiscard]] bool has_owners(std::string_view key) const;
 
@@ -92,7 +95,7 @@ public:
 private:
     struct Records {
         bool strict = false;
-        bool settles_by_time = false;
+        ConflictRule conflicts{};
         std::map<std::string, std::string> owners{};  // by field; empty: of the whole record
         std::vector<Deferral> deferrals{};
         std::string contract{};

@@ -43,7 +43,27 @@ void StandingRules::refresh(crdt::Store& store, Effects& out) {
 }
 
 bool StandingRules::guard(std::string_view key) const {
+    if (!policy_.is_strict(key)) return false;
     return policy_.has_owners(key) || policy_.contract_of(Governed::records, key) != nullptr;
+}
+
+std::optional<Error> StandingRules::foreign_write(const std::string& key,
+                                                  std::string_view agent) const {
+    const std::string owner = policy_.owner_of(key);
+    if (owner.empty() || owner == agent) return std::nullopt;
+    Error error{ErrorCode::conflict, "not_owner", "'" + key + "': it belongs to " + owner,
+                "ask " + owner + " to change it", Changed::no};
+    error.agent = owner;
+    return error;
+}
+
+std::optional<Error> StandingRules::foreign_agent(const std::string& agent,
+                                                  std::string_view node_name,
+                                                  const NodeId& node) const {
+    if (agent.empty() || policy_.may_speak(agent, node_name, node.hex())) return std::nullopt;
+    return Error{ErrorCode::conflict, "agent_elsewhere",
+                 agent + " may not speak from this node: the rules of the mesh name others",
+                 "connect it to one of them: starling policy show", Changed::no};
 }
 
 std::optional<Error> StandingRules::fault_in(Governed what, std::string_view name,

@@ -36,6 +36,15 @@ public:
     // Whether a majority may refuse a change of the key by them.
     [[nodiscard]] bool guard(std::string_view key) const;
 
+    // not_owner: another agent alone writes this shared key.
+    [[nodiscard]] std::optional<Error> foreign_write(const std::string& key,
+                                                     std::string_view agent) const;
+
+    // agent_elsewhere: the agent may not speak from the node of this name and id.
+    [[nodiscard]] std::optional<Error> foreign_agent(const std::string& agent,
+                                                     std::string_view node_name,
+                                                     const NodeId& node) const;
+
     // How a value of a key, an event, a task or a result breaks its contract.  broken_contract,
     // contract_missing.
     [[nodiscard]] std::optional<Error> fault_in(Governed what, std::string_view name,

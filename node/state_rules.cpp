@@ -16,11 +16,7 @@ const Policy& StateService::policy(const Turn& turn) {
 std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     const std::string& agent = ask.options.agent;
-    if (!agent.empty() && !rules.may_speak(agent, name_, gossip_.id().hex())) {
-        return Error{ErrorCode::conflict, "agent_elsewhere",
-                     agent + " may not speak from this node: the rules of the mesh name others",
-                     "connect it to one of them: starling policy show", Changed::no};
-    }
+    if (auto fault = rules_.foreign_agent(agent, name_, gossip_.id())) return fault;
     for (const WriteStep& step : ask.steps) {
         if (step.action == WriteAction::publish) {
             const auto fine = check_event(step.key, step.value).and_then([&] {
@@ -29,7 +25,9 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
             if (!fine) return fine.error();
             continue;
         }
-        if (step.action < WriteAction::begin || rules.is_strict(step.key)) continue;
+        if (rules.is_strict(step.key)) continue;
+        if (auto fault = rules_.foreign_write(step.key, agent)) return fault;
+        if (step.action < WriteAction::begin) continue;
         return Error{ErrorCode::invalid, "key_not_strict",
                      "'" + step.key + "' is a shared key: two agents could act on it at once",
                      "make its prefix strict: starling help apply", Changed::no};

@@ -1,14 +1,12 @@
 #include "node/state_service.hpp"
 
-#include "base/condition.hpp"
 #include "base/limits.hpp"
-#include "base/merge_patch.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
-#include "base/value_codec.hpp"
 #include "node/group_records.hpp"
 #include "node/latency.hpp"
 #include "node/public_values.hpp"
+#include "node/state_operations.hpp"
 #include "node/state_values.hpp"
 
 #include <algorithm>
@@ -20,67 +18,8 @@ namespace {
 constexpr std::size_t contests_per_page = 32;
 constexpr std::size_t current_per_turn = 256;  // values that a new watch is told in one turn
 
-crdt::Type type_of(KeyType type) {
-    switch (type) {
-        case KeyType::last_writer:
-            return crdt::Type::lww;
-        case KeyType::multi_value:
-            return crdt::Type::mv;
-        case KeyType::counter:
-            return crdt::Type::counter;
-        case KeyType::set:
-            return crdt::Type::set;
-        case KeyType::strict:
-            return crdt::Type::agreed;
-    }
-    return crdt::Type::lww;
-}
-
-crdt::Operation operation_of(const WriteStep& step) {
-    switch (step.action) {
-        case WriteAction::put:
-            return crdt::Operation::assign(step.key, value_bytes(step.value), type_of(step.type));
-        case WriteAction::erase:
-            return crdt::Operation::clear(step.key);
-        case WriteAction::add:
-            return crdt::Operation::increment(step.key, step.amount);
-        case WriteAction::insert:
-            return crdt::Operation::insert(step.key, value_bytes(step.value));
-        case WriteAction::remove:
-            return crdt::Operation::erase(step.key, value_bytes(step.value));
-        case WriteAction::patch:
-        case WriteAction::begin:
-        case WriteAction::end:
-        case WriteAction::fail:
-            return crdt::Operation::assign(step.key, value_bytes(step.value));
-        case WriteAction::publish:
-            return crdt::Operation::publish(step.key, value_bytes(step.value));
-    }
-    return crdt::Operation::clear(step.key);
-}
-
 bool publishes(const WriteStep& step) {
     return step.action == WriteAction::publish;
-}
-
-std::int64_t sum_in(const Bytes& value) {
-    const auto decoded = value_from(value);
-    const auto* sum = decoded ? decoded->as<std::int64_t>() : nullptr;
-    return sum == nullptr ? 0 : *sum;
-}
-
-// Of a view or a change.
-template <class Shown>
-Entry written_by(const Shown& shown, WallTime now) {
-    Entry entry;
-    entry.version = version_text(shown);
-    entry.node = shown.version.origin.node.hex();
-    entry.agent = shown.author.agent;
-    entry.reason = shown.author.reason;
-    entry.trace = shown.author.trace;
-    entry.written_ms = shown.time.ms();
-    entry.age = age_of(shown.time, now);
-    return entry;
 }
 
 // Under a strict prefix only agreed values count, elsewhere all others.
@@ -95,53 +34,11 @@ bool is_hidden(std::string_view key, std::string_view prefix) {
     return is_own && !prefix.starts_with("starling/");
 }
 
-// The values that an entry shows; a counter has a sum instead.
-template <class Visit>
-void each_value(const crdt::View& view, const Visit& visit) {
-    if (view.type == crdt::Type::counter) return;
-    if (view.type == crdt::Type::set) {
-        std::ranges::for_each(view.elements, visit);
-    } else if ((view.type == crdt::Type::mv || view.undecided) && !view.siblings.empty()) {
-        for (const crdt::Sibling& sibling : view.siblings) visit(sibling.value);
-    } else {
-        visit(view.value);
+std::vector<crdt::View> settled(std::vector<crdt::View> views, const Policy& policy) {
+    for (crdt::View& view : views) {
+        if (view.conflicted) settle_conflict(view, policy.conflict_rule(view.key));
     }
-}
-
-std::vector<Act> acts_in(const Bytes& record) {
-    std::vector<Act> acts;
-    for (const auto& each : quorum::Record::from(record).value_or(quorum::Record()).acts) {
-        acts.push_back({each.id, each.agent, each.what, each.began_ms, each.runs});
-    }
-    return acts;
-}
-
-Entry entry_of(const crdt::View& view, WallTime now) {
-    Entry entry = written_by(view, now);
-    entry.key = view.key;
-    entry.type = key_type_of(view.type);
-    entry.conflicted = view.conflicted;
-    if (view.type == crdt::Type::agreed) entry.acts = acts_in(view.value);
-    if (view.type == crdt::Type::counter) entry.sum = sum_in(view.value);
-    each_value(view, [&](const Bytes& value) { entry.values.push_back(detail::unpacked(value)); });
-    return entry;
-}
-
-Contest contest_of(const crdt::View& view) {
-    Contest contest{view.key, key_type_of(view.type), {}};
-    for (const crdt::Sibling& each : view.siblings) {
-        contest.values.push_back({detail::unpacked(each.value), version_text(each.version),
-                                  each.version.origin.node.hex(), each.author.agent,
-                                  each.author.reason, each.time.ms()});
-    }
-    return contest;
-}
-
-// About what an entry takes in an answer.
-std::size_t size_of(const crdt::View& view) {
-    std::size_t size = 256 + view.key.size() + view.author.agent.size() + view.author.reason.size();
-    each_value(view, [&](const Bytes& value) { size += value.size() + 8; });
-    return size;
+    return views;
 }
 
 Error version_needs_strict(const WriteStep& step) {
@@ -166,8 +63,8 @@ Failed not_enough_copies(std::uint64_t counter, std::uint64_t wanted) {
 }  // namespace
 
 std::vector<crdt::View> StateService::read(const std::string& key, const Turn& turn) {
-    std::vector<crdt::View> views = store_.read(key, turn.out);
     const Policy& rules = policy(turn);
+    std::vector<crdt::View> views = settled(store_.read(key, turn.out), rules);
     std::erase_if(views, [&](const crdt::View& view) { return !is_shown(rules, view); });
     return views;
 }
@@ -192,7 +89,9 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     }
     std::vector<crdt::Operation> operations;
     for (const WriteStep& step : ask.steps) {
-        auto operation = operation_for(step, turn);
+        auto operation = reads_its_key(step) ? operation_on(step, read(step.key, turn), operations,
+                                                            store_.next_dot(), turn.now.wall)
+                                             : operation_of(step);
         const bool is_known =
             !operation && store_.first_write(ask.options.id, {operation_of(step)});
         if (!operation && !is_known) return turn.out.answer(call, Failed{operation.error()});
@@ -217,27 +116,6 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
 // An event is told to others: it is to outlive this node's disk.
 std::uint32_t StateService::copies_of_events() const {
     return gossip_.belonging_count() > 1 ? 2 : 1;
-}
-
-// A patch becomes the value that it makes of the one that is here.
-Result<crdt::Operation> StateService::operation_for(const WriteStep& step, const Turn& turn) {
-    const bool patches = step.action == WriteAction::patch;
-    if (!patches && !step.condition) return operation_of(step);
-    Value here;
-    for (const crdt::View& view : read(step.key, turn)) {
-        if (view.type == crdt::Type::lww) here = detail::unpacked(view.value);
-    }
-    if (step.condition) {
-        const auto condition = Condition::parse(*step.condition);
-        if (!condition) return tl::unexpected(condition.error());
-        if (!condition->holds(here)) {
-            return tl::unexpected(condition_false(step.key, read(step.key, turn), turn.now.wall));
-        }
-    }
-    if (!patches) return operation_of(step);
-    const Value next = merged(here, step.value);
-    if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
-    return crdt::Operation::assign(step.key, value_bytes(next));
 }
 
 void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
@@ -315,7 +193,7 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
     page.as_of = as_of(turn.now.boot_time);
     std::size_t bytes = 0;
     const Policy& rules = policy(turn);
-    const auto views = store_.list(ask.prefix, ask.after, max + 1, turn.out);
+    const auto views = settled(store_.list(ask.prefix, ask.after, max + 1, turn.out), rules);
     for (const crdt::View& view : views) {
         if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) {
             page.more = views.size() > max;  // those that are left out make room
@@ -346,10 +224,11 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
     for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
         const auto& [key, type] = *each;
         if (!key.starts_with(ask.prefix)) break;
-        if (key == ask.after || rules.is_strict(key) || rules.settles_by_time(key)) continue;
+        if (key == ask.after || rules.is_strict(key)) continue;
+        if (rules.conflict_rule(key).merge == Merge::latest) continue;
         page.more = page.contests.size() == max || bytes > limits::page_bytes;
         if (page.more) break;
-        for (const crdt::View& view : store_.read(key, turn.out)) {
+        for (const crdt::View& view : read(key, turn)) {
             if (view.type != type || !view.conflicted) continue;
             page.contests.push_back(contest_of(view));
             for (const crdt::Sibling& each : view.siblings) bytes += each.value.size();
@@ -412,11 +291,28 @@ void StateService::tell_changes(const Turn& turn) {
         if (change.cause == crdt::Cause::remote) {
             count_latency(staleness_, age_of(change.time, turn.now.wall));
         }
-        tell_change(change, turn);
+        tell_change(change, count_change(change, turn), turn);
     }
 }
 
-void StateService::tell_change(const crdt::Change& change, const Turn& turn) {
+std::optional<crdt::View> StateService::count_change(const crdt::Change& change, const Turn& turn) {
+    ++changes_;
+    if (!change.contest) return std::nullopt;
+    crdt::View view = *change.contest;
+    const ConflictRule rule = policy(turn).conflict_rule(view.key);
+    const bool differs = settle_conflict(view, rule);
+    ++(view.conflicted && rule.merge != Merge::latest ? conflicts_listed_ : conflicts_settled_);
+    return differs ? std::optional(std::move(view)) : std::nullopt;
+}
+
+void StateService::measure(Metrics& metrics) const {
+    metrics.counters.push_back({"state_changes", changes_});
+    metrics.counters.push_back({"state_conflicts_settled", conflicts_settled_});
+    metrics.counters.push_back({"state_conflicts_listed", conflicts_listed_});
+}
+
+void StateService::tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
+                               const Turn& turn) {
     if (watchers_.empty() || !is_shown(policy(turn), change)) return;
     std::optional<StateChange> record;
     for (const auto& [call, watcher] : watchers_) {
@@ -424,26 +320,7 @@ void StateService::tell_change(const crdt::Change& change, const Turn& turn) {
         if (!passed || !change.key.starts_with(watcher.prefix)) continue;
         if (is_hidden(change.key, watcher.prefix)) continue;
         if (STARLING_MUTANT(61, false, change.ends_batch && !change.after)) continue;
-        if (!record) {
-            record.emplace();
-            record->phase = Phase::change;
-            record->entry = written_by(change, turn.now.wall);
-            record->entry.key = change.key;
-            record->entry.type = key_type_of(change.type);
-            record->entry.conflicted = change.conflicted;
-            record->removed = !change.after.has_value();
-            record->remote = change.cause == crdt::Cause::remote;
-            record->staleness = record->remote ? record->entry.age : Duration{0};
-            record->lost = detail::unpacked(change.lost);
-            const auto& value = change.after ? change.after : change.before;
-            if (change.type == crdt::Type::counter) {
-                record->entry.sum = change.after ? sum_in(*change.after) : 0;
-            } else if (!change.all.empty()) {
-                record->entry.values = detail::unpacked(change.all);
-            } else if (value) {
-                record->entry.values.push_back(detail::unpacked(*value));
-            }
-        }
+        if (!record) record = state_change_of(change, view, turn.now.wall);
         turn.out.stream(call, Ok{*record});
     }
 }
@@ -452,7 +329,8 @@ void StateService::tell_current(const Turn& turn) {
     const Policy& rules = policy(turn);
     for (auto& [call, watcher] : watchers_) {
         if (watcher.caught_up) continue;
-        const auto views = store_.list(watcher.prefix, watcher.passed, current_per_turn, turn.out);
+        const auto views =
+            settled(store_.list(watcher.prefix, watcher.passed, current_per_turn, turn.out), rules);
         for (const crdt::View& view : views) {
             if (!is_shown(rules, view) || is_hidden(view.key, watcher.prefix)) continue;
             StateChange record;

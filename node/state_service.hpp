@@ -53,6 +53,7 @@ public:
     // Tells watchers and waiting writers what the store did since the last call.
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void measure(Metrics& metrics) const;
 
     // Whether rules say who may change what under the key, or what its value looks like.
     [[nodiscard]] bool has_rules(std::string_view key, const Turn& turn) {
@@ -101,7 +102,6 @@ private:
     [[nodiscard]] std::optional<Error> broken_contract(
         const std::vector<WriteStep>& steps, const std::vector<crdt::Operation>& operations) const;
     [[nodiscard]] std::uint32_t copies_of_events() const;
-    [[nodiscard]] Result<crdt::Operation> operation_for(const WriteStep& step, const Turn& turn);
     // The first key that shows no value of the version that its step expects.
     [[nodiscard]] std::optional<Error> changed_meanwhile(const std::vector<WriteStep>& steps,
                                                          const Turn& turn);
@@ -110,7 +110,11 @@ private:
                const WriteOptions& options, const std::string& version, const Turn& turn);
     void write_agreed(AgreedCopy copy, const Turn& turn);
     void tell_changes(const Turn& turn);
-    void tell_change(const crdt::Change& change, const Turn& turn);
+    // Gives the key as readers see it, if the rules made something else of concurrent values.
+    [[nodiscard]] std::optional<crdt::View> count_change(const crdt::Change& change,
+                                                         const Turn& turn);
+    void tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
+                     const Turn& turn);
     void tell_current(const Turn& turn);
     void tell_copies(const Turn& turn);
     void give_up_copies(const Turn& turn);
@@ -128,6 +132,9 @@ private:
         waiting_;  // by counter of the write, which may be repeated
     std::vector<std::string> group_copies_;
     std::vector<std::uint64_t> staleness_ = std::vector<std::uint64_t>(16);
+    std::uint64_t changes_ = 0;
+    std::uint64_t conflicts_settled_ = 0;
+    std::uint64_t conflicts_listed_ = 0;
 };
 
 }  // namespace starling::node

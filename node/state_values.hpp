@@ -6,14 +6,16 @@
 #include "base/hlc.hpp"
 #include "base/moment.hpp"
 #include "crdt/dot.hpp"
-#include "crdt/operation.hpp"
+#include "crdt/values.hpp"
 #include <starling/state.hpp>
 
+#include <optional>
 #include <string>
 
 namespace starling::node {
 
 [[nodiscard]] KeyType key_type_of(crdt::Type type);
+[[nodiscard]] crdt::Type type_of(KeyType type);
 
 [[nodiscard]] std::string version_text(const crdt::Dot& dot);
 
@@ -24,7 +26,20 @@ template <class Shown>
                                             : version_text(shown.version);
 }
 
+// A value that is made of concurrent ones names all of them.
+[[nodiscard]] std::string version_text(const crdt::View& view);
+
 // By this node's clock; never negative.
 [[nodiscard]] Duration age_of(HybridTime time, WallTime now);
+
+[[nodiscard]] Entry entry_of(const crdt::View& view, WallTime now);
+[[nodiscard]] Contest contest_of(const crdt::View& view);
+
+// About what its entry takes in an answer.
+[[nodiscard]] std::size_t size_of(const crdt::View& view);
+
+// `settled`: what the rules made of the concurrent values that the change left.
+[[nodiscard]] StateChange state_change_of(const crdt::Change& change,
+                                          const std::optional<crdt::View>& settled, WallTime now);
 
 }  // namespace starling::node

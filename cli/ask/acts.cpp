@@ -252,8 +252,8 @@ const std::vector<Command> act_table{
      .usage = "[PREFIX]",
      .examples = {"starling conflict ls draft/"},
      .notes = "The first value of a key is the one that readers get. A conflict ends with the next "
-              "write of the key. Prefixes whose policy says {\"conflicts\": {\"merge\": "
-              "\"latest\"}} are left out.",
+              "write of the key. Values that a rule of the policy settles are left out: starling "
+              "help apply.",
      .run = conflict_ls},
     {.name = "conflict resolve",
      .group = "state",

@@ -3,6 +3,7 @@ starling_test(node_test
     ../crdt/world.cpp
     acts_test.cpp
     agents_test.cpp
+    conflicts_test.cpp
     contracts_test.cpp
     core_test.cpp
     envelope_test.cpp
@@ -11,8 +12,8 @@ starling_test(node_test
     group_outputs_test.cpp
     groups_test.cpp
     history_test.cpp
-    joining_test.cpp
     holds_test.cpp
+    joining_test.cpp
     links_test.cpp
     mail_test.cpp
     marks_test.cpp

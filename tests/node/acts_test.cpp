@@ -1,7 +1,7 @@
 // Acts, owners and the other rules of a mesh: alike at every node, whatever fails.
 #include "node/calls/state.hpp"
 #include "node/policy.hpp"
-#include "tests/node/village.hpp"
+#include "tests/node/ruled_mesh.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -28,26 +28,11 @@ Value rules() {
         {"agents", Map{{"auditor", Map{{"nodes", List{"nobody"}}}}}}};
 }
 
-struct Mesh : Village {
-    explicit Mesh(const Value& policy = rules()) : Village(3) {
-        REQUIRE(run_until([&] { return node(0).ready() && node(1).ready() && node(2).ready(); }));
-        REQUIRE(write(0, "eva", WriteStep::set(std::string(policy_key), policy)));
-    }
-
-    Result<Written> write(std::size_t node, const std::string& agent, WriteStep step,
-                          const std::string& reason = {}) {
-        WriteAsk ask;
-        ask.options.agent = agent;
-        ask.options.reason = reason;
-        ask.steps.push_back(std::move(step));
-        return this->ask<Written>(node, ask);
-    }
+struct Mesh : RuledMesh {
+    explicit Mesh(const Value& policy = rules()) : RuledMesh(policy) {}
 
     Entry entry(std::size_t node, const std::string& key = acme) {
-        run(10ms);
-        const auto page = ask<EntryPage>(node, GetAsk{key, std::nullopt});
-        REQUIRE(page);
-        return page->entries.empty() ? Entry{} : page->entries.front();
+        return RuledMesh::entry(node, key);
     }
 
     Value value(std::size_t node, const std::string& key = acme) {
@@ -167,7 +152,9 @@ TEST_CASE("a policy with a field that this version does not know is refused", "[
         return fault(Map{{"c/", Map{{"strict", strict}, {field, value}}}});
     };
     CHECK(about("owners", "sales").empty());
-    CHECK(about("owners", "sales", false).starts_with("records.c/.owners: "));
+    CHECK(about("owners", "sales", false).empty());
+    CHECK(about("owners", Map{{"a", "sales"}}, false).starts_with("records.c/.owners: "));
+    CHECK(about("conflicts", Map{{"merge", "owner"}}).starts_with("records.c/.conflicts.owner: "));
     CHECK(about("owners", 3).starts_with("records.c/.owners: "));
     CHECK(about("contract", "a").starts_with("records.c/.contract: "));
     CHECK(about("defer", List{Map{{"to", "a"}}}).starts_with("records.c/.defer: "));

@@ -1,0 +1,77 @@
+// The ancestry of a shared value tells concurrent values apart where their dots cannot.  It stands
+// behind the value in its bytes, and readers of the value pass over it.
+//
+//   set                 [value]
+//   patch, update       [value, {base, clock, a stamp for each field changed since the base}]
+//   commit of a group   [value, {slot, number of the commit, time}]
+//
+// Invariants:
+//   I1  A field without a stamp is as it was in the base.
+//   I2  The clock covers every stamp that the value has, or that its writers replaced.
+//   I3  An ancestry never makes a value too long: the value goes without it then.
+//
+// Pure functions, thread safe.
+#pragma once
+
+#include "base/fields.hpp"
+#include "crdt/dot.hpp"
+#include <starling/value.hpp>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+// A dot whose origin is told by a hash.  All zero: the base.
+struct ShortDot {
+    std::uint64_t origin = 0;
+    std::uint64_t counter = 0;
+
+    [[nodiscard]] static ShortDot of(const crdt::Dot& dot);
+
+    friend auto operator<=>(const ShortDot&, const ShortDot&) = default;
+
+    STARLING_FIELDS(origin, counter)
+};
+
+struct FieldStamp {
+    std::string field;
+    ShortDot dot;
+
+    friend auto operator<=>(const FieldStamp&, const FieldStamp&) = default;
+
+    STARLING_FIELDS(field, dot)
+};
+
+struct Ancestry {
+    static constexpr std::size_t origins_max = 64;  // of a clock; then the value is a new base
+    static constexpr std::size_t stamps_max = 512;  // the same
+
+    std::uint64_t base = 0;            // names the value that the first change began with
+    std::vector<ShortDot> clock{};     // the last change of each origin; empty: it was set whole
+    std::vector<FieldStamp> stamps{};  // ascending; concurrent changes leave a field several
+
+    std::uint64_t slot = 0;  // of a consumer group; 0: no group wrote the value
+    std::uint64_t commit = 0;
+    std::uint64_t time_ms = 0;
+
+    // Empty for a value that has none, or a malformed one.
+    [[nodiscard]] static Ancestry in(ByteView bytes);
+
+    // The bytes of a value that has this ancestry.
+    [[nodiscard]] Bytes behind(const Value& value) const;
+
+    [[nodiscard]] bool covers(const ShortDot& dot) const;
+    void cover(const ShortDot& dot);
+
+    // The stamps of a field that the value has.
+    [[nodiscard]] std::vector<ShortDot> dots_of(const std::string& field) const;
+
+    // Stamps the fields that differ.
+    void change(const Value::Map& before, const Value::Map& after, const ShortDot& dot);
+
+    STARLING_FIELDS(base, clock, stamps, slot, commit, time_ms)
+};
+
+}  // namespace starling::node

@@ -1,0 +1,33 @@
+// The steps of a write of shared keys, as operations of the store.
+//
+//   step ──its condition holds──> operation       a patch becomes the value that it makes
+//
+// Invariants:
+//   I1  A step sees what the steps before it made of its key.
+//
+// Pure functions, thread safe.
+#pragma once
+
+#include "base/moment.hpp"
+#include "crdt/values.hpp"
+#include <starling/state.hpp>
+
+#include <span>
+#include <vector>
+
+namespace starling::node {
+
+// The step by itself, whatever its key holds.
+[[nodiscard]] crdt::Operation operation_of(const WriteStep& step);
+
+// Whether the step needs operation_on().
+[[nodiscard]] bool reads_its_key(const WriteStep& step);
+
+// `views`: of its key, settled.  `earlier`: of the same write, whose first dot is `dot` or later.
+// Errors: condition_false, and those of a condition or a value that is malformed.
+[[nodiscard]] Result<crdt::Operation> operation_on(const WriteStep& step,
+                                                   const std::vector<crdt::View>& views,
+                                                   std::span<const crdt::Operation> earlier,
+                                                   const crdt::Dot& dot, WallTime now);
+
+}  // namespace starling::node
