@@ -179,7 +179,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E335", "act_malformed", Exit::usage, "An act has an id of 1 to 200 bytes.",
      "make one at random for each act"},
     {"E336", "key_not_strict", Exit::usage,
-     "An agent acts on a strict key alone: a shared one cannot keep others out.",
+     "Acts and --latest need a strict key: no majority agrees on a shared one.",
      "make its prefix strict: starling help apply"},
     {"E337", "agent_elsewhere", Exit::precondition,
      "The rules of the mesh let this agent speak from other nodes alone.",

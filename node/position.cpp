@@ -58,6 +58,13 @@ std::optional<std::vector<crdt::Dot>> Position::read(ByteView position) {
     return dots;
 }
 
+bool Position::is_reached(ByteView position) {
+    if (position.empty()) return true;
+    const auto dots = read(position);
+    const auto is_seen = [&](const crdt::Dot& dot) { return store_.has_seen(dot); };
+    return dots && std::ranges::all_of(*dots, is_seen);
+}
+
 Sight Position::look(ByteView position, const NodeId& sender, BootTime since, const Turn& turn) {
     if (position.empty()) return Sight::clear;
     const auto dots = read(position);

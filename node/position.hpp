@@ -1,5 +1,5 @@
-// Tasks and their results carry the position of the node that speaks: how far it has seen the
-// shared state.  So nobody is told of a fact that it cannot read.
+// Tasks, results and strict values carry the position of the node that speaks: how far it has seen
+// the shared state.  So nobody is told of a fact that it cannot read.
 //
 //   offer ──here()──> the task ──> worker's node ──look()──> clear: it has seen that, too
 //                                                   │    └─> behind: told after `patience` all the
@@ -59,6 +59,9 @@ public:
     // Whether this node is there, of what `sender` said and this node heard at `since`.
     [[nodiscard]] Sight look(ByteView position, const NodeId& sender, BootTime since,
                              const Turn& turn);
+
+    // The same without waiting or asking.
+    [[nodiscard]] bool is_reached(ByteView position);
 
     // When to look again at what was early.
     [[nodiscard]] static BootTime next_look(BootTime since, BootTime now) {

@@ -69,6 +69,12 @@ std::vector<crdt::View> StateService::read(const std::string& key, const Turn& t
     return views;
 }
 
+Entry StateService::entry(const crdt::View& view, const Turn& turn) {
+    Entry entry = entry_of(view, turn.now.wall);
+    entry.behind = view.type == crdt::Type::agreed && strict_.is_behind(view.value);
+    return entry;
+}
+
 void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
@@ -173,7 +179,7 @@ void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
     std::size_t bytes = 0;
     for (const crdt::View& view : read(ask.key, turn)) {
         if (ask.type && type_of(*ask.type) != view.type) continue;
-        answer.entries.push_back(entry_of(view, turn.now.wall));
+        answer.entries.push_back(entry(view, turn));
         bytes += size_of(view);
     }
     if (bytes > limits::page_bytes) {
@@ -185,6 +191,14 @@ void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
         return;
     }
     turn.out.answer(call, Ok{std::move(answer)});
+}
+
+void StateService::on(CallId call, const LatestAsk& ask, const Turn& turn) {
+    if (policy(turn).is_strict(ask.key)) return strict_.read(call, ask, turn);
+    turn.out.answer(
+        call, Failed{Error{ErrorCode::invalid, "key_not_strict",
+                           "'" + ask.key + "' is a shared key: no majority knows its latest value",
+                           "make its prefix strict: starling help apply", Changed::no}});
 }
 
 void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
@@ -205,7 +219,7 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
             page.more = true;
             break;
         }
-        page.entries.push_back(entry_of(view, turn.now.wall));
+        page.entries.push_back(entry(view, turn));
     }
     turn.out.answer(call, Ok{std::move(page)});
 }
@@ -267,6 +281,7 @@ void StateService::on_tick(const Turn& turn) {
     for (AgreedCopy& copy : strict_.on_tick(turn)) {
         write_agreed(std::move(copy), turn);
     }
+    for (const auto& [call, key] : strict_.take_readers()) on(call, GetAsk{key, {}}, turn);
     tell_changes(turn);
     tell_current(turn);
     tell_copies(turn);
@@ -320,7 +335,11 @@ void StateService::tell_change(const crdt::Change& change, const std::optional<c
         if (!passed || !change.key.starts_with(watcher.prefix)) continue;
         if (is_hidden(change.key, watcher.prefix)) continue;
         if (STARLING_MUTANT(61, false, change.ends_batch && !change.after)) continue;
-        if (!record) record = state_change_of(change, view, turn.now.wall);
+        if (!record) {
+            record = state_change_of(change, view, turn.now.wall);
+            const bool is_copy = change.type == crdt::Type::agreed && change.after;
+            record->entry.behind = is_copy && strict_.is_behind(*change.after);
+        }
         turn.out.stream(call, Ok{*record});
     }
 }
@@ -335,7 +354,7 @@ void StateService::tell_current(const Turn& turn) {
             if (!is_shown(rules, view) || is_hidden(view.key, watcher.prefix)) continue;
             StateChange record;
             record.phase = Phase::current;
-            record.entry = entry_of(view, turn.now.wall);
+            record.entry = entry(view, turn);
             turn.out.stream(call, Ok{std::move(record)});
         }
         if (!views.empty()) watcher.passed = views.back().key;

@@ -34,7 +34,7 @@ namespace starling::node {
 
 class StateService : public Service {
 public:
-    using Asks = std::tuple<WriteAsk, GetAsk, ListAsk, WatchAsk, ContestsAsk>;
+    using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk>;
 
     explicit StateService(const Cores& cores)
         : store_(cores.store),
@@ -45,6 +45,7 @@ public:
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
     void on(CallId call, const GetAsk& ask, const Turn& turn);
+    void on(CallId call, const LatestAsk& ask, const Turn& turn);
     void on(CallId call, const ListAsk& ask, const Turn& turn);
     void on(CallId call, const WatchAsk& ask, const Turn& turn);
     void on(CallId call, const ContestsAsk& ask, const Turn& turn);
@@ -92,6 +93,7 @@ private:
     [[nodiscard]] const Policy& policy(const Turn& turn);
     // What lives under the key; under a strict one only what was agreed.
     [[nodiscard]] std::vector<crdt::View> read(const std::string& key, const Turn& turn);
+    [[nodiscard]] Entry entry(const crdt::View& view, const Turn& turn);
 
     // What the rules refuse before a majority is asked.
     [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask, const Turn& turn);

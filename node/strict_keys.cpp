@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 #include <utility>
 
 namespace starling::node {
@@ -151,13 +152,29 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     const std::uint64_t here = store_.agreed_version(step.key, turn.out);
     Asked asked{step.key, program, options, here, removes};
     if (rules_.guard(step.key)) asked.edit = edit;
+    if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
     if (!options.id.empty() && !merges && !removes) asked.sets = step.value;
     const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
     quorum_.edit(from, {std::move(edit), operation_of(options.id, step), false}, turn.now,
                  turn.out);
 }
 
+void StrictKeys::read(CallId program, const LatestAsk& ask, const Turn& turn) {
+    const Duration within =
+        std::clamp<Duration>(ask.within, Duration{}, limits::operation_lifetime);
+    Asked asked{ask.key, program, {}, store_.agreed_version(ask.key, turn.out)};
+    quorum_.look(caller(std::move(asked), within, turn.now.boot_time), turn.now, turn.out);
+}
+
+bool StrictKeys::is_behind(ByteView record) {
+    const auto copy = quorum::Record::from(record);
+    return copy && !position_.is_reached(copy->position);
+}
+
 void StrictKeys::on_call_ended(CallId program) {
+    for (Held& held : held_) {
+        if (held.asked.program == program) held.asked.program.reset();
+    }
     for (auto& [call, asked] : asked_) {
         if (asked.program == program) asked.program.reset();
     }
@@ -172,6 +189,7 @@ std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
     end_removed(turn);
     spread_for_others(turn);
     for (const quorum::CallEnded& ended : quorum_.take_edits()) take(ended, turn);
+    release_held(turn);
     tell(turn);
     return std::exchange(copies_, {});
 }
@@ -179,7 +197,7 @@ std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
 std::optional<BootTime> StrictKeys::next_deadline() const {
     std::optional<BootTime> next = earlier(accepted_.first(), removed_.first());
     for (const Told& told : told_) next = earlier(next, told.until);
-    return next;
+    return earlier(next, held_due_);
 }
 
 void StrictKeys::take(const quorum::CallEnded& ended, const Turn& turn) {
@@ -188,10 +206,7 @@ void StrictKeys::take(const quorum::CallEnded& ended, const Turn& turn) {
     Asked asked = std::move(found->second);
     asked_.erase(found);
     const bool applied = ended.outcome == Outcome::applied;
-    if (ended.question == Question::look) {
-        if (applied) take_looked(ended, std::move(asked), turn);
-        return;
-    }
+    if (ended.question == Question::look) return take_looked(ended, std::move(asked), turn);
     if (applied) return take_applied(ended, std::move(asked), turn);
     if (!asked.program) return;
     const bool shows = ended.outcome == Outcome::not_applied && shows_contents(ended);
@@ -215,7 +230,10 @@ void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const
     }
     const bool is_new = !store_.has_agreed(asked.key, ended.version, turn.out);
     const bool comes = ended.is_elsewhere && asked.options.copies <= 1;
-    if (is_new && ended.version != 0 && !comes) return spread(ended, std::move(asked));  // I1
+    if (is_new && ended.version != 0 && !comes) {  // I1
+        held_.push_back({ended.snapshot, std::move(asked), {}, {}, turn.now.boot_time});
+        return;
+    }
     if (!asked.program) return;
     if (is_new && comes) {
         told_.push_back({*asked.program, asked.key, asked.options.agent, ended.version,
@@ -230,11 +248,18 @@ void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const
                                                  "starling ls shows keys", Changed::no}});
 }
 
-// A voter missed a copy, or has one of a name that it does not know.
+// A program reads, or a voter missed a copy, or has one of a name that it does not know.
 void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const Turn& turn) {
+    const auto reader = std::exchange(asked.program, std::nullopt);
+    if (ended.outcome != Outcome::applied) {
+        if (!reader) return;
+        return turn.out.answer(*reader, Failed{node::error_of(ended.reason, ended.outcome,
+                                                              asked.key, quorum_.registers())});
+    }
+    if (reader) readers_.emplace_back(*reader, asked.key);
     const std::uint64_t here = store_.agreed_version(asked.key, turn.out);
     const std::uint64_t agreed = ended.snapshot.version;
-    if (agreed > here) return spread(ended, std::move(asked));
+    if (agreed > here) return spread(ended.snapshot, std::move(asked));
     if (agreed != 0 || here != asked.here || here == 0) return;
     STARLING_PROBE(stale_copy_ended);  // it came after the removal had been forgotten
     copies_.push_back({asked.key, 0, {}, true, std::nullopt, {}});
@@ -242,21 +267,46 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
 
 void StrictKeys::spread_for_others(const Turn& turn) {
     for (quorum::AgreedHere& agreed : quorum_.take_agreed()) {
-        if (store_.has_agreed(agreed.name, agreed.snapshot.version, turn.out)) continue;
-        quorum::CallEnded ended;
-        ended.snapshot = std::move(agreed.snapshot);
-        spread(ended, {std::move(agreed.name), std::nullopt, {}});
+        const Bytes* bytes = record_in(agreed.snapshot);
+        auto record = bytes == nullptr ? std::nullopt : quorum::Record::from(*bytes);
+        held_.push_back({std::move(agreed.snapshot),
+                         {std::move(agreed.name), std::nullopt, {}},
+                         record ? std::move(record->position) : Bytes(),
+                         agreed.asker,
+                         turn.now.boot_time});
+    }
+}
+
+// I4
+void StrictKeys::release_held(const Turn& turn) {
+    held_due_.reset();
+    std::set<std::string> waiting;  // keys
+    for (Held& held : std::exchange(held_, {})) {
+        const std::string& key = held.asked.key;
+        if (position_.look(held.position, held.asker, held.since, turn) == Sight::early) {
+            waiting.insert(key);
+            held_due_ = earlier(held_due_, Position::next_look(held.since, turn.now.boot_time));
+        }
+        if (waiting.contains(key)) {
+            held_.push_back(std::move(held));
+        } else if (held.asked.program || !store_.has_agreed(key, held.snapshot.version, turn.out)) {
+            spread(held.snapshot, std::move(held.asked));
+        }
     }
 }
 
 // I2: what the register showed right after this version was made.
-void StrictKeys::spread(const quorum::CallEnded& ended, Asked asked) {
-    const Bytes* record = record_in(ended.snapshot);
-    AgreedCopy copy{asked.key, ended.snapshot.version, {},
-                    false,     asked.program,          std::move(asked.options)};
+void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked) {
+    const Bytes* record = record_in(snapshot);
+    AgreedCopy copy{asked.key, snapshot.version, {},
+                    false,     asked.program,    std::move(asked.options)};
     if (record != nullptr) {
         copy.record = *record;
-        if (const auto author = quorum::Record::from(*record)) {
+        if (auto author = quorum::Record::from(*record)) {
+            if (!author->position.empty() && position_.is_reached(author->position)) {
+                author->position.clear();  // the batch of the copy depends on it
+                copy.record = author->bytes();
+            }
             copy.options.agent = author->agent;
             copy.options.reason = author->reason;
             copy.options.trace = author->trace;
@@ -274,7 +324,7 @@ void StrictKeys::tell(const Turn& turn) {
         if (!is_here && now < told.until) return false;
         if (!is_here && !told.is_spread) {
             STARLING_PROBE(agreed_copy_missed);
-            spread(told.ended, {told.key, std::nullopt, {}});
+            spread(told.ended.snapshot, {told.key, std::nullopt, {}});
             told.is_spread = true;  // it is here in the next turn, which comes at once
             return false;
         }

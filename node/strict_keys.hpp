@@ -14,12 +14,15 @@
 //   I2  A copy shows only what a majority agreed on, and copies never go back.
 //   I3  Every write is answered once, at the latest at its deadline.  Its copy is spread also if
 //       its program is gone.
+//   I4  A copy follows all that its writer's node had seen, or keeps that position, by which
+//       readers tell that they are behind.  A home waits for it, a second at most (position.hpp).
 //
 // Not thread safe.
 #pragma once
 
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
+#include "node/position.hpp"
 #include "node/standing_rules.hpp"
 #include "node/turn.hpp"
 #include "quorum/quorum.hpp"
@@ -51,6 +54,16 @@ public:
     void write(CallId program, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId program);
 
+    // Asks a majority.  The program comes to take_readers() once the store has their version.
+    void read(CallId program, const LatestAsk& ask, const Turn& turn);
+
+    [[nodiscard]] std::vector<std::pair<CallId, std::string>> take_readers() {
+        return std::exchange(readers_, {});
+    }
+
+    // Whether this node lacks state that the writer of this copy had seen.
+    [[nodiscard]] bool is_behind(ByteView record);
+
     // A copy changed here.
     void on_copy(const std::string& key, BootTime now);
 
@@ -81,6 +94,15 @@ private:
         bool is_spread = false;
     };
 
+    // A copy that waits for the position of its writer, or behind one of its key that does.
+    struct Held {
+        quorum::Snapshot snapshot;
+        Asked asked;
+        Bytes position;
+        NodeId asker;
+        BootTime since{};
+    };
+
     [[nodiscard]] quorum::Caller caller(Asked asked, Duration within, BootTime now);
     void take(const quorum::CallEnded& ended, const Turn& turn);
     void take_applied(const quorum::CallEnded& ended, Asked asked, const Turn& turn);
@@ -90,7 +112,8 @@ private:
     void spread_for_others(const Turn& turn);
     void look_after_copies(const Turn& turn);
     void end_removed(const Turn& turn);
-    void spread(const quorum::CallEnded& ended, Asked asked);
+    void release_held(const Turn& turn);
+    void spread(const quorum::Snapshot& snapshot, Asked asked);
     [[nodiscard]] bool is_live(const std::string& key, Effects& out);
     [[nodiscard]] Error error_of(const Told& told, const Turn& turn);
     [[nodiscard]] Error refusal_by_rules(const Told& told) const;
@@ -98,6 +121,10 @@ private:
     quorum::Quorum& quorum_;
     crdt::Store& store_;
     const StandingRules& rules_;
+    Position position_{store_};
+    std::vector<Held> held_;
+    std::optional<BootTime> held_due_;
+    std::vector<std::pair<CallId, std::string>> readers_;
     std::uint64_t calls_ = 0;
     std::map<CallId, Asked> asked_;
     std::vector<Told> told_;

@@ -88,6 +88,7 @@ struct CallEnded {
 struct AgreedHere {
     std::string name;  // as programs call it
     Snapshot snapshot;
+    NodeId asker;
 };
 
 [[nodiscard]] inline CallEnded ended_of(CallId call, Question question, const Finished& finished) {

@@ -175,7 +175,7 @@ void Homes::on_finished(const Finished& finished, Effects& out) {
     const auto guest = guests_.extract(finished.ticket);
     if (!guest) return;
     const auto& [from, boot, ticket, name] = guest.mapped();
-    if (finished.outcome == Outcome::applied) agreed_.push_back({name, finished.snapshot});
+    if (finished.outcome == Outcome::applied) agreed_.push_back({name, finished.snapshot, from});
     out.send(from, EditEnded{boot, ticket, finished.outcome, finished.reason, finished.version,
                              finished.snapshot, finished.receipt.after});
 }

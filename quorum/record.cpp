@@ -70,10 +70,12 @@ std::string_view name_of(ActStep step) {
 }
 
 Bytes Record::bytes() const {
-    const bool is_long = rules != 0 || step != ActStep::none || !acts.empty();
+    const bool is_long = rules != 0 || step != ActStep::none || !acts.empty() || !position.empty();
     Bytes bytes;
     Writer out(bytes);
-    out.list(is_long ? 8 : id.empty() ? 4 : 5);
+    const std::size_t short_fields = id.empty() ? 4 : 5;
+    const std::size_t long_fields = position.empty() ? 8 : 9;
+    out.list(is_long ? long_fields : short_fields);
     encode_value(out, value);
     out.text(agent);
     out.text(reason);
@@ -84,7 +86,12 @@ Bytes Record::bytes() const {
     out.uint(static_cast<std::uint64_t>(step));
     out.list(acts.size());
     for (const RecordedAct& act : acts) encode_act(out, act);
-    return bytes;
+    if (position.empty()) return bytes;
+    out.bytes(position);
+    if (bytes.size() <= limits::encoded_value_bytes) return bytes;
+    Record bare = *this;  // a position takes no room from a value
+    bare.position.clear();
+    return bare.bytes();
 }
 
 std::optional<Record> Record::from(ByteView bytes) {
@@ -104,6 +111,7 @@ std::optional<Record> Record::from(ByteView bytes) {
         Reader acts = in.list(acts_kept + 2);
         while (acts.remaining() > 0) record.acts.push_back(decode_act(acts.list()));
     }
+    if (in.remaining() > 0) record.position = copy_of(in.bytes(limits::position_bytes));
     if (!in.ok()) return std::nullopt;
     return record;
 }

@@ -54,6 +54,7 @@ struct Record {
     std::uint64_t rules{};            // the version of the mesh's rules that allowed it; 0: none
     ActStep step{};                   // of the write
     std::vector<RecordedAct> acts{};  // the oldest first
+    Bytes position{};  // how far its writer's node had seen the shared state; opaque here
 
     friend bool operator==(const Record&, const Record&) = default;
 

@@ -253,6 +253,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "registers_are_listed"},
     {220, "node/conflicts.cpp", "a field that one node changed is contested by its old value",
      "node_test"},
+    {221, "node/strict_keys.cpp", "a strict value says nothing of what its writer had seen",
+     "node_test"},
 });
 
 }  // namespace starling::sim

@@ -120,9 +120,12 @@ Result<Exit> remove(const Invocation& call, Terminal& terminal) {
 Result<Value> entries_of(const Invocation& call, const HttpClient& client) {
     Value::Map whole;
     Value::List items;
+    const std::string query =
+        call.has("latest")
+            ? query_of({{"latest", "true"}, {"timeout_ms", timeout_value(call).json()}})
+            : query_of({{"type", call.text("type")}});
     for (const std::string& key : call.words) {
-        auto answer = client.get("/v1/state/" + percent_encoded(key) +
-                                 query_of({{"type", call.text("type")}}));
+        auto answer = client.get("/v1/state/" + percent_encoded(key) + query);
         if (!answer) return answer;
         whole = map_of(*answer);
         const auto& entries = list_at(*answer, "items");
@@ -202,7 +205,8 @@ const std::vector<Command> state_table{
      .usage = "KEY [KEY...]",
      .words_max = 1024,
      .options =
-         options_and({{"type", "TYPE", "lww, mv, counter or set (default all under this name)"}},
+         options_and({{"type", "TYPE", "lww, mv, counter or set (default all under this name)"},
+                      {"latest", "", "of a strict key: ask a majority"}},
                      shown_value_options),
      .examples = {"starling get stock/sku-42", "starling get price --node dev-2 --json",
                   "starling get price/sku-1 price/sku-2", "starling get logo --raw > logo.png"},

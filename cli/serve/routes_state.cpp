@@ -89,9 +89,12 @@ void write_entry(Node& node, const WriteStep& step, const WriteOptions& options,
 void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const auto type = named_in<KeyType>(in, "type");
+    const bool latest = in.flag("latest");
+    const auto timeout = in.duration("timeout_ms", std::chrono::seconds{4});
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string key = path_rest(request, state_path);
-    node.get(key, type).then([exchange, key](Result<EntryPage> page) {
+    auto asked = latest ? node.latest(key, timeout) : node.get(key, type);
+    asked.then([exchange, key](Result<EntryPage> page) {
         if (!page) return exchange.fail(page.error());
         if (!page->entries.empty()) return exchange.reply(Value(document_of(*page)));
         exchange.fail({ErrorCode::not_found, "key_missing",
@@ -278,7 +281,9 @@ const std::vector<Route> state_route_table{
      "/v1/state/{key}",
      "what a key holds, an entry for each type",
      get_entry,
-     {{"type", "lww, mv, counter, set or strict"}}},
+     {{"type", "lww, mv, counter, set or strict"},
+      {"latest", "of a strict key: ask a majority", Field::flag},
+      {"timeout_ms", "how long to wait for it", Field::duration}}},
     {"PUT", "/v1/state/{key}", "gives a key a value", put_entry,
      write_fields_and({{"value", "any JSON", Field::value, Field::required},
                        {"type", "lww or mv"},

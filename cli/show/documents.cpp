@@ -40,7 +40,10 @@ Value::Map document_of(const Entry& entry) {
         document["siblings"] = document["values"];
     }
     document.erase("values");
-    if (entry.type != KeyType::strict) document.erase("acts");
+    if (entry.type != KeyType::strict) {
+        document.erase("acts");
+        document.erase("behind");
+    }
     document["value"] = entry.value();
     return document;
 }

@@ -93,6 +93,7 @@ std::string provenance_text(const Value& entry) {
                        "apart: starling conflict ls shows them, the next write "
                        "decides"
         : flag_at(entry, "conflicted") ? ", a concurrent write lost or stands beside"
+        : flag_at(entry, "behind")     ? ", this node lacks state that its writer had seen"
                                        : "";
     return fmt::format("{} by {}, {} old{}{}", text_at(entry, "type"), agent_of(entry),
                        age_at(entry, "age_ms"), in_quotes(text_at(entry, "reason")), others);

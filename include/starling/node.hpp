@@ -170,6 +170,11 @@ public:
     [[nodiscard]] Pending<EntryPage> get(const std::string& key,
                                          std::optional<KeyType> type = {}) const;
 
+    // The same of a strict key, with every change that was agreed on before this call: a majority
+    // is asked.  Errors: key_not_strict, no_quorum.
+    [[nodiscard]] Pending<EntryPage> latest(const std::string& key,
+                                            Time timeout = agreement_timeout) const;
+
     // Returns up to `max` entries (at most 996) of keys that begin with `prefix` and come after
     // `after`.
     [[nodiscard]] Pending<EntryPage> list(const std::string& prefix, const std::string& after = {},

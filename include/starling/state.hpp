@@ -139,6 +139,7 @@ struct STARLING_EXPORT Entry {
     std::chrono::nanoseconds age{};  // by this node's clock
     bool conflicted = false;         // a concurrent write lost against it, or siblings exist
     std::vector<Act> acts{};         // of a strict key; the oldest first
+    bool behind = false;  // of a strict key: this node lacks state that its writer had seen
 
     // The sum of a counter, the list of elements of a set, otherwise the first value.
     [[nodiscard]] Value value() const;

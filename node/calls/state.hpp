@@ -23,7 +23,7 @@ STARLING_DESCRIBE(Written, version, copies)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
 STARLING_DESCRIBE(Entry, key, type, values, sum, version, node, agent, reason, trace, written_ms,
-                  age, conflicted, acts)
+                  age, conflicted, acts, behind)
 STARLING_DESCRIBE(EntryPage, entries, more, as_of)
 STARLING_DESCRIBE(Rival, value, version, node, agent, reason, written_ms)
 STARLING_DESCRIBE(Contest, key, type, values)
@@ -58,6 +58,17 @@ struct GetAsk {
     std::optional<KeyType> type;  // nothing: every type under this name
 
     STARLING_FIELDS(key, type)
+};
+
+// The same of a strict key, once this node has what a majority says.
+struct LatestAsk {
+    static constexpr Call call{165, Effect::none};
+    using Answer = EntryPage;
+
+    std::string key;
+    std::chrono::nanoseconds within{};
+
+    STARLING_FIELDS(key, within)
 };
 
 // Answered with an EntryPage.

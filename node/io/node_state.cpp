@@ -34,6 +34,10 @@ Pending<EntryPage> Node::get(const std::string& key, std::optional<KeyType> type
     return inside_->ask(node::GetAsk{key, type});
 }
 
+Pending<EntryPage> Node::latest(const std::string& key, Time timeout) const {
+    return inside_->ask(node::LatestAsk{key, timeout});
+}
+
 Pending<EntryPage> Node::list(const std::string& prefix, const std::string& after,
                               std::uint32_t max) const {
     return inside_->ask(node::ListAsk{prefix, after, max});

@@ -65,6 +65,11 @@ class Record:
             document,
         )
 
+    @property
+    def behind(self) -> bool:
+        """Of a strict key: this node lacks state that the writer had seen."""
+        return bool(self.document.get("behind"))
+
     def __bool__(self) -> bool:
         return self.version is not None
 

@@ -45,7 +45,10 @@ class State(Session):
     """
 
     async def get(self, /, key: str, **query: Any) -> Record:
-        """Reads a key as this node holds it. The record is false when there is no value."""
+        """Reads a key as this node holds it. The record is false when there is no value.
+
+        `latest=True`: of a strict key, with every change that was agreed on before this call.
+        """
         try:
             page = await self._node.call("GET", path_of("state", key) + query_of(query))
         except KeyMissing:

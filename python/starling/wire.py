@@ -44,7 +44,11 @@ def path_of(*parts: str) -> str:
 
 def query_of(fields: dict[str, Any]) -> str:
     """A query with the fields that say something."""
-    said = [f"{name}={quote(str(value), safe='')}" for name, value in fields.items() if value]
+    said = [
+        f"{name}={'true' if value is True else quote(str(value), safe='')}"
+        for name, value in fields.items()
+        if value
+    ]
     return "?" + "&".join(said) if said else ""
 
 

@@ -27,6 +27,7 @@ void use_all_events(starling::Node& node) {
     use(node.requeue_events("group"));
     use(node.finish_event("group", "type", "place"));
     use(node.seen_by({}));
+    use(node.latest("key"));
 }
 
 void use_all_mail(starling::Node& node) {

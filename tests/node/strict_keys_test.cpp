@@ -249,5 +249,36 @@ TEST_CASE("the longest prefix says whether a key is strict", "[node][policy]") {
     for (const char* key : {"a/b/x", "b/a/x", "a", "starling"}) CHECK_FALSE(policy->is_strict(key));
 }
 
+TEST_CASE("a strict value comes behind what its writer had seen, or says so", "[node][strict]") {
+    Mesh mesh;
+    mesh.starved = {1, 2};
+    REQUIRE(mesh.write(0, WriteStep::set("fact/a", 1)));
+    REQUIRE(mesh.write(0, WriteStep::set("stock/a", 5)));
+    mesh.run(2s);
+    CHECK(mesh.entry(1, "stock/a").value() == Value(5));
+    CHECK(mesh.entry(1, "stock/a").behind);
+    CHECK_FALSE(mesh.entry(0, "stock/a").behind);
+    mesh.starved.clear();
+    mesh.run(6s);
+    CHECK(mesh.entry(1, "fact/a").value() == Value(1));
+    CHECK_FALSE(mesh.entry(1, "stock/a").behind);
+}
+
+TEST_CASE("the latest value is that of the majority, whatever copies came", "[node][strict]") {
+    Mesh mesh;
+    const LatestAsk latest{"stock/a", 1s};
+    CHECK(mesh.ask<EntryPage>(1, latest).value().entries.empty());
+    mesh.starved = {1};
+    REQUIRE(mesh.write(0, WriteStep::set("stock/a", 5)));
+    CHECK(mesh.ask<EntryPage>(1, GetAsk{"stock/a", {}}).value().entries.empty());
+    CHECK(mesh.ask<EntryPage>(1, latest).value().entries.at(0).value() == Value(5));
+    REQUIRE(mesh.write(0, WriteStep::del("stock/a")));
+    CHECK(mesh.ask<EntryPage>(1, latest).value().entries.empty());
+    CHECK(mesh.ask<EntryPage>(1, LatestAsk{"fact/a", 1s}).error().name == "key_not_strict");
+    mesh.kill(0);
+    mesh.kill(2);
+    CHECK(mesh.ask<EntryPage>(1, latest).error().name == "no_quorum");
+}
+
 }  // namespace
 }  // namespace starling::node::strict_keys_test

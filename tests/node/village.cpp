@@ -1,5 +1,6 @@
 #include "tests/node/village.hpp"
 
+#include "crdt/messages.hpp"
 #include "node/envelope.hpp"
 #include "node/marks.hpp"
 
@@ -182,6 +183,8 @@ void Village::step() {
         const Travelling arrived = std::move(travelling_.front());
         travelling_.pop_front();
         auto& core = houses_[arrived.to].core;
+        const bool is_batch = read_header(arrived.frame)->kind == crdt::Batches::kind;
+        if (is_batch && starved.contains(arrived.to)) continue;
         if (core && !deaf.contains(arrived.to))
             core->on_frame(arrived.from, arrived.frame, now_, effects[arrived.to]);
     }

@@ -75,6 +75,9 @@ public:
     // Frames to these nodes are lost.
     std::set<std::size_t> deaf{};
 
+    // Batches to these nodes are lost, and all other frames arrive.
+    std::set<std::size_t> starved{};
+
     // Hands a frame to a node as if `from` had sent it.
     FrameVerdict inject(std::size_t to, std::size_t from, ByteView frame);
     // The link that `from` introduced to `to`.
