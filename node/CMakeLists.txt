@@ -22,6 +22,7 @@ target_sources(starling_node PRIVATE
   group_outputs.cpp
   group_records.cpp
   group_service.cpp
+  group_sets.cpp
   group_share.cpp
   group_share_work.cpp
   group_survey.cpp

@@ -42,11 +42,7 @@ std::optional<GroupWrite> GroupChanges::next_finish(Change& change, Effects& out
     const std::string key = slot_key(change.group, *slot);
     auto [record, slot_version] = agreed_record<SlotRecord>(store_, key, out);
     SlotRecord next = record.value_or(SlotRecord());
-    if (next.reset != group->reset) {
-        next.reset = group->reset;
-        next.checkpoint = {};
-        next.dead.clear();
-    }
+    if (next.reset != group->reset) next.begin_again(group->reset);
     if (next.checkpoint.has(*change.finished, UINT64_MAX)) return std::nullopt;
     std::erase(next.checkpoint.again, *change.finished);
     next.checkpoint.done.push_back(*change.finished);
@@ -69,7 +65,12 @@ std::optional<GroupWrite> GroupChanges::next_write(Change& change, Effects& out)
     auto [record, version] = agreed_record<SlotRecord>(store_, key, out);
     if (!record || record->dead.empty()) return std::nullopt;
     change.in_write = static_cast<std::uint32_t>(record->dead.size());
-    for (const DeadEvent& dead : record->dead) record->checkpoint.again.push_back(dead.place);
+    std::vector<Floor>& again = record->checkpoint.again;
+    if (again.size() > dead_kept) {  // events that no log has any more would pile up
+        record->dropped += again.size() - dead_kept;
+        again.erase(again.begin(), again.end() - dead_kept);
+    }
+    for (const DeadEvent& dead : record->dead) again.push_back(dead.place);
     record->dead.clear();
     return GroupWrite{key, value_of_record(*record), version, slot};
 }

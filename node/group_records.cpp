@@ -38,6 +38,26 @@ bool Checkpoint::has(const Floor& place, std::uint64_t published_ms) const {
     return (floor != nullptr && place <= *floor) || std::ranges::find(done, place) != done.end();
 }
 
+void SlotRecord::begin_again(std::uint64_t next) {
+    reset = next;
+    checkpoint = {};
+    deaths = 0;
+    dead.clear();
+    dropped = 0;
+}
+
+void SlotRecord::encode(Writer& out) const {
+    write_fields(out, reset, owner, deaths, repeated, checkpoint, dead, last_ms, first_output,
+                 outputs, sets, dropped);
+}
+
+bool SlotRecord::decode(Reader& in, SlotRecord& record) {
+    read_fields(in, record.reset, record.owner, record.deaths, record.repeated, record.checkpoint,
+                record.dead, record.last_ms, record.first_output, record.outputs);
+    if (in.remaining() > 0) read_fields(in, record.sets, record.dropped);  // since protocol 7
+    return in.ok();
+}
+
 bool is_group_name(std::string_view name) {
     return name.size() <= group_name_bytes && crdt::is_key(name) &&
            name.find('/') == std::string_view::npos;

@@ -31,6 +31,7 @@ namespace starling::node {
 
 inline constexpr std::string_view group_prefix = "starling/group/";
 inline constexpr std::uint32_t group_slots = 16;
+inline constexpr std::size_t dead_kept = 128;  // of a slot, the latest
 
 // Everything of this node that came before, over its boots.  Nodes stand here by the beginning of
 // their ids.
@@ -107,6 +108,23 @@ struct DeadEvent {
     STARLING_FIELDS(place, why)
 };
 
+struct GroupSet {
+    std::string key;
+    Bytes value;
+
+    STARLING_FIELDS(key, value)
+};
+
+// The shared keys that handlers set (group_sets.hpp).
+struct SlotSets {
+    std::uint64_t commit = 0;        // counts the commits that set any
+    std::vector<GroupSet> values{};  // of the last one; empty: another commit followed
+    std::string agent{};
+    std::uint64_t time_ms = 0;
+
+    STARLING_FIELDS(commit, values, agent, time_ms)
+};
+
 struct SlotRecord {
     std::uint64_t reset = 0;     // which the checkpoint counts for
     GroupMember owner;           // nobody: it is free
@@ -117,11 +135,16 @@ struct SlotRecord {
     std::uint64_t last_ms = 0;         // of all outputs: those of a slot have rising times
     std::uint64_t first_output = 1;    // the number of the first one below
     std::vector<GroupOutput> outputs;  // of the last commit, and of those that may be unknown
+    SlotSets sets{};
+    std::uint64_t dropped = 0;  // rejected events that `dead` had no room for
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 
-    STARLING_FIELDS(reset, owner, deaths, repeated, checkpoint, dead, last_ms, first_output,
-                    outputs)
+    // The checkpoint counts for this reset from now on: all events are handled again.
+    void begin_again(std::uint64_t next);
+
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, SlotRecord& record);
 };
 
 // 1 to 200 bytes that fit into a key, without slashes.

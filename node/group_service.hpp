@@ -43,7 +43,8 @@ public:
     explicit GroupService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
-          around_{cores.store, cores.gossip, cores.rules, cores.gossip.id(), cores.setup.boot},
+          around_{cores.store,       cores.gossip,     cores.rules,
+                  cores.gossip.id(), cores.setup.boot, cores.setup.name},
           outputs_(cores.store),
           changes_(cores.store),
           keeper_(cores.store, cores.gossip) {}

@@ -4,6 +4,7 @@
 #include "node/agreed_records.hpp"
 #include "node/calls/groups.hpp"
 #include "node/event_values.hpp"
+#include "node/group_sets.hpp"
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
 
@@ -15,8 +16,18 @@ namespace {
 
 constexpr Duration write_rest = std::chrono::milliseconds{200};  // after one that failed
 constexpr Duration on_time = std::chrono::seconds{1};            // after it was published
-constexpr std::size_t dead_kept = 32;                            // of a slot, the latest
+constexpr std::size_t reasons_kept = 32;     // of the dead letters of a slot, the latest
 constexpr std::uint64_t handled_beside = 4;  // batches at most, that who died may have had
+
+void trim_dead(SlotRecord& record) {
+    std::vector<DeadEvent>& dead = record.dead;
+    if (dead.size() > dead_kept) {
+        record.dropped += dead.size() - dead_kept;
+        dead.erase(dead.begin(), dead.end() - dead_kept);
+    }
+    for (std::size_t place = 0; place + reasons_kept < dead.size(); ++place)
+        dead[place].why.clear();
+}
 
 }  // namespace
 
@@ -120,8 +131,10 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
     Slot& slot = slots_[*number];
     auto [record, version] =
         agreed_record<SlotRecord>(around_.store, slot_key(name_, *number), turn.out);
-    const bool asks_again =
-        record && record->checkpoint.again.size() > slot.record.checkpoint.again.size();
+    const auto is_known = [&](const Floor& place) {
+        return slot.record.checkpoint.is_again(place);
+    };
+    const bool asks_again = record && !std::ranges::all_of(record->checkpoint.again, is_known);
     const bool was_here = program_of(slot.record.owner) != nullptr;
     slot.record = record.value_or(SlotRecord());
     slot.version = std::move(version);
@@ -311,8 +324,9 @@ std::optional<SlotRecord> GroupShare::tend_slot(std::uint32_t number, std::uint6
         give(number, CallId{holder->member.call}, *holder, last_work, turn);
     }
     // What was given out last must outlive any disk before other outputs take its place.
-    if (!slot.is_spread && !slot.record.outputs.empty()) return slot.record;
-    if (!slot.done.empty()) return committed(number, turn.out);
+    const bool gave_out = !slot.record.outputs.empty() || !slot.record.sets.values.empty();
+    if (!slot.is_spread && gave_out) return slot.record;
+    if (!slot.done.empty()) return committed(number, turn);
     if (!stays && (holder->has_ended || slot.queue.in_hand() == 0)) return let_go(number, *holder);
     return std::nullopt;
 }
@@ -332,12 +346,7 @@ std::optional<SlotRecord> GroupShare::taken(std::uint32_t number) {
         const std::uint64_t in_hand = handled_beside * program->options.batch;
         next.repeated += std::min<std::uint64_t>(in_hand, slot.queue.size());
     }
-    if (next.reset != record_->reset) {
-        next.reset = record_->reset;
-        next.checkpoint = {};
-        next.deaths = 0;
-        next.dead.clear();  // they are handled again with all others
-    }
+    if (next.reset != record_->reset) next.begin_again(record_->reset);
     return next;
 }
 
@@ -353,21 +362,25 @@ SlotRecord GroupShare::let_go(std::uint32_t number, const Program& holder) {
     return next;
 }
 
-SlotRecord GroupShare::committed(std::uint32_t number, Effects& out) {
+SlotRecord GroupShare::committed(std::uint32_t number, const Turn& turn) {
     Slot& slot = slots_[number];
     SlotRecord next = slot.record;
     next.first_output = next.next_output();
     next.outputs.clear();
+    std::vector<GroupSet>& sets = next.sets.values;
+    sets.clear();
     std::size_t bytes = 0;
     while (!slot.done.empty()) {
         Done& done = slot.done.front();
         bytes += done.bytes();
-        if (bytes > output_bytes && !slot.committing.empty()) break;
+        const bool fits = bytes <= output_bytes && sets.size() + done.sets.size() <= group_sets_max;
+        if (!fits && !slot.committing.empty()) break;
+        sets.insert(sets.end(), done.sets.begin(), done.sets.end());
         for (const QueueKey& event : done.keys) {
             if (done.rejected) {
                 next.dead.push_back({event.place, *done.rejected});
-                out.trace(Event::event_rejected, group_hash(), number,
-                          slot.queue.find(event)->attempts + 1);
+                turn.out.trace(Event::event_rejected, group_hash(), number,
+                               slot.queue.find(event)->attempts + 1);
             }
             slot.queue.mark(event, QueuedEvent::State::finished);
         }
@@ -379,9 +392,12 @@ SlotRecord GroupShare::committed(std::uint32_t number, Effects& out) {
         slot.committing.push_back(std::move(done));
         slot.done.erase(slot.done.begin());
     }
-    if (next.dead.size() > dead_kept) {
-        next.dead.erase(next.dead.begin(), next.dead.end() - dead_kept);
+    if (!sets.empty()) {
+        ++next.sets.commit;
+        next.sets.agent = next.owner.agent;
+        next.sets.time_ms = std::max(next.sets.time_ms, wall_ms(turn.now.wall));
     }
+    trim_dead(next);
     const bool may_pass = around_.store.event_gaps().empty();
     next.checkpoint = slot.queue.after(next.checkpoint, may_pass);
     next.deaths = 0;

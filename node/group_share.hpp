@@ -13,6 +13,7 @@
 //   I2  A report counts only while its work is known; what is lost is handled again by others.
 //   I3  No program gets an event that breaks its contract, and no output that does is given out:
 //       the event is a dead letter that says why.
+//   I4  A handler reads the keys that were set for earlier events of its subject.
 //
 // Not thread safe.
 #pragma once
@@ -63,6 +64,7 @@ public:
         const StandingRules& rules;
         NodeId self;
         Boot boot;
+        std::string name;          // of this node
         bool is_draining = false;  // nothing is given out any more
     };
 
@@ -132,6 +134,7 @@ private:
     struct Done {
         std::vector<QueueKey> keys;
         std::vector<GroupOutput> outputs{};
+        std::vector<GroupSet> sets{};
         std::optional<std::string> rejected{};  // why
         std::optional<CallId> awaited_by{};     // who wants to know whether it counts
 
@@ -168,10 +171,9 @@ private:
                                                       std::uint64_t& last_work, const Turn& turn);
     [[nodiscard]] std::optional<SlotRecord> taken(std::uint32_t number);
     [[nodiscard]] SlotRecord let_go(std::uint32_t number, const Program& holder);
-    [[nodiscard]] SlotRecord committed(std::uint32_t number, Effects& out);
-    [[nodiscard]] Result<std::vector<GroupOutput>> outputs_of(const Work& work,
-                                                              const WorkReport& report,
-                                                              WallTime now) const;
+    [[nodiscard]] SlotRecord committed(std::uint32_t number, const Turn& turn);
+    [[nodiscard]] Result<Done> done_with(const Work& work, const WorkReport& report,
+                                         WallTime now) const;
     void forget_works(std::uint32_t slot);
     static void settle(Slot& slot);
     static void forget_committed(Slot& slot, const Turn& turn);
@@ -182,7 +184,8 @@ private:
     void reject_broken(Work& work, BootTime now);
     // Why the output of a work is not given out.
     [[nodiscard]] std::optional<Error> fault_in_output(const GroupOptions& options,
-                                                       const WorkReport& report) const;
+                                                       const WorkReport& report,
+                                                       Effects& out) const;
 
     Around around_;
     std::string name_;

@@ -2,6 +2,7 @@
 #include "base/mutant.hpp"
 #include "node/calls/groups.hpp"
 #include "node/group_output.hpp"
+#include "node/group_sets.hpp"
 #include "node/group_share.hpp"
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
@@ -28,8 +29,13 @@ std::string why_of(std::string_view reason) {
 }  // namespace
 
 std::size_t GroupShare::Done::bytes() const {
+    constexpr std::size_t around = 24;  // lengths and times
     std::size_t bytes = 0;
-    for (const GroupOutput& output : outputs) bytes += output.contents.size();
+    for (const GroupOutput& each : outputs) {
+        bytes += around + each.type.size() + each.contents.size() + each.agent.size() +
+                 each.trace.size();
+    }
+    for (const GroupSet& each : sets) bytes += around + each.key.size() + each.value.size();
     return bytes;
 }
 
@@ -169,26 +175,37 @@ void GroupShare::on_event(std::uint64_t id, std::size_t place, std::optional<Clo
 }
 
 // What the events that were handled have to give out.
-Result<std::vector<GroupOutput>> GroupShare::outputs_of(const Work& work, const WorkReport& report,
-                                                        WallTime now) const {
+Result<GroupShare::Done> GroupShare::done_with(const Work& work, const WorkReport& report,
+                                               WallTime now) const {
     const GroupOptions& options = programs_.at(work.program).options;
     const HandledEvents handled{name_, record_->reset, work.events};
-    std::vector<GroupOutput> outputs;
+    Done done{.keys = work.keys};
     if (is_mail(record_->type)) {
-        outputs = mail_outputs(report.output, handled, options, now);
+        done.outputs = mail_outputs(report.output, handled, options, now);
     } else if (report.output && !options.out.empty()) {
-        outputs.push_back(output_of(*report.output, handled, options, now));
+        done.outputs.push_back(output_of(*report.output, handled, options, now));
     }
-    if (Done{.keys = {}, .outputs = outputs}.bytes() <= output_bytes) return outputs;
+    if (const auto* sets = report.set.as<Value::Map>()) {
+        for (const auto& [key, value] : *sets) done.sets.push_back({key, value_bytes(value)});
+    }
+    if (done.bytes() <= output_bytes) return done;
     return failure(ErrorCode::invalid, "value_too_long",
-                   "what a handler of a group gives out has at most 32 KiB",
+                   "what a handler of a group gives out and sets has at most 32 KiB",
                    "keep large things elsewhere and give out where they are");
 }
 
 std::optional<Error> GroupShare::fault_in_output(const GroupOptions& options,
-                                                 const WorkReport& report) const {
-    if (report.end != WorkEnd::done || !report.output || options.out.empty()) return std::nullopt;
-    auto fault = around_.rules.fault_in(Governed::events, options.out, *report.output);
+                                                 const WorkReport& report, Effects& out) const {
+    if (report.end != WorkEnd::done) return std::nullopt;
+    const StandingRules& rules = around_.rules;
+    std::optional<Error> fault;
+    if (!report.set.is_null()) {
+        fault = rules.foreign_agent(options.agent, around_.name, around_.self);
+        if (!fault) fault = fault_in_sets(report.set, options.agent, rules, around_.store, out);
+    }
+    if (!fault && report.output && !options.out.empty()) {
+        fault = rules.fault_in(Governed::events, options.out, *report.output);
+    }
     if (fault) fault->changed = Changed::yes;  // the event is a dead letter
     return fault;
 }
@@ -205,17 +222,18 @@ bool GroupShare::report(std::uint64_t id, const WorkReport& report, CallId call,
         turn.out.answer(call, Ok{WorkReported{true}});
     } else {
         Done done{.keys = work.keys};
-        const auto broken = fault_in_output(programs_.at(work.program).options, report);
+        const auto broken = fault_in_output(programs_.at(work.program).options, report, turn.out);
         if (report.end == WorkEnd::reject || broken) {
             done.rejected = why_of(broken ? broken->message : report.reason);
-        } else if (auto outputs = outputs_of(work, report, turn.now.wall)) {
-            done.outputs = std::move(*outputs);
+        } else if (auto whole = done_with(work, report, turn.now.wall)) {
+            done = std::move(*whole);
         } else {
-            turn.out.answer(call, Failed{outputs.error()});
+            turn.out.answer(call, Failed{whole.error()});
             return true;
         }
         for (const QueueKey& number : work.keys) {
             slot.queue.mark(number, QueuedEvent::State::reported);
+            if (STARLING_MUTANT(224, !done.sets.empty(), false)) slot.queue.hold_subject(number);
         }
         if (broken)
             turn.out.answer(call, Failed{*broken});

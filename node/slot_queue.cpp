@@ -35,6 +35,7 @@ std::vector<QueueKey> SlotQueue::take(std::size_t most, std::size_t beyond, Boot
     std::size_t left = window - std::min(beyond, window - 1);  // I3
     for (auto& [key, event] : events_) {
         if (taken.size() == most || left-- == 0) break;
+        if (event.holds_subject) held_up.insert(event.subject);
         if (event.state >= QueuedEvent::State::reported) continue;
         const bool waits = event.state == QueuedEvent::State::waits && event.not_before <= now;
         const bool is_held_up = held_up.contains(event.subject);
@@ -53,11 +54,17 @@ void SlotQueue::mark(const QueueKey& key, QueuedEvent::State state) {
     if (found != events_.end()) found->second.state = state;
 }
 
+void SlotQueue::hold_subject(const QueueKey& key) {
+    const auto found = events_.find(key);
+    if (found != events_.end()) found->second.holds_subject = true;
+}
+
 void SlotQueue::put_back(const QueueKey& key, BootTime not_before) {
     const auto found = events_.find(key);
     if (found == events_.end()) return;
     found->second.state = QueuedEvent::State::waits;
     found->second.not_before = not_before;
+    found->second.holds_subject = false;
     ++found->second.attempts;
 }
 

@@ -46,6 +46,7 @@ struct QueuedEvent {
     std::uint32_t attempts = 0;  // that ended without a result
     BootTime not_before{};
     bool late = false;
+    bool holds_subject = false;
 };
 
 class SlotQueue {
@@ -79,6 +80,7 @@ public:
     // then.  `beyond`: how many are done although earlier ones are not.
     [[nodiscard]] std::vector<QueueKey> take(std::size_t most, std::size_t beyond, BootTime now);
     void mark(const QueueKey& key, QueuedEvent::State state);  // reported or finished
+    void hold_subject(const QueueKey& key);  // later events wait until this one is gone
     void put_back(const QueueKey& key, BootTime not_before);
 
     // With what is finished.  `may_pass`: nothing that came earlier can still come.

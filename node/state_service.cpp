@@ -3,7 +3,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
-#include "node/group_records.hpp"
+#include "node/group_sets.hpp"
 #include "node/latency.hpp"
 #include "node/public_values.hpp"
 #include "node/state_operations.hpp"
@@ -153,8 +153,14 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
         return write(std::nullopt, {crdt::Operation::clear(copy.key, crdt::Type::agreed)}, {}, {},
                      turn);
     }
-    write(copy.program, {crdt::Operation::agree(copy.key, copy.version, std::move(copy.record))},
-          copy.options, std::to_string(copy.version), turn);
+    auto operations = sets_with(copy, store_, turn.out);
+    if (!operations) {
+        strict_.on_copy(copy.key, turn.now.boot_time);  // a voter looks again
+        if (copy.program) turn.out.answer(*copy.program, not_enough_copies(copy.version, 2));
+        return;
+    }
+    operations->push_back(crdt::Operation::agree(copy.key, copy.version, std::move(copy.record)));
+    write(copy.program, std::move(*operations), copy.options, std::to_string(copy.version), turn);
 }
 
 std::optional<Error> StateService::changed_meanwhile(const std::vector<WriteStep>& steps,

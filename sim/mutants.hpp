@@ -255,6 +255,12 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {221, "node/strict_keys.cpp", "a strict value says nothing of what its writer had seen",
      "node_test"},
+    {222, "node/group_sets.cpp", "each copy of a slot sets the keys of its last commit again",
+     "node_test"},
+    {223, "node/group_sets.cpp", "a copy of a slot goes without the keys of earlier commits",
+     "node_test"},
+    {224, "node/group_share_work.cpp",
+     "an event is handled before the keys of the last one are set", "sets_count_once"},
 });
 
 }  // namespace starling::sim

@@ -89,6 +89,7 @@ const std::vector<Route> group_route_table{
      {{"id", "as it came with the work", Field::text, Field::required},
       {"end", "done, retry or reject"},
       {"output", "done: the data of an event that the group gives out", Field::value},
+      {"set", "done: shared keys and their values, which count with the checkpoint", Field::value},
       {"reason", "reject: why"},
       {"after_ms", "retry: not before then", Field::duration}},
      Answer::late},

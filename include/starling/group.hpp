@@ -52,12 +52,17 @@ enum class WorkEnd : std::uint8_t {
 };
 
 struct WorkReport {
-    std::string id;
+    std::string id{};
     WorkEnd end{};
     std::optional<Value> output{};     // done: the data of one event that is given out
     std::string reason{};              // reject: why
     std::chrono::nanoseconds after{};  // retry
     bool agreed = false;               // answer once a majority has it: nobody does it again then
+
+    // done: a map of shared keys to values, which count together with the output and the
+    // checkpoint.  At most 128 keys, with the output 32 KiB.  The next event of the subject waits
+    // until they can be read.  A key that the rules refuse makes the events dead letters.
+    Value set{};
 };
 
 struct STARLING_EXPORT WorkReported {

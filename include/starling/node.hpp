@@ -70,6 +70,7 @@ public:
     using StateHandler = std::function<void(const StateChange&)>;
     using EventHandler = std::function<void(const CloudEvent&)>;
     using WorkHandler = std::function<void(const Result<GroupWork>&)>;
+    using GroupHandler = std::function<WorkReport(const GroupWork&)>;
     using TaskHandler = std::function<void(Task&&)>;
     using ErrorHandler = std::function<void(const Error&)>;
     using StopHandler = std::function<void(const Award& award, TaskStop why)>;
@@ -218,6 +219,12 @@ public:
     // or anybody reports on later; an error ends it.
     [[nodiscard]] Result<Watch> serve_group(const GroupOptions& options, WorkHandler handler);
     [[nodiscard]] Pending<WorkReported> report(const WorkReport& report);
+
+    // Both in one: the handler returns its report, without an id.  If it throws, the events come
+    // again a little later, and are dead letters after eight attempts.  `refused` hears why the
+    // node refused this program or a report.
+    [[nodiscard]] Result<Watch> on(const GroupOptions& options, GroupHandler handler,
+                                   ErrorHandler refused = {});
 
     // Waits until a member of each group has done an event.
     [[nodiscard]] Pending<GroupsUnseen> seen_by(const SeenQuery& query) const;

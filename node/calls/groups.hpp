@@ -14,7 +14,7 @@ constexpr WorkEnd last_of(WorkEnd) {
 
 STARLING_DESCRIBE(GroupOptions, group, type, agent, out, batch, slots, since_ms, limit)
 STARLING_DESCRIBE(GroupWork, id, events, attempt)
-STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed)
+STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed, set)
 STARLING_DESCRIBE(WorkReported, counts)
 STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead)
 STARLING_DESCRIBE(GroupList, groups)

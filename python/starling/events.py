@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 from collections.abc import AsyncGenerator, Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, TypeAlias
 
-from .errors import Error, error_of
+from .errors import Error, Invalid, error_of
 from .handlers import in_thread, is_async
 from .local_node import log
 from .records import Document, shown, time_of
@@ -34,6 +35,7 @@ class Event:
     late: bool = False  # one with a later time was handled before it
     behind: bool = False  # it rests on state that this node does not have yet
     document: Document = field(default_factory=dict, compare=False)
+    _sets: dict[str, Any] | None = field(default=None, compare=False)  # while its handler runs
 
     @classmethod
     def of(cls, document: Document) -> Event:
@@ -51,6 +53,15 @@ class Event:
             bool(said("behind")),
             document,
         )
+
+    def set(self, key: str, value: Any) -> None:
+        """Sets a shared key together with the group's checkpoint and output, or not at all.
+
+        The handler of the subject's next event reads the value; this one does not yet.
+        """
+        if self._sets is None:
+            raise Invalid("event.set() is for the handler of a group", "mesh.set() writes at once")
+        self._sets[key] = copy.deepcopy(value)
 
     def __repr__(self) -> str:
         about = f" {self.subject}" if self.subject else ""

@@ -107,13 +107,17 @@ class Member:
         said = events[0].document
         follow(said.get("traceparent") or said.get("trace") or "")
         given = events if self._takes_many else events[0]
+        sets: dict[str, Any] = {}
+        for event in events:
+            event._sets = sets
         try:
             async with asyncio.timeout(self._limit):
                 if self._is_async:
                     output = await self._handler(given)
                 else:
                     output = await in_thread(self._handler, given)
-            return {"end": "done"} if output is None else {"end": "done", "output": output}
+            done: Document = {"end": "done", "set": sets} if sets else {"end": "done"}
+            return done if output is None else {**done, "output": output}
         except Retry as later:
             return {"end": "retry", "after_ms": round(later.after * 1000)}
         except Reject as never:
@@ -123,6 +127,9 @@ class Member:
             if attempt >= FAILURES_MAX:
                 return _rejected(f"{type(error).__name__}: {error}")
             return {"end": "retry", "after_ms": round(FAILED_PAUSE * 2**attempt * 1000)}
+        finally:
+            for event in events:
+                event._sets = None
 
     async def _report(self, fields: Document) -> None:
         """Until the node has it. A node that restarted meanwhile gives the events to others."""

@@ -17,6 +17,8 @@ constexpr const char* out_once = "events_come_out_once";
 constexpr const char* in_order = "events_come_in_order";
 constexpr const char* all_handled = "events_are_handled";
 constexpr const char* same_again = "replays_are_the_same";
+constexpr const char* sets_once = "sets_count_once";
+constexpr const char* tally_prefix = "tally/";
 
 constexpr std::uint64_t event_pace_stream = 0x65766e00ULL << 32U;
 constexpr std::uint64_t event_choice_stream = 0x65766e01ULL << 32U;
@@ -30,6 +32,15 @@ constexpr std::uint64_t resets_most = 4;   // of one request: who made it may tr
 std::uint64_t number_of(const CloudEvent& event) {
     const auto* number = event.data.as<std::int64_t>();
     return number == nullptr ? 0 : static_cast<std::uint64_t>(*number);
+}
+
+// A few events are counted: each of them holds up its subject for a commit.
+bool is_tallied(const CloudEvent& event) {
+    return number_of(event) % 4 == 1;
+}
+
+std::uint64_t tally_in(const Entry& entry) {
+    return static_cast<std::uint64_t>(*entry.values.front().as<std::int64_t>());
 }
 
 // What a handler makes of an event: equal events, equal outputs.
@@ -67,7 +78,7 @@ GroupLoad::GroupLoad(const LoadSetup& setup, bool are_dropped, Findings& finding
       pace_(setup, event_pace_stream) {
     if (setup.rate == 0) return;
     looks_ = setup.from;
-    for (const char* each : {events_kept, out_once, in_order, all_handled, same_again}) {
+    for (const char* each : {events_kept, out_once, in_order, all_handled, same_again, sets_once}) {
         findings_.expect(each);
     }
     Rng choice(setup.seed, reset_stream);
@@ -102,7 +113,7 @@ void GroupLoad::act(Duration now, Clients& clients) {
     asked_ = true;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         replicas_[host] = {};
-        read(host, "");
+        list_tallies(host);
     }
 }
 
@@ -153,6 +164,18 @@ void GroupLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
         if (page) on_page(host, *page);
         return;
     }
+    if (auto tallying = tallying_.extract({host, call})) {
+        const auto page = node::answer_from<EntryPage>(decoder_, body);
+        if (page) on_tally(host, std::move(tallying.mapped()), *page, now);
+        return;
+    }
+    if (listing_.erase({host, call}) > 0) {
+        const auto page = node::answer_from<EntryPage>(decoder_, body).value_or(EntryPage());
+        auto& tallies = replicas_[host].tallies.emplace_back();
+        for (const Entry& entry : page.entries) tallies[entry.key] = tally_in(entry);
+        if (!replicas_[host].whole) read(host, "");
+        return;
+    }
     if (resetting_ == CallKey{host, call}) {
         is_reset_ = node::answer_from<GroupChanged>(decoder_, body).has_value();
         return;
@@ -175,7 +198,50 @@ void GroupLoad::on_work(std::uint32_t host, const GroupWork& work, Duration now)
         report.end = WorkEnd::retry;
         report.after = 50ms;
     }
-    handled_.emplace(now + choice.between(Duration{0}, 20ms), Handled{host, report});
+    const Duration takes = choice.between(Duration{0}, 20ms);
+    if (!is_tallied(work.events.front())) {
+        handled_.emplace(now + takes, Handled{host, report});
+        return;
+    }
+    const std::string key = tally_prefix + work.events.front().subject;
+    const auto call = clients_->call(host, node::request_bytes(node::GetAsk{key, {}}));
+    if (call) tallying_[{host, *call}] = {key, report, takes};
+}
+
+void GroupLoad::on_tally(std::uint32_t host, Tallying tallying, const EntryPage& page,
+                         Duration now) {
+    const std::uint64_t tally = page.entries.empty() ? 0 : tally_in(page.entries.front());
+    tallying.report.set = Value::Map{{tallying.key, tally + 1}};
+    handled_.emplace(now + tallying.takes, Handled{host, std::move(tallying.report)});
+}
+
+void GroupLoad::list_tallies(std::uint32_t host) {
+    const auto call = clients_->call(host, node::request_bytes(node::ListAsk{tally_prefix, ""}));
+    if (call) listing_.emplace(host, *call);
+}
+
+// Commits go on while the outputs are read.
+void GroupLoad::check_tallies(std::uint32_t host, const Replica& replica, Duration now) {
+    if (replica.tallies.size() < 2) return;
+    const auto all = expected(replica);
+    auto before = replica.tallies.front();
+    auto after = replica.tallies.back();
+    std::map<std::string, std::uint64_t> outputs;
+    for (const auto& [key, tally] : before) outputs[key] = 0;
+    bool has_all = !are_dropped_ && setup_.healed_at + handled_within <= setup_.survey_at;
+    for (const CloudEvent& output : replica.outputs) {
+        const auto found = all.find(output.id);
+        has_all = has_all && found != all.end();
+        if (found == all.end() || !is_tallied(found->second.event->second)) continue;
+        ++outputs[tally_prefix + output.subject];
+    }
+    for (const auto& [key, count] : outputs) {
+        findings_.looked(sets_once);
+        if (count <= after[key] && (!has_all || before[key] <= count)) continue;
+        findings_.violated(sets_once, {now, host,
+                                       key + " is " + std::to_string(after[key]) + " beside " +
+                                           std::to_string(count) + " outputs"});
+    }
 }
 
 void GroupLoad::on_page(std::uint32_t host, const EventPage& page) {
@@ -187,7 +253,7 @@ void GroupLoad::on_page(std::uint32_t host, const EventPage& page) {
             replica.outputs.push_back(event);
     }
     replica.whole = !page.more;
-    if (page.more) read(host, page.last);
+    page.more ? read(host, page.last) : list_tallies(host);
 }
 
 void GroupLoad::on_crash(std::uint32_t host) {
@@ -196,6 +262,8 @@ void GroupLoad::on_crash(std::uint32_t host) {
         std::erase_if(waiting_, [&](const auto& each) { return each.first.first == host; });
     std::erase_if(reading_, [&](const CallKey& each) { return each.first == host; });
     std::erase_if(handled_, [&](const auto& each) { return each.second.host == host; });
+    std::erase_if(listing_, [&](const CallKey& each) { return each.first == host; });
+    std::erase_if(tallying_, [&](const auto& each) { return each.first.first == host; });
     replicas_.erase(host);
 }
 
@@ -207,6 +275,7 @@ void GroupLoad::conclude(Duration now) {
         }
         check_events(host, replica, now);
         check_outputs(host, replica, now);
+        check_tallies(host, replica, now);
     }
 }
 

@@ -12,6 +12,7 @@
 //   events_are_handled      each event that was acknowledged has an output at every node, after a
 //                           reset too, if there was time for it after the last fault
 //   replays_are_the_same    each output is made of its event as it is, bit for bit
+//   sets_count_once         a count that handlers read and set is that of their outputs
 //
 // Not thread safe.
 #pragma once
@@ -61,11 +62,19 @@ private:
         WorkReport report;
     };
 
+    // A handler that reads its count.
+    struct Tallying {
+        std::string key;
+        WorkReport report;
+        Duration takes{};
+    };
+
     // What a node shows in the end, in the order in which it came.
     struct Replica {
         bool whole = false;
         std::vector<std::pair<std::uint64_t, CloudEvent>> events;  // by number
         std::vector<CloudEvent> outputs;
+        std::vector<std::map<std::string, std::uint64_t>> tallies;  // before them, and after
     };
 
     // What was handled, and how often the group had begun anew.
@@ -81,6 +90,9 @@ private:
     void reset_group(Clients& clients);
     void read(std::uint32_t host, const std::string& after);
     void on_work(std::uint32_t host, const GroupWork& work, Duration now);
+    void on_tally(std::uint32_t host, Tallying tallying, const EntryPage& page, Duration now);
+    void list_tallies(std::uint32_t host);
+    void check_tallies(std::uint32_t host, const Replica& replica, Duration now);
     void on_page(std::uint32_t host, const EventPage& page);
     void check_events(std::uint32_t host, const Replica& replica, Duration now);
     void check_outputs(std::uint32_t host, const Replica& replica, Duration now);
@@ -105,6 +117,8 @@ private:
     std::optional<CallKey> resetting_;
     bool is_reset_ = false;  // it was told that it did
     std::set<CallKey> reading_;
+    std::map<CallKey, Tallying> tallying_;
+    std::set<CallKey> listing_;
     std::map<std::uint32_t, Replica> replicas_;
     LoadCounts counts_;
 };

@@ -10,6 +10,7 @@ starling_test(node_test
     event_keeper_test.cpp
     events_test.cpp
     group_outputs_test.cpp
+    group_sets_test.cpp
     groups_test.cpp
     history_test.cpp
     holds_test.cpp
