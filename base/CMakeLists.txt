@@ -7,6 +7,7 @@ target_sources(starling_base PRIVATE
   codec.cpp
   condition.cpp
   crypto.cpp
+  durations.cpp
   effects.cpp
   error.cpp
   hash.cpp

@@ -82,11 +82,12 @@ inline constexpr Duration recalled_within = 6s;     // a node's silent peers are
 // State
 inline constexpr std::uint64_t log_bytes = 256ULL * 1024 * 1024;  // unless a node is told otherwise
 inline constexpr std::uint64_t log_bytes_min = 1024;
-inline constexpr std::uint64_t log_volumes = 16;       // that a full log has
-inline constexpr std::uint64_t event_bytes_part = 4;   // of the log's bytes, for events
-inline constexpr Duration events_kept = 24h;           // unless their bytes are spent
-inline constexpr std::uint64_t event_volumes = 8;      // that a full log of events has
-inline constexpr std::size_t event_gaps_asked = 1024;  // origins, at a time
+inline constexpr std::uint64_t log_volumes = 16;        // that a full log has
+inline constexpr std::uint64_t event_bytes_part = 4;    // of the log's bytes, for events
+inline constexpr Duration events_kept = 24h;            // unless their bytes are spent
+inline constexpr std::uint64_t event_volumes = 8;       // that a full log of events has
+inline constexpr std::size_t event_volumes_max = 4096;  // when single events leave them
+inline constexpr std::size_t event_gaps_asked = 1024;   // origins, at a time
 inline constexpr std::size_t operations_per_batch = 256;
 inline constexpr std::size_t value_in_batch = 1024;     // a longer one stands beside it
 inline constexpr std::size_t joined_bytes = 48 * 1024;  // of writes that share a batch

@@ -12,17 +12,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::uint64_t year_ms = 366ULL * 24 * 3600 * 1000;
-
-std::optional<std::uint64_t> unit_ms(std::string_view unit) {
-    if (unit == "ms") return 1;
-    if (unit == "s") return 1000;
-    if (unit == "m") return 60'000;
-    if (unit == "h") return 3'600'000;
-    if (unit == "d") return 86'400'000;
-    return std::nullopt;
-}
-
 }  // namespace
 
 std::optional<std::uint64_t> parse_number(std::string_view text) {
@@ -31,14 +20,6 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
     if (text.empty() || error != std::errc{} || end != text.data() + text.size())
         return std::nullopt;
     return number;
-}
-
-std::optional<milliseconds> parse_duration(std::string_view text) {
-    const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-    const auto count = parse_number(text.substr(0, digits));
-    const auto unit = unit_ms(text.substr(digits));
-    if (!count || !unit || *count > year_ms / *unit) return std::nullopt;
-    return milliseconds(static_cast<std::int64_t>(*count * *unit));
 }
 
 std::optional<std::uint64_t> parse_size(std::string_view text) {

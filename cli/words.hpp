@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/characters.hpp"
+#include "base/durations.hpp"
 #include "base/nearest.hpp"
 #include <starling/error.hpp>
 
@@ -19,11 +20,9 @@ namespace starling::cli {
 
 using starling::first_broken;
 using starling::harmless;
+using starling::parse_duration;
 using starling::place_text;
 using starling::printable;
-
-// "150ms", "5s", "2m", "1h"; nothing when malformed or longer than a year.
-[[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 
 // "512K", "256M", "2G", or bytes; nothing when malformed.
 [[nodiscard]] std::optional<std::uint64_t> parse_size(std::string_view text);

@@ -20,18 +20,21 @@ struct Numbers {
     std::uint64_t event = 0;
     std::uint64_t bytes = 0;
     std::uint64_t ms = 0;
+    std::uint64_t freed = 0;
 
     void encode(Writer& out) const {
-        out.list(3);
+        out.list(freed == 0 ? 3 : 4);
         out.uint(event);
         out.uint(bytes);
         out.uint(ms);
+        if (freed != 0) out.uint(freed);
     }
 
     static bool decode(Reader& in, Numbers& out) {
         out.event = in.uint();
         out.bytes = in.uint();
         out.ms = in.uint();
+        if (in.remaining() > 0) out.freed = in.uint();
         return in.ok();
     }
 };
@@ -58,6 +61,17 @@ Bytes times_of(std::uint64_t volume, std::string_view type) {
     return bytes;
 }
 
+Bytes time_key(std::uint64_t volume, const StoredEvent& event) {
+    Bytes key = times_of(volume, event.type);
+    append(key, event_time_tail(event.time));
+    append(key, key_of(event.dot));
+    return key;
+}
+
+std::uint64_t room_of(const Bytes& record, const Bytes& time) {
+    return record.size() + time.size() + number_bytes + number_record_bytes;
+}
+
 bool is_past(std::uint64_t since_ms, Duration age, WallTime now) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(age).count();
     return age > Duration{} && wall_ms(now) > since_ms + static_cast<std::uint64_t>(ms);
@@ -75,7 +89,9 @@ EventLog::EventLog(const RecordSource& records, const Budget& budget) : budget_(
             end_ = numbers->event;
             bytes_ = numbers->bytes;
         } else {
-            volumes_.push_back({number, numbers->event, numbers->bytes, numbers->ms});
+            volumes_.push_back(
+                {number, numbers->event, numbers->bytes, numbers->ms, numbers->freed});
+            freed_ += numbers->freed;
         }
     });
     if (volumes_.empty()) volumes_.emplace_back();
@@ -85,14 +101,36 @@ void EventLog::add(const StoredEvent& event, Effects& out) {
     if (end_ == 0) out.persist(Table::event_volumes, key_of(std::uint64_t{0}), Numbers{});
     const Bytes record = encoded(event);
     out.persist(Table::events, key_of(end_), ByteView(record));
-    Bytes time = times_of(volumes_.back().number, event.type);
-    append(time, event_time_tail(event.time));
-    append(time, key_of(event.dot));
+    const Bytes time = time_key(volumes_.back().number, event);
     out.persist(Table::event_times, time, EventNumber{end_});
     ++end_;
-    bytes_ += record.size() + time.size() + number_bytes + number_record_bytes;
+    bytes_ += room_of(record, time);
     has_moved_ = true;
     types_.insert(event.type);
+}
+
+std::size_t EventLog::place_of(std::uint64_t number) const {
+    STARLING_ASSERT(number >= first());
+    const auto later = std::ranges::upper_bound(volumes_, number, {}, &Volume::first);
+    return static_cast<std::size_t>(later - volumes_.begin()) - 1;
+}
+
+EventLog::Stretch EventLog::volume_of(std::uint64_t number) const {
+    const std::size_t place = place_of(number);
+    const std::uint64_t end = place + 1 == volumes_.size() ? end_ : volumes_[place + 1].first;
+    return {volumes_[place].first, end, volumes_[place].began_ms};
+}
+
+void EventLog::drop(std::uint64_t number, const StoredEvent& event, Effects& out) {
+    Volume& volume = volumes_[place_of(number)];
+    const Bytes time = time_key(volume.number, event);
+    const std::uint64_t room = room_of(encoded(event), time);
+    volume.freed += room;
+    freed_ += room;
+    out.erase(Table::events, key_of(number));
+    out.erase(Table::event_times, time);
+    out.persist(Table::event_volumes, key_of(volume.number),
+                Numbers{volume.first, volume.bytes, volume.began_ms, volume.freed});
 }
 
 void EventLog::keep_end(Effects& out) {
@@ -103,7 +141,7 @@ void EventLog::keep_end(Effects& out) {
 void EventLog::keep_to_budget(WallTime now, Effects& out) {
     const Volume& current = volumes_.back();
     const bool is_used = current.first != end_;
-    const bool is_full = bytes_ - current.bytes > volume_bytes();
+    const bool is_full = bytes_ - current.bytes - current.freed > volume_bytes();
     const bool is_old = is_past(current.began_ms, budget_.age / limits::event_volumes, now);
     if (is_used && (is_full || is_old)) {
         volumes_.push_back({current.number + 1, end_, bytes_, wall_ms(now)});
@@ -121,7 +159,8 @@ std::uint64_t EventLog::volume_bytes() const {
 bool EventLog::is_due(WallTime now) const {
     if (volumes_.size() == 1) return false;
     return STARLING_MUTANT(170, bytes() > budget_.bytes, false) ||
-           is_past(volumes_[1].began_ms, budget_.age, now);
+           volumes_.size() > limits::event_volumes_max ||
+           is_past(volumes_[1].began_ms, std::max(budget_.age, longest_), now);
 }
 
 void EventLog::drop_oldest(Effects& out) {
@@ -130,6 +169,7 @@ void EventLog::drop_oldest(Effects& out) {
     const Volume oldest = volumes_.front();
     out.trace(Event::events_dropped, oldest.number, bytes());
     volumes_.pop_front();
+    freed_ -= oldest.freed;
     if (oldest.first < first()) out.trim(Table::events, key_of(oldest.first), key_of(first() - 1));
     out.trim(Table::event_times, key_of(oldest.number), end_of(oldest.number));
     out.erase(Table::event_volumes, key_of(oldest.number));

@@ -4,7 +4,8 @@
 //   event ──> the next number ──> Table::events                      what is new since I looked?
 //                           └──> Table::event_times, by type and time      what happened, and when?
 //
-//   records   Table::event_volumes   volume -> its first number, how long the log was then, when
+//   records   Table::event_volumes   volume -> its first number, how long the log was then, when,
+//                                              the bytes that were taken out of it
 //                                    end    -> the next number, how long the log is
 //
 // Invariants:
@@ -49,6 +50,21 @@ public:
 
     void keep_to_budget(WallTime now, Effects& out);
 
+    // Volumes stay for this time, if it is longer than the budget's.
+    void keep_for(Duration age) { longest_ = age; }
+
+    // Takes one event out.  REQUIRES: it is here.
+    void drop(std::uint64_t number, const StoredEvent& event, Effects& out);
+
+    struct Stretch {
+        std::uint64_t first = 0;
+        std::uint64_t end = 0;
+        std::uint64_t began_ms = 0;
+    };
+
+    // REQUIRES: the number is first() or higher.
+    [[nodiscard]] Stretch volume_of(std::uint64_t number) const;
+
     // From now on somebody calls drop_oldest() when the log is_due().
     void ask_first() { asks_first_ = true; }
 
@@ -73,7 +89,7 @@ public:
 
     [[nodiscard]] std::uint64_t end() const { return end_; }
 
-    [[nodiscard]] std::uint64_t bytes() const { return bytes_ - volumes_.front().bytes; }
+    [[nodiscard]] std::uint64_t bytes() const { return bytes_ - volumes_.front().bytes - freed_; }
 
     // No event that came at this time or later has a lower number.
     [[nodiscard]] std::uint64_t number_at(std::uint64_t ms) const;
@@ -94,13 +110,18 @@ private:
         std::uint64_t first = 0;     // event
         std::uint64_t bytes = 0;     // of all events that came before it, dropped ones too
         std::uint64_t began_ms = 0;  // then the one before was closed
+        std::uint64_t freed = 0;     // bytes of single events that went
     };
+
+    [[nodiscard]] std::size_t place_of(std::uint64_t number) const;
 
     Budget budget_;
     std::deque<Volume> volumes_;  // the last one is current
     std::uint64_t end_ = 0;
     std::uint64_t bytes_ = 0;  // of all events that ever came
-    bool has_moved_ = false;   // since its end was kept
+    std::uint64_t freed_ = 0;  // of all volumes that are here
+    Duration longest_{};
+    bool has_moved_ = false;  // since its end was kept
     bool asks_first_ = false;
     std::set<std::string, std::less<>> types_;
 };

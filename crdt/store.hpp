@@ -254,6 +254,13 @@ public:
     // Drops the oldest events, but for these, which move to the end of the log.
     void drop_events(std::span<const StoredEvent> kept, Effects& out);
 
+    // As in EventLog.
+    void keep_events_for(Duration age) { events_.keep_for(age); }
+
+    void drop_event(std::uint64_t number, const StoredEvent& event, Effects& out) {
+        events_.drop(number, event, out);
+    }
+
     // The next event that a group gave out.  REQUIRES: it is behind the last one of its stream.
     void take_output(const StoredEvent& event, Effects& out);
 

@@ -14,6 +14,7 @@ target_sources(starling_node PRIVATE
   event_exchange.cpp
   event_keeper.cpp
   event_service.cpp
+  event_sweeper.cpp
   event_times.cpp
   event_values.cpp
   frames.cpp
@@ -46,6 +47,7 @@ target_sources(starling_node PRIVATE
   state_service.cpp
   state_values.cpp
   strict_keys.cpp
+  survey_service.cpp
   task_contracts.cpp
   task_service.cpp
   task_values.cpp

@@ -87,6 +87,9 @@ void NodeCore::Parts::settle_groups(Moment now, Effects& out) {
         }
     };
     for (const std::string& key : state.take_group_copies()) groups.on_copy(key, turn(now, out));
+    for (const auto& [call, seen, written] : state.take_notifying()) {
+        groups.await(call, seen, written, turn(now, out));
+    }
     hear();
     for (const auto& [call, ask] : groups.act(turn(now, out))) state.on(call, ask, turn(now, out));
     hear();

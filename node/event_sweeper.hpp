@@ -44,7 +44,7 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    StandingRules& rules_;
+    const StandingRules& rules_;
     std::uint64_t version_ = 0;                   // of the policy, which the times below follow
     std::map<std::uint64_t, std::uint64_t> due_;  // by the first event of a volume: wall time in ms
     std::uint64_t looked_ = 0;                    // the first event that no pass has seen

@@ -10,7 +10,7 @@ namespace {
 // The table in the top byte keeps tags of different cores apart; then a number, and a slot.
 constexpr std::uint64_t times_tag = static_cast<std::uint64_t>(Table::event_times) << 56U;
 constexpr unsigned times_slot_bits = 8;
-constexpr std::size_t event_slots = 64;  // from this slot on; those before are for volumes
+constexpr std::size_t event_slots = 1;  // from this slot on; the first one is for all volumes
 
 std::uint64_t times_tag_of(std::uint64_t number, std::size_t slot) {
     return times_tag | number << times_slot_bits | slot;
@@ -47,8 +47,8 @@ void EventTimes::begin_next(const Turn& turn) {
         Reading reading{call, query, 0, {}, {}, {}};
         const auto [first, last] = store_.events().volumes();
         for (std::uint64_t volume = first; volume <= last; ++volume) {
-            if (reading.awaited == event_slots) break;
-            turn.out.fetch(times_tag_of(number, reading.awaited++), Table::event_times,
+            ++reading.awaited;
+            turn.out.fetch(times_tag_of(number, 0), Table::event_times,
                            crdt::event_times_begin(volume, query.type, *after),
                            crdt::event_times_end(volume, query.type));
         }

@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "node/agreed_records.hpp"
 #include "node/event_values.hpp"
+#include "node/latency.hpp"
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
 
@@ -17,7 +18,7 @@ constexpr std::uint64_t calls_of_groups = 1ULL << 60U;  // from here on no progr
 constexpr std::uint64_t group_calls = 1ULL << 61U;
 constexpr std::uint64_t work_tags = work_tag(0, 0);
 constexpr std::uint64_t feed_tag = static_cast<std::uint64_t>(Table::event_times) << 56U;
-constexpr std::uint64_t survey_tag = static_cast<std::uint64_t>(Table::event_volumes) << 56U;
+constexpr std::uint64_t finish_tags = static_cast<std::uint64_t>(Table::event_volumes) << 56U;
 constexpr std::uint32_t batch_max = 256;
 
 std::uint64_t event_number_of(const FetchedRecord& record) {
@@ -79,11 +80,6 @@ void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) 
     turn.out.answer(call, Ok{WorkReported{false}});
 }
 
-void GroupService::on(CallId call, const GroupsAsk& /*ask*/, const Turn& turn) {
-    asked_.push_back(call);
-    begin_survey(turn);
-}
-
 void GroupService::on(CallId call, const GroupFinishAsk& ask, const Turn& turn) {
     const auto place = number_in(ask.place);
     if (!place || *place == 0) {
@@ -91,13 +87,18 @@ void GroupService::on(CallId call, const GroupFinishAsk& ask, const Turn& turn) 
             call, Failed{Error{ErrorCode::invalid, "invalid",
                                "'" + ask.place + "' is no place of an event", "", Changed::no}});
     }
-    const std::uint64_t tag = survey_tag | ++last_write_;
+    const std::uint64_t tag = finish_tags | ++last_write_;
     finishing_[tag] = {call, ask};
     const Bytes key = crdt::key_of(*place - 1);
     turn.out.fetch(tag, Table::events, key, key);
 }
 
 void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
+    await(call, ask, std::nullopt, turn);
+}
+
+void GroupService::await(CallId call, const GroupSeenAsk& ask, std::optional<Written> written,
+                         const Turn& turn) {
     const auto version = detail::version_of(ask.version);
     if (!version) {
         return turn.out.answer(
@@ -105,8 +106,12 @@ void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
                                "", Changed::no}});
     }
     const crdt::Dot dot{{version->node, version->boot}, version->counter};
-    Seeing seeing{call, floor_at(dot), slot_of(ask.contents), ask.groups,
-                  turn.now.boot_time + ask.within};
+    Seeing seeing{call,
+                  floor_at(dot),
+                  slot_of(ask.contents),
+                  ask.groups,
+                  turn.now.boot_time + ask.within,
+                  std::move(written)};
     if (look(seeing, turn)) seeing_.push_back(std::move(seeing));
 }
 
@@ -117,7 +122,13 @@ bool GroupService::look(Seeing& seeing, const Turn& turn) {
         return record && record->checkpoint.has(seeing.place, UINT64_MAX);
     });
     if (!seeing.groups.empty() && turn.now.boot_time < seeing.until) return true;
-    turn.out.answer(seeing.call, Ok{GroupsUnseen{seeing.groups}});
+    if (!seeing.written) {
+        turn.out.answer(seeing.call, Ok{GroupsUnseen{seeing.groups}});
+    } else if (seeing.groups.empty()) {
+        turn.out.answer(seeing.call, Ok{*seeing.written});
+    } else {
+        turn.out.answer(seeing.call, Failed{not_seen(seeing.written->version, seeing.groups)});
+    }
     return false;
 }
 
@@ -136,7 +147,6 @@ void GroupService::take_finished(std::uint64_t tag, std::span<const FetchedRecor
 
 void GroupService::on_call_ended(CallId call) {
     for (auto& [name, share] : shares_) share.leave(call);
-    std::erase(asked_, call);
     std::erase_if(seeing_, [&](const Seeing& seeing) { return seeing.call == call; });
 }
 
@@ -250,9 +260,7 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     if (keeper_.on_fetched(tag, records, turn)) return true;
     if (tag == feed_tag) {
         take_events(records, turn.now.wall);
-    } else if (tag == survey_tag) {
-        survey_on(records, turn);
-    } else if (tag >> 56U == survey_tag >> 56U) {
+    } else if (tag >> 56U == finish_tags >> 56U) {
         take_finished(tag, records, turn);
     } else if (tag >> 56U == work_tags >> 56U) {
         take_work(tag, records, turn);
@@ -262,39 +270,11 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     return true;
 }
 
-// ------------------------------------------------------------------------------------------ survey
-
-void GroupService::begin_survey(const Turn& turn) {
-    while (!surveying_ && !asked_.empty()) {
-        const CallId call = asked_.front();
-        asked_.pop_front();
-        const crdt::EventLog& log = store_.events();
-        Asked asked{call, GroupSurvey(store_, gossip_, turn.out), log.first(), log.end()};
-        if (asked.survey.empty() || asked.next >= asked.end) {
-            turn.out.answer(call, Ok{asked.survey.list(turn.now.wall)});
-            continue;
-        }
-        turn.out.fetch(survey_tag, Table::events, crdt::key_of(asked.next),
-                       crdt::key_of(asked.end - 1));
-        surveying_.emplace(std::move(asked));
+void GroupService::measure(Metrics& metrics) const {
+    for (const auto& [name, share] : shares_) {
+        if (share.ack_counts().empty()) continue;
+        metrics.histograms.push_back(histogram_of("group_ack/" + name, share.ack_counts()));
     }
-}
-
-void GroupService::survey_on(std::span<const FetchedRecord> records, const Turn& turn) {
-    Decoder decoder;
-    for (const FetchedRecord& record : records) {
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
-        if (event) surveying_->survey.look(*event);
-        surveying_->next = event_number_of(record) + 1;
-    }
-    if (!records.empty() && surveying_->next < surveying_->end) {
-        turn.out.fetch(survey_tag, Table::events, crdt::key_of(surveying_->next),
-                       crdt::key_of(surveying_->end - 1));
-        return;
-    }
-    turn.out.answer(surveying_->call, Ok{surveying_->survey.list(turn.now.wall)});
-    surveying_.reset();
-    begin_survey(turn);
 }
 
 std::optional<BootTime> GroupService::next_deadline() const {

@@ -18,12 +18,10 @@
 #include "node/group_changes.hpp"
 #include "node/group_outputs.hpp"
 #include "node/group_share.hpp"
-#include "node/group_survey.hpp"
 #include "node/service.hpp"
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <list>
 #include <map>
 #include <optional>
@@ -37,8 +35,8 @@ namespace starling::node {
 
 class GroupService : public Service {
 public:
-    using Asks = std::tuple<GroupServeAsk, GroupReportAsk, GroupsAsk, GroupResetAsk,
-                            GroupRequeueAsk, GroupFinishAsk, GroupSeenAsk>;
+    using Asks = std::tuple<GroupServeAsk, GroupReportAsk, GroupResetAsk, GroupRequeueAsk,
+                            GroupFinishAsk, GroupSeenAsk>;
 
     explicit GroupService(const Cores& cores)
         : store_(cores.store),
@@ -51,7 +49,6 @@ public:
 
     void on(CallId call, const GroupServeAsk& ask, const Turn& turn);
     void on(CallId call, const GroupReportAsk& ask, const Turn& turn);
-    void on(CallId call, const GroupsAsk& ask, const Turn& turn);
 
     void on(CallId call, const GroupResetAsk& ask, const Turn& /*turn*/) {
         changes_.begin(call, ask);
@@ -63,6 +60,10 @@ public:
 
     void on(CallId call, const GroupFinishAsk& ask, const Turn& turn);
     void on(CallId call, const GroupSeenAsk& ask, const Turn& turn);
+
+    // The same for a publisher that the policy makes wait: it is told `written`, or not_seen.
+    void await(CallId call, const GroupSeenAsk& ask, std::optional<Written> written,
+               const Turn& turn);
 
     void on_call_ended(CallId call);
 
@@ -78,6 +79,7 @@ public:
 
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void measure(Metrics& metrics) const;
 
     // The copy of an agreed record under group_prefix changed.
     void on_copy(const std::string& key, const Turn& turn);
@@ -99,13 +101,6 @@ private:
         std::uint64_t end = 0;
     };
 
-    struct Asked {
-        CallId call;
-        GroupSurvey survey;
-        std::uint64_t next = 0;
-        std::uint64_t end = 0;
-    };
-
     // Who waits until groups have done an event.
     struct Seeing {
         CallId call;
@@ -113,6 +108,7 @@ private:
         std::uint32_t slot = 0;
         std::vector<std::string> groups;  // that have not
         BootTime until{};
+        std::optional<Written> written;
     };
 
     // False: it was answered.
@@ -121,8 +117,6 @@ private:
     void take_events(std::span<const FetchedRecord> records, WallTime now);
     void take_finished(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
     void take_work(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
-    void survey_on(std::span<const FetchedRecord> records, const Turn& turn);
-    void begin_survey(const Turn& turn);
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
@@ -135,8 +129,6 @@ private:
     std::uint64_t last_write_ = 0;
     std::uint64_t last_work_ = 0;
     std::optional<Reading> reading_;
-    std::deque<CallId> asked_;  // for a survey
-    std::optional<Asked> surveying_;
     std::map<std::uint64_t, std::pair<CallId, GroupFinishAsk>> finishing_;  // by tag
     std::list<Seeing> seeing_;
 };

@@ -7,6 +7,7 @@
 #include "node/group_sets.hpp"
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
+#include "node/state_values.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -107,6 +107,9 @@ public:
         return std::exchange(deliveries_, {});
     }
 
+    // From the publication of an event to its report here (latency.hpp); none of messages.
+    [[nodiscard]] const std::vector<std::uint64_t>& ack_counts() const { return acks_; }
+
     [[nodiscard]] bool has_work(std::uint64_t work) const { return works_.contains(work); }
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -201,6 +204,7 @@ private:
     std::vector<std::pair<std::string, WriteStep>> deliveries_;
     std::uint32_t first_slot_ = 0;  // the next one to get work: each in its turn
     BootTime acted_{};
+    std::vector<std::uint64_t> acks_;
 };
 
 }  // namespace starling::node

@@ -4,8 +4,10 @@
 #include "node/group_output.hpp"
 #include "node/group_sets.hpp"
 #include "node/group_share.hpp"
+#include "node/latency.hpp"
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
+#include "node/state_values.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -234,6 +236,7 @@ bool GroupShare::report(std::uint64_t id, const WorkReport& report, CallId call,
         for (const QueueKey& number : work.keys) {
             slot.queue.mark(number, QueuedEvent::State::reported);
             if (STARLING_MUTANT(224, !done.sets.empty(), false)) slot.queue.hold_subject(number);
+            if (!is_mail(record_->type)) count_latency(acks_, age_of(number.time, turn.now.wall));
         }
         if (broken)
             turn.out.answer(call, Failed{*broken});

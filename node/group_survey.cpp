@@ -46,7 +46,10 @@ GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effec
             [&](const GroupMember& member) { return is_there(member, gossip); }));
         for (const SlotRecord& slot : group.slots) {
             info.repeated += slot.repeated;
-            if (slot.reset == group.record.reset) info.dead += slot.dead.size();
+            if (slot.reset != group.record.reset) continue;
+            info.dead += slot.dead.size();
+            info.dropped += slot.dropped;
+            for (const DeadEvent& each : slot.dead) group.dead[each.place] = each.why;
         }
     }
 }
@@ -66,7 +69,8 @@ bool GroupSurvey::is_done(const std::string& group, const crdt::StoredEvent& eve
            is_done(found->second, slot_of(detail::unpacked(event.contents)), event);
 }
 
-void GroupSurvey::look(const crdt::StoredEvent& event) {
+bool GroupSurvey::look(const crdt::StoredEvent& event, bool is_overdue) {
+    bool is_open = false;
     std::optional<std::uint32_t> slot;
     for (auto& [name, group] : groups_) {
         if (!is_for_group(name, group.record.type, event.type)) continue;
@@ -74,18 +78,56 @@ void GroupSurvey::look(const crdt::StoredEvent& event) {
         if (is_done(group, *slot, event)) continue;
         const std::uint64_t ms = event.time.ms();
         ++group.info.lag;
+        group.info.alarm = group.info.alarm || is_overdue;
+        is_open = is_open || !is_mail(group.record.type);
         group.oldest_ms = group.oldest_ms == 0 ? ms : std::min(group.oldest_ms, ms);
         group.newest_ms = std::max(group.newest_ms, ms);
     }
+    return is_open;
+}
+
+std::uint64_t GroupSurvey::imprint() const {
+    Hasher hasher("starling/v1/groups");
+    for (const auto& [name, group] : groups_) {
+        if (group.record.type.empty() || is_mail(group.record.type)) continue;
+        hasher.add(std::string_view(name)).add(group.record.reset);
+        for (const SlotRecord& slot : group.slots) {
+            for (const Floor& place : slot.checkpoint.again) hasher.add(encoded(place));
+        }
+    }
+    return hasher.finish64();
+}
+
+bool GroupSurvey::Group::is_live(WallTime now) const {
+    constexpr std::uint64_t week_ms = 7ULL * 24 * 3600 * 1000;
+    return !record.members.empty() || changed_ms + week_ms > wall_ms(now);
+}
+
+bool GroupSurvey::needs(const crdt::StoredEvent& event, WallTime now) const {
+    return std::ranges::any_of(groups_, [&](const auto& each) {
+        const auto& [name, group] = each;
+        if (!group.is_live(now) || !is_for_group(name, group.record.type, event.type)) return false;
+        return group.dead.contains(floor_at(event.dot)) || !is_done(name, event);
+    });
+}
+
+bool GroupSurvey::has_dead() const {
+    return std::ranges::any_of(groups_, [](const auto& each) { return !each.second.dead.empty(); });
+}
+
+std::map<std::string, std::string> GroupSurvey::rejections(const crdt::StoredEvent& event) const {
+    std::map<std::string, std::string> all;
+    for (const auto& [name, group] : groups_) {
+        const auto found = group.dead.find(floor_at(event.dot));
+        if (found != group.dead.end()) all[name] = found->second;
+    }
+    return all;
 }
 
 std::vector<MissedEvents> GroupSurvey::missed(WallTime now) const {
-    constexpr std::uint64_t week_ms = 7ULL * 24 * 3600 * 1000;
     std::vector<MissedEvents> missed;
     for (const auto& [name, group] : groups_) {
-        const bool is_live =
-            !group.record.members.empty() || group.changed_ms + week_ms > wall_ms(now);
-        if (!is_live || group.info.lag == 0 || is_mail(group.record.type)) continue;
+        if (!group.is_live(now) || group.info.lag == 0 || is_mail(group.record.type)) continue;
         missed.push_back({name, group.info.lag, group.oldest_ms, group.newest_ms});
     }
     return missed;

@@ -32,7 +32,20 @@ public:
 
     [[nodiscard]] bool empty() const { return groups_.empty(); }
 
-    void look(const crdt::StoredEvent& event);
+    // Whether a group, mailboxes left out, has not done it.  Its alarm is on if it `is_overdue`.
+    bool look(const crdt::StoredEvent& event, bool is_overdue = false);
+
+    // Events that all groups had done stay done for as long as this stays the same.
+    [[nodiscard]] std::uint64_t imprint() const;
+
+    // Whether a group that had a member within a week has not done it, or keeps it as a dead letter.
+    [[nodiscard]] bool needs(const crdt::StoredEvent& event, WallTime now) const;
+
+    [[nodiscard]] bool has_dead() const;
+
+    // The groups that rejected it, and why.
+    [[nodiscard]] std::map<std::string, std::string> rejections(
+        const crdt::StoredEvent& event) const;
 
     // False for a group that is not there.
     [[nodiscard]] bool is_done(const std::string& group, const crdt::StoredEvent& event) const;
@@ -50,6 +63,9 @@ private:
         std::uint64_t changed_ms = 0;  // when its members were last written
         std::uint64_t oldest_ms = 0;   // of the events that are not done
         std::uint64_t newest_ms = 0;
+        std::map<Floor, std::string> dead;
+
+        [[nodiscard]] bool is_live(WallTime now) const;
     };
 
     [[nodiscard]] static bool is_done(const Group& group, std::uint32_t slot,

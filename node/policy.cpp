@@ -1,6 +1,9 @@
 #include "node/policy.hpp"
 
+#include "base/durations.hpp"
+#include "base/limits.hpp"
 #include "crdt/operation.hpp"
+#include "node/group_records.hpp"
 
 #include <algorithm>
 #include <array>
@@ -11,7 +14,8 @@ namespace {
 
 constexpr std::string_view own_prefix = "starling/";  // always strict
 constexpr std::size_t rules_max = 4096;
-constexpr std::size_t id_digits = 8;  // so many name a node
+constexpr std::size_t id_digits = 8;                      // so many name a node
+constexpr Duration notice_max = std::chrono::seconds{3};  // clients give up a little later
 
 tl::unexpected<Error> wrong(const std::string& field, const std::string& what) {
     return failure(ErrorCode::invalid, "policy_malformed", field + ": " + what,
@@ -42,6 +46,17 @@ std::string below(std::string place, std::string_view field) {
 
 bool has(const std::vector<std::string>& names, std::string_view name) {
     return std::ranges::find(names, name) != names.end();
+}
+
+// That of the type itself, else of log.*, lo*, ..; null: none.  The mesh's own types have none.
+template <class Rule>
+const Rule* rule_for(const std::map<std::string, Rule, std::less<>>& rules, std::string_view type) {
+    if (rules.empty() || type.starts_with(own_prefix)) return nullptr;
+    auto found = rules.find(type);
+    for (std::size_t size = type.size() + 1; found == rules.end() && size-- > 0;) {
+        found = rules.find(std::string(type.substr(0, size)) + '*');
+    }
+    return found == rules.end() ? nullptr : &found->second;
 }
 
 }  // namespace
@@ -135,10 +150,43 @@ private:
             const auto* fields = map_at(place, rules);
             if (fields == nullptr) return;
             for (const auto& [field, value] : *fields) {
-                if (field != "contract") return unknown(below(place, field));
-                policy_.governed_[what][name] = contract_at(below(place, field), value);
+                if (field == "contract") {
+                    policy_.governed_[what][name] = contract_at(below(place, field), value);
+                } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
+                    unknown(below(place, field));
+                }
             }
         }
+    }
+
+    Duration time_at(const std::string& place, const Value& value) {
+        const auto* text = value.as<std::string>();
+        const auto time = text == nullptr ? std::nullopt : parse_duration(*text);
+        if (time && time->count() > 0) return *time;
+        fault(place, R"(it is a time such as "30s", "12h" or "7d", at most a year)");
+        return {};
+    }
+
+    // False: events have no such field.
+    bool take_event_rule(const std::string& type, const std::string& field, const Value& rules) {
+        const std::string place = below("events." + type, field);
+        if (field == "keep") {
+            policy_.keeps_[type] = time_at(place, rules[field]);
+        } else if (field == "max_lag") {
+            policy_.max_lags_[type] = time_at(place, rules[field]);
+        } else if (field == "notify") {
+            const auto& groups = policy_.notices_[type].groups = names_at(place, rules[field]);
+            if (!std::ranges::all_of(groups, is_group_name))
+                fault(place, "it names consumer groups");
+        } else if (field == "within") {
+            const Duration within = policy_.notices_[type].within = time_at(place, rules[field]);
+            if (rules["notify"].is_null()) fault(place, R"(it goes with "notify")");
+            if (within > notice_max)
+                fault(place, "it is at most 3s: seen_by of a publisher waits longer");
+        } else {
+            return false;
+        }
+        return true;
     }
 
     void take_records(const Value& part) {
@@ -362,13 +410,28 @@ const std::string* Policy::contract_of(Governed what, std::string_view name) con
     }
     const auto names = governed_.find(what);
     if (names == governed_.end()) return nullptr;
-    auto found = names->second.find(name);
-    if (what != Governed::events) return found == names->second.end() ? nullptr : &found->second;
-    for (std::size_t size = name.size(); found == names->second.end(); --size) {  // log.*, lo*, ..
-        found = names->second.find(std::string(name.substr(0, size)) + '*');
-        if (size == 0) break;
-    }
+    if (what == Governed::events) return rule_for(names->second, name);
+    const auto found = names->second.find(name);
     return found == names->second.end() ? nullptr : &found->second;
+}
+
+Duration Policy::keep_of(std::string_view type) const {
+    const Duration* keep = rule_for(keeps_, type);
+    return keep == nullptr ? limits::events_kept : *keep;
+}
+
+const Duration* Policy::max_lag_of(std::string_view type) const {
+    return rule_for(max_lags_, type);
+}
+
+const Policy::Notice* Policy::notice_of(std::string_view type) const {
+    return rule_for(notices_, type);
+}
+
+std::optional<Duration> Policy::longest_keep() const {
+    std::optional<Duration> longest;
+    for (const auto& [type, keep] : keeps_) longest = std::max(longest.value_or(keep), keep);
+    return longest;
 }
 
 }  // namespace starling::node

@@ -15,6 +15,9 @@
 //   defer      whose turn it is while a condition holds: others begin no act
 //   conflicts  how concurrent values end (node/conflicts.hpp); strict keys have none
 //   contract   what values look like: of a key, an event, a task, its result (node/contracts.hpp)
+//   keep       how long events of a type stay
+//   notify     the groups for which a publisher waits, and `within` how long
+//   max_lag    how long an event may wait for a group until the group's alarm is on
 //   agents     which nodes an agent speaks from, by name or id
 //   may_apply  who changes the rules; without it everybody
 //
@@ -54,6 +57,11 @@ public:
         [[nodiscard]] bool binds(std::string_view agent) const;
     };
 
+    struct Notice {
+        std::vector<std::string> groups{};
+        Duration within = std::chrono::seconds{1};
+    };
+
     Policy() = default;
 
     // policy_malformed names the field that is wrong, or that this version does not know.
@@ -78,6 +86,14 @@ public:
 
     // What values of this name must look like, such as "customer/2"; null: anything goes.
     [[nodiscard]] const std::string* contract_of(Governed what, std::string_view name) const;
+
+    // Of a type of events.  Its own rule counts, else that of the longest pattern such as log.*.
+    [[nodiscard]] Duration keep_of(std::string_view type) const;
+    [[nodiscard]] const Duration* max_lag_of(std::string_view type) const;
+    [[nodiscard]] const Notice* notice_of(std::string_view type) const;
+
+    // Nothing: no type has a time of its own.
+    [[nodiscard]] std::optional<Duration> longest_keep() const;
 
     // All that it names, each with its place in the document.
     [[nodiscard]] const std::map<std::string, std::string>& contracts() const { return contracts_; }
@@ -111,6 +127,9 @@ private:
     // Names of contracts, by what is governed and its name; of records they stand in records_.
     std::map<Governed, std::map<std::string, std::string, std::less<>>> governed_;
     std::map<std::string, std::string> contracts_;
+    std::map<std::string, Duration, std::less<>> keeps_;  // these by type or pattern
+    std::map<std::string, Duration, std::less<>> max_lags_;
+    std::map<std::string, Notice, std::less<>> notices_;
 };
 
 }  // namespace starling::node

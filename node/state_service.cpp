@@ -131,21 +131,37 @@ void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation
                                .trace = options.trace,
                                .idempotency_key = options.id,
                                .copies = std::max<std::uint64_t>(1, options.copies)};
+    auto seen = notice_of(operations);
     const auto written =
         store_.write(std::move(operations), info, turn.neighbours, turn.now, turn.out);
     if (!call) return;
     if (!written) return turn.out.answer(*call, Failed{written.error()});
-    std::string version = agreed.empty() ? version_text(*written) : agreed;
+    Waiting writer{*call, agreed.empty() ? version_text(*written) : agreed, info.copies,
+                   turn.now.boot_time + options.within, std::move(seen)};
     // A write that was repeated here, but made on another node, is on two.
     const bool is_own = written->origin == store_.origin();
     if (STARLING_MUTANT(65, info.copies == 1 || !is_own, true)) {
-        const auto copies = static_cast<std::uint32_t>(
-            std::min<std::uint64_t>(info.copies, is_own || info.copies == 1 ? info.copies : 2));
-        turn.out.answer(*call, Ok{Written{std::move(version), copies}});
-        return;
+        return tell_written(writer, is_own ? info.copies : std::min<std::uint64_t>(info.copies, 2),
+                            turn);
     }
-    waiting_.emplace(written->counter, Waiting{*call, std::move(version), info.copies,
-                                               turn.now.boot_time + options.within});
+    waiting_.emplace(written->counter, std::move(writer));
+}
+
+// The version of a write names its last operation.
+std::optional<GroupSeenAsk> StateService::notice_of(
+    const std::vector<crdt::Operation>& operations) const {
+    if (operations.empty() || operations.back().type != crdt::Type::event) return std::nullopt;
+    const Policy::Notice* notice = rules_.policy().notice_of(operations.back().key);
+    if (notice == nullptr) return std::nullopt;
+    return GroupSeenAsk{
+        notice->groups, detail::unpacked(operations.back().value), {}, notice->within};
+}
+
+void StateService::tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn) {
+    Written written{writer.version, static_cast<std::uint32_t>(copies)};
+    if (!writer.seen) return turn.out.answer(writer.call, Ok{std::move(written)});
+    notifying_.push_back({writer.call, *writer.seen, std::move(written)});
+    notifying_.back().seen.version = writer.version;
 }
 
 void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
@@ -375,10 +391,9 @@ void StateService::tell_current(const Turn& turn) {
 
 void StateService::tell_copies(const Turn& turn) {
     for (const crdt::CopiesReached& reached : store_.take_copies()) {
-        const auto copies = static_cast<std::uint32_t>(reached.copies);
         const auto [first, last] = waiting_.equal_range(reached.counter);
         for (auto it = first; it != last; ++it) {
-            turn.out.answer(it->second.call, Ok{Written{it->second.version, copies}});
+            tell_written(it->second, reached.copies, turn);
         }
         waiting_.erase(first, last);
     }

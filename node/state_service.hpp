@@ -17,6 +17,7 @@
 
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
+#include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
 #include "node/service.hpp"
 #include "node/standing_rules.hpp"
@@ -67,6 +68,15 @@ public:
         return std::exchange(group_copies_, {});
     }
 
+    // A publisher whose event is durable, and that the policy makes wait for groups.
+    struct Notifying {
+        CallId call;
+        GroupSeenAsk seen;
+        Written written;
+    };
+
+    [[nodiscard]] std::vector<Notifying> take_notifying() { return std::exchange(notifying_, {}); }
+
     // How long ago all whom this node observes last showed equal state roots; nothing until this
     // node has caught up with its mesh.
     [[nodiscard]] std::optional<Duration> as_of(BootTime now) const;
@@ -87,6 +97,7 @@ private:
         std::string version;
         std::uint64_t wanted = 0;
         BootTime deadline{};
+        std::optional<GroupSeenAsk> seen;
     };
 
     // The rules as this node has them.
@@ -110,6 +121,9 @@ private:
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
                const WriteOptions& options, const std::string& version, const Turn& turn);
+    [[nodiscard]] std::optional<GroupSeenAsk> notice_of(
+        const std::vector<crdt::Operation>& operations) const;
+    void tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn);
     void write_agreed(AgreedCopy copy, const Turn& turn);
     void tell_changes(const Turn& turn);
     // Gives the key as readers see it, if the rules made something else of concurrent values.
@@ -133,6 +147,7 @@ private:
     std::multimap<std::uint64_t, Waiting>
         waiting_;  // by counter of the write, which may be repeated
     std::vector<std::string> group_copies_;
+    std::vector<Notifying> notifying_;
     std::vector<std::uint64_t> staleness_ = std::vector<std::uint64_t>(16);
     std::uint64_t changes_ = 0;
     std::uint64_t conflicts_settled_ = 0;

@@ -261,6 +261,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {224, "node/group_share_work.cpp",
      "an event is handled before the keys of the last one are set", "sets_count_once"},
+    {225, "node/event_sweeper.cpp", "an event goes at its time although a group needs it",
+     "node_test"},
 });
 
 }  // namespace starling::sim

@@ -29,7 +29,22 @@ std::string groups_text(const Value& list) {
 Result<Exit> group_ls(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    return print(client->get("/v1/groups"), terminal, groups_text);
+    const auto groups = client->get("/v1/groups");
+    auto exit = print(groups, terminal, groups_text);
+    if (!exit) return exit;
+    for (const Value& group : list_at(*groups, "items")) {
+        const std::string name = printable(text_at(group, "group"));
+        if (const auto dropped = number_at(group, "dropped"); dropped > 0) {
+            terminal.note(fmt::format(
+                "{} rejected {} older events, too: starling group reset has it handle them again",
+                name, dropped));
+        }
+        if (!flag_at(group, "alarm")) continue;
+        terminal.note(fmt::format(
+            "alarm: events of {} wait for longer than max_lag: start more members", name));
+        if (call.has("check")) exit = Exit::failed;
+    }
+    return exit;
 }
 
 // How many events would be handled again.
@@ -83,9 +98,10 @@ const std::vector<Command> group_table{
     {.name = "group ls",
      .group = "events",
      .summary = "consumer groups, and how far each is",
+     .options = {{"check", "", "exit code 1 if events wait for longer than max_lag of the policy"}},
      .examples = {"starling group ls", "starling group ls --json | jq '.items[].lag'"},
      .notes = "LAG: events that are not done; REPEATED: those that may have been handled twice; "
-              "DEAD: rejected ones, which starling dead requeue GROUP --all tries again.",
+              "DEAD: rejected ones, which starling dead ls shows.",
      .run = group_ls},
     {.name = "group reset",
      .group = "events",

@@ -121,12 +121,12 @@ Result<Exit> diff(const Invocation& call, Terminal& terminal) {
 
 constexpr std::string_view policy_notes =
     "{\"records\": {\"stock/\": {\"strict\": true}}} makes every key under stock/ strict: it has "
-    "one "
-    "history, on which a majority of the voters agrees. Other keys are shared: each node writes "
-    "them "
-    "at once, cut off or not. The longest prefix counts, and a prefix changes its kind only while "
-    "it "
-    "is empty. \"contract\": \"order/2\" says what values look like: starling help contract push.";
+    "one history, on which a majority of the voters agrees. Other keys are shared: each node "
+    "writes them at once, cut off or not. The longest prefix counts, and a prefix changes its kind "
+    "only while it is empty. A prefix may have \"owners\", \"defer\", a \"contract\" (starling "
+    "help contract push) and \"conflicts\": {\"merge\": latest, max, min, union or owner}. A type "
+    "under \"events\" may have \"contract\", \"keep\", \"notify\" and \"max_lag\". docs/POLICY.md "
+    "explains each field.";
 
 const std::vector<Command> policy_table{
     {.name = "apply",

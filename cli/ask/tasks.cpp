@@ -141,6 +141,29 @@ std::uint64_t now_ms() {
     return static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
 }
 
+Result<Value::List> all_dead_events(const HttpClient& client) {
+    return all_pages(
+        client,
+        [](const std::string& after) {
+            return "/v1/dead-events" + query_of({{"after", after}});
+        },
+        [](const Value& page) { return text_at(page, "last"); });
+}
+
+// Tasks, and below them the events that groups rejected.
+std::string listing_text(const Value& listing) {
+    const auto& tasks = list_at(listing, "items");
+    const auto& events = list_at(listing, "events");
+    if (events.empty()) return tasks_text(tasks, now_ms());
+    std::vector<std::vector<std::string>> rows{{"GROUP", "TYPE", "SUBJECT", "REASON"}};
+    for (auto each = events.rbegin(); each != events.rend(); ++each) {
+        const Value& event = at(*each, "event");
+        rows.push_back({printable(text_at(*each, "group")), printable(text_at(event, "type")),
+                        printable(text_at(event, "subject")), printable(text_at(*each, "reason"))});
+    }
+    return (tasks.empty() ? "" : tasks_text(tasks, now_ms()) + '\n') + table_text(rows);
+}
+
 Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string& path) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -152,9 +175,15 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
         std::erase_if(*items, [&](const Value& task) { return text_at(task, "skill") != skill; });
     }
     if (partial) terminal.note("some custodians did not answer: tasks may be missing");
-    return print_named(
-        *client, Value(Value::Map{{"items", *items}, {"partial", partial}}), terminal,
-        [](const Value& page) { return tasks_text(list_at(page, "items"), now_ms()); });
+    Value::Map listing{{"items", std::move(*items)}, {"partial", partial}};
+    if (path == dead_path && skill.empty()) {
+        auto events = all_dead_events(*client);
+        // A node of an earlier release has no such route, and no groups.
+        if (!events && events.error().code != ErrorCode::not_found)
+            return tl::unexpected(events.error());
+        if (events && !events->empty()) listing["events"] = std::move(*events);
+    }
+    return print_named(*client, Value(std::move(listing)), terminal, listing_text);
 }
 
 // The id that begins with this word; what is no beginning of an id is left to the node.
@@ -297,9 +326,11 @@ const std::vector<Command> task_table{
      .run = cancel},
     {.name = "dead ls",
      .group = "work",
-     .summary = "tasks that were given up, the newest first",
+     .summary = "tasks and events that were given up, the newest first",
      .options = {skill_option},
      .examples = {"starling dead ls", "starling dead ls -o name"},
+     .notes = "With --json the events stand under `events`, with their data. starling dead requeue "
+              "GROUP --all tries them again.",
      .run = dead_ls},
     {.name = "dead show",
      .group = "work",

@@ -5,6 +5,7 @@
 #include "cli/show/documents.hpp"
 #include "cli/show/events.hpp"
 #include "cli/words.hpp"
+#include "node/calls/groups.hpp"
 
 #include <chrono>
 #include <deque>
@@ -17,14 +18,6 @@ namespace {
 constexpr std::uint64_t events_page_max = 1000;
 constexpr std::uint32_t stream_page = 64;
 constexpr auto stream_wait = std::chrono::seconds{20};  // then the client may be gone
-
-Error not_seen(const Published& event, const std::vector<std::string>& groups) {
-    std::string names;
-    for (const std::string& group : groups) names += (names.empty() ? "" : ", ") + group;
-    return {ErrorCode::unknown, "not_seen",
-            "event " + event.id + " was published, but these have not handled it yet: " + names,
-            "they get it when they come to it: starling group ls", Changed::yes};
-}
 
 void publish_event(Node& node, const HttpRequest& request, const Exchange& exchange) {
     if (is_cloud_event(request)) {
@@ -63,7 +56,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
             node.seen_by(seen).then([published, exchange](const Result<GroupsUnseen>& unseen) {
                 if (!unseen) return exchange.fail(unseen.error());
                 if (unseen->groups.empty()) return exchange.reply(Value(document_of(*published)));
-                exchange.fail(not_seen(*published, unseen->groups));
+                exchange.fail(node::not_seen(published->id, unseen->groups));
             });
         });
 }

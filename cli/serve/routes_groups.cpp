@@ -52,6 +52,21 @@ void list_groups(Node& node, const HttpRequest& /*request*/, const Exchange& exc
     });
 }
 
+void list_dead_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string after = in.text("after");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.dead_events(after), exchange, [](const RejectedPage& page) {
+        Value::List items;
+        for (const RejectedEvent& each : page.events) {
+            items.emplace_back(Value::Map{{"group", each.group},
+                                          {"reason", text_or_null(each.reason)},
+                                          {"event", envelope_of(each.event)}});
+        }
+        return Value::Map{{"items", std::move(items)}, {"last", page.last}, {"more", page.more}};
+    });
+}
+
 void reset_group(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     static_cast<void>(in.required("from"));
@@ -70,6 +85,12 @@ void requeue_events(Node& node, const HttpRequest& request, const Exchange& exch
 
 const std::vector<Route> group_route_table{
     {"GET", "/v1/groups", "how far every consumer group is", list_groups, {}, Answer::late},
+    {"GET",
+     "/v1/dead-events",
+     "events that groups rejected, a page at a time",
+     list_dead_events,
+     {{"after", "events behind this `last`"}},
+     Answer::late},
     {"GET",
      "/v1/groups/{group}/serve",
      "makes the client a member of a consumer group: events that it is to handle",

@@ -29,10 +29,15 @@ void metrics(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const auto names = in.flag("old", true) ? MetricNames::all : MetricNames::current;
     if (const auto error = in.error()) return exchange.fail(*error);
-    node.metrics().then([exchange, names](Result<Metrics> result) {
+    node.metrics().then([&node, exchange, names](Result<Metrics> result) {
         if (!result) return exchange.fail(result.error());
-        exchange.reply(
-            {200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(*result, names), {}});
+        node.groups().then(
+            [exchange, text = metrics_text(*result, names)](const Result<GroupList>& groups) {
+                exchange.reply({200,
+                                "text/plain; version=0.0.4; charset=utf-8",
+                                groups ? text + metrics_text(*groups) : text,
+                                {}});
+            });
     });
 }
 

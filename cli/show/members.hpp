@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cli/show/documents.hpp"
+#include <starling/group.hpp>
 #include <starling/status.hpp>
 #include <starling/value.hpp>
 
@@ -18,6 +19,7 @@ enum class MetricNames : std::uint8_t { current, all };
 
 // The Prometheus text format, version 0.0.4, every name beginning with starling_.
 [[nodiscard]] std::string metrics_text(const Metrics& metrics, MetricNames names);
+[[nodiscard]] std::string metrics_text(const GroupList& list);
 
 // For people, from the documents above (the command line gets them over HTTP).
 [[nodiscard]] std::string status_text(const Value& status);

@@ -5,11 +5,13 @@
 //
 // Each has a line below that says what it is.
 #include "cli/show/members.hpp"
+#include "cli/words.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <utility>
 
 namespace starling::cli {
@@ -28,6 +30,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"frames_received", "Frames from other nodes."},
     {"frames_refused", "Frames that could not be read or were not allowed."},
     {"frames_sent", "Frames to other nodes."},
+    {"group_ack", "From the publication of an event until a member at this node has handled it."},
     {"heartbeat_deviation_ns", "How much the round trips of heartbeats differ."},
     {"heartbeat_round_trip_ns", "The typical round trip of a heartbeat."},
     {"journal_batches", "Batches that the journal got."},
@@ -122,17 +125,37 @@ void add_metric(std::string& out, const Metric& metric, std::string_view type, s
     out += fmt::format("starling_{} {}\n", old, metric.value);
 }
 
-void add_histogram(std::string& out, const Histogram& histogram) {
-    begin_family(out, histogram.name + "_seconds", meaning_of(histogram.name), "histogram");
-    std::uint64_t total = 0;
-    for (std::size_t i = 0; i < histogram.counts.size(); ++i) {
-        total += histogram.counts[i];
-        const bool bounded = i < histogram.bounds.size();
-        out += fmt::format("starling_{}_seconds_bucket{{le=\"{}\"}} {}\n", histogram.name,
-                           bounded ? seconds_text(histogram.bounds[i]) : "+Inf", total);
+std::string group_label(std::string_view group) {
+    std::string label = "group=\"";
+    for (const char each : printable(group)) {
+        if (each == '"' || each == '\\') label += '\\';
+        label += each;
     }
-    out += fmt::format("starling_{0}_seconds_sum {1}\nstarling_{0}_seconds_count {2}\n",
-                       histogram.name, seconds_text(histogram.sum), total);
+    return label + '"';
+}
+
+// Those of groups are called FAMILY/GROUP, and follow each other.
+void add_histograms(std::string& out, const std::vector<Histogram>& histograms) {
+    std::string last;
+    for (const Histogram& histogram : histograms) {
+        const std::size_t slash = histogram.name.find('/');
+        const std::string name = histogram.name.substr(0, slash);
+        const std::string label =
+            slash == std::string::npos ? "" : group_label(histogram.name.substr(slash + 1));
+        if (std::exchange(last, name) != name)
+            begin_family(out, name + "_seconds", meaning_of(name), "histogram");
+        std::uint64_t total = 0;
+        for (std::size_t i = 0; i < histogram.counts.size(); ++i) {
+            total += histogram.counts[i];
+            const bool bounded = i < histogram.bounds.size();
+            out += fmt::format("starling_{}_seconds_bucket{{{}le=\"{}\"}} {}\n", name,
+                               label.empty() ? "" : label + ',',
+                               bounded ? seconds_text(histogram.bounds[i]) : "+Inf", total);
+        }
+        out += fmt::format("starling_{0}_seconds_sum{1} {2}\nstarling_{0}_seconds_count{1} {3}\n",
+                           name, label.empty() ? "" : '{' + label + '}',
+                           seconds_text(histogram.sum), total);
+    }
 }
 
 // Trace events are named folder.verb; a metric's name has no dots.
@@ -157,7 +180,30 @@ std::string metrics_text(const Metrics& metrics, MetricNames names) {
         // Of a disk that does not know its size.
         if (gauge.value != UINT64_MAX) add_metric(out, gauge, "gauge", "", names);
     }
-    for (const Histogram& histogram : metrics.histograms) add_histogram(out, histogram);
+    add_histograms(out, metrics.histograms);
+    return out;
+}
+
+std::string metrics_text(const GroupList& list) {
+    std::string out;
+    const auto add = [&](std::string_view name, std::string_view help, const auto& value) {
+        if (list.groups.empty()) return;
+        begin_family(out, name, help, name.ends_with("_total") ? "counter" : "gauge");
+        for (const GroupInfo& each : list.groups) {
+            out += fmt::format("starling_{}{{{}}} {}\n", name, group_label(each.group),
+                               std::invoke(value, each));
+        }
+    };
+    add("group_lag", "Events that the group has not done.", &GroupInfo::lag);
+    add("group_lag_seconds", "Age of the oldest of them.", [](const GroupInfo& group) {
+        return seconds_text(group.oldest.value_or(std::chrono::nanoseconds{}));
+    });
+    add("group_alarm", "1 while an event waits for longer than max_lag of the policy.",
+        [](const GroupInfo& group) { return group.alarm ? 1 : 0; });
+    add("group_members", "Programs that handle events of the group.", &GroupInfo::members);
+    add("group_dead", "Events that the group rejected.",
+        [](const GroupInfo& group) { return group.dead + group.dropped; });
+    add("group_repeated_total", "Events that may have been handled twice.", &GroupInfo::repeated);
     return out;
 }
 

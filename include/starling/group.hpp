@@ -77,6 +77,21 @@ struct GroupInfo {
     std::uint32_t members = 0;
     std::uint64_t repeated = 0;  // events that may have been handled twice
     std::uint64_t dead = 0;      // rejected ones
+    std::uint64_t dropped = 0;   // older rejected ones, which a reset alone brings back
+    bool alarm = false;          // an event has waited for longer than `max_lag` of the policy
+};
+
+// An event that a group gave up.
+struct RejectedEvent {
+    std::string group;
+    std::string reason;  // empty: it is kept for the latest ones alone
+    CloudEvent event;
+};
+
+struct STARLING_EXPORT RejectedPage {
+    std::vector<RejectedEvent> events;  // in the order in which they came to this node
+    std::string last;                   // ask again with it as `after`
+    bool more = false;
 };
 
 struct STARLING_EXPORT GroupList {

@@ -203,7 +203,8 @@ public:
     // ---- events: event.hpp
 
     // Answered once the event is durable on two nodes, if the mesh has as many.  Error
-    // copies_missing: it is kept here, and spreads once the others are back.
+    // copies_missing: it is kept here, and spreads once the others are back.  It also waits for the
+    // groups that the policy names under `notify`.
     [[nodiscard]] Pending<Published> publish(const Publication& event,
                                              const WriteOptions& options = {});
 
@@ -236,6 +237,9 @@ public:
     // 1970.  What it gives out then is new, too.  Error group_missing.
     [[nodiscard]] Pending<GroupChanged> reset_group(const std::string& group,
                                                     std::uint64_t since_ms);
+
+    // Returns the dead letters of all groups that this node still has, behind RejectedPage::last.
+    [[nodiscard]] Pending<RejectedPage> dead_events(const std::string& after = {}) const;
 
     // Has a group handle its rejected events again.  Error group_missing.
     [[nodiscard]] Pending<GroupChanged> requeue_events(const std::string& group);

@@ -16,7 +16,9 @@ STARLING_DESCRIBE(GroupOptions, group, type, agent, out, batch, slots, since_ms,
 STARLING_DESCRIBE(GroupWork, id, events, attempt)
 STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed, set)
 STARLING_DESCRIBE(WorkReported, counts)
-STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead)
+STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead, dropped, alarm)
+STARLING_DESCRIBE(RejectedEvent, group, reason, event)
+STARLING_DESCRIBE(RejectedPage, events, last, more)
 STARLING_DESCRIBE(GroupList, groups)
 STARLING_DESCRIBE(GroupsUnseen, groups)
 STARLING_DESCRIBE(GroupChanged, events)
@@ -99,5 +101,24 @@ struct GroupsAsk {
 
     STARLING_NO_FIELDS
 };
+
+// Answered with a RejectedPage.
+struct DeadEventsAsk {
+    static constexpr Call call{166, Effect::none};
+    using Answer = RejectedPage;
+
+    std::string after;
+
+    STARLING_FIELDS(after)
+};
+
+// Of an event that was published, and that these groups have not handled in time.
+[[nodiscard]] inline Error not_seen(const std::string& id, const std::vector<std::string>& groups) {
+    std::string names;
+    for (const std::string& group : groups) names += (names.empty() ? "" : ", ") + group;
+    return {ErrorCode::unknown, "not_seen",
+            "event " + id + " was published, but these have not handled it yet: " + names,
+            "they get it when they come to it: starling group ls", Changed::yes};
+}
 
 }  // namespace starling::node

@@ -73,6 +73,10 @@ Pending<GroupChanged> Node::reset_group(const std::string& group, std::uint64_t 
     return inside_->ask(node::GroupResetAsk{group, since_ms});
 }
 
+Pending<RejectedPage> Node::dead_events(const std::string& after) const {
+    return inside_->ask(node::DeadEventsAsk{after});
+}
+
 Pending<GroupChanged> Node::requeue_events(const std::string& group) {
     return inside_->ask(node::GroupRequeueAsk{group});
 }

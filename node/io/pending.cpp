@@ -129,6 +129,7 @@ template class Pending<Published>;
 template class Pending<EventPage>;
 template class Pending<WorkReported>;
 template class Pending<GroupList>;
+template class Pending<RejectedPage>;
 template class Pending<GroupChanged>;
 template class Pending<GroupsUnseen>;
 

@@ -23,6 +23,7 @@ void use_all_events(starling::Node& node) {
     static_cast<void>(node.serve_group({.group = "group", .type = "type"}, {}));
     use(node.report({.id = "id", .end = starling::WorkEnd::done}));
     use(node.groups());
+    use(node.dead_events());
     static_cast<void>(node.on({.group = "group", .type = "type"}, {}));
     use(node.reset_group("group", 0));
     use(node.requeue_events("group"));

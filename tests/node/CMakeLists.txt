@@ -8,6 +8,7 @@ starling_test(node_test
     core_test.cpp
     envelope_test.cpp
     event_keeper_test.cpp
+    event_rules_test.cpp
     events_test.cpp
     group_outputs_test.cpp
     group_sets_test.cpp

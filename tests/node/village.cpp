@@ -158,6 +158,13 @@ void Village::kill(std::size_t index) {
     }
 }
 
+void Village::skip(Duration time) {
+    run(std::chrono::milliseconds{50});
+    now_.boot_time += time;
+    now_.wall += time;
+    run(std::chrono::milliseconds{200});
+}
+
 void Village::run(Duration time) {
     const BootTime end = now_.boot_time + time;
     while (now_.boot_time < end) step();

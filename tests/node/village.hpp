@@ -41,6 +41,8 @@ public:
 
     // Lets time pass in steps of a millisecond.
     void run(Duration time);
+    // Lets it pass at once, as on machines that sleep, and then a little more.
+    void skip(Duration time);
     // Until `done`, at most `limit`; whether it came true.
     bool run_until(const std::function<bool()>& done, Duration limit = std::chrono::seconds{20});
 
