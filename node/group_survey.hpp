@@ -38,7 +38,7 @@ public:
     // Events that all groups had done stay done for as long as this stays the same.
     [[nodiscard]] std::uint64_t imprint() const;
 
-    // Whether a group that had a member within a week has not done it, or keeps it as a dead letter.
+    // Whether a group that had a member within a week has not done it, or rejected it.
     [[nodiscard]] bool needs(const crdt::StoredEvent& event, WallTime now) const;
 
     [[nodiscard]] bool has_dead() const;

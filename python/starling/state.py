@@ -97,9 +97,10 @@ class State(Session):
 
         No change by another agent of this node is lost: `change` is called again with its value.
         If it returns an equal value, nothing is written. An update with an `id` happens once within
-        an hour, however often it is called. Two nodes can update a key at the same time; then one
-        of them wins, unless the key is strict: then `change` is called again, too, and whoever lost
-        three times goes first. Where many agents change one key, `patch` is much quicker.
+        an hour, however often it is called. Two nodes can update a key at the same time; then
+        different fields are both kept, and of the same field one value wins. Of a strict key
+        `change` is called again instead, and whoever lost three times goes first.
+        Where many agents change one key, `patch` is much quicker.
         """
         began = time.monotonic()
         losses = 0

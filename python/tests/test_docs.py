@@ -16,7 +16,7 @@ from dev_mesh import PATIENCE, DevMesh
 import starling
 
 ROOT = Path(__file__).parents[2]
-PAGES = ("docs/PYTHON.md", "docs/HTTP.md", "docs/MCP.md", "python/README.md")
+PAGES = ("docs/PYTHON.md", "docs/HTTP.md", "docs/MCP.md", "docs/POLICY.md", "python/README.md")
 BLOCKS = [
     pytest.param(kind, text, id=f"{page}:{kind}{number}")
     for page in PAGES

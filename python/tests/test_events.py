@@ -182,3 +182,22 @@ def test_the_blocking_twin_publishes_and_listens(dev: DevMesh) -> None:
         for event in mesh.events("sync.c", since="start"):
             assert event.data == 2
             break
+
+
+async def test_keys_of_an_attempt_that_fails_are_not_set(dev: DevMesh) -> None:
+    handled: list[starling.Event] = []
+    async with starling.connect("ann") as mesh:
+
+        @mesh.on("tally.a", group="tally")
+        async def count(event: starling.Event) -> None:
+            event.set("tally/a", ((await mesh.get("tally/a")).value or 0) + 1)
+            handled.append(event)
+            if event.attempt == 1:
+                raise starling.Retry(after=0)
+
+        await mesh.ready()
+        await asyncio.gather(*(mesh.publish("tally.a") for _ in range(9)))
+        await mesh.publish("tally.a", seen_by=["tally"], within=30)
+        assert (await mesh.get("tally/a")).value == 10
+        with pytest.raises(starling.Invalid):
+            handled[0].set("tally/a", 0)

@@ -79,5 +79,26 @@ TEST_CASE("a handler that throws leaves the thread its other nodes", "[api][thro
     CHECK(bob.node.status().wait());  // and it may wait again
 }
 
+TEST_CASE("a member of a group whose handler threw gets the event again", "[api][throwing]") {
+    Worker worker;
+    Node& node = worker.node;
+    std::string refused;
+    const auto member = node.on(
+        {.group = "team", .type = "raw", .out = "done", .since_ms = 0},
+        [](const GroupWork& work) -> WorkReport {
+            if (work.events.at(0).data == Value("long"))
+                return {.output = std::string(40'000, 'x')};
+            if (work.attempt == 1) throw std::runtime_error("once");
+            return {.set = Value::Map{{"attempt", work.attempt}}};
+        },
+        [&](const Error& error) { refused = error.name; });
+    REQUIRE(node.publish({.type = "raw"}).wait());
+    REQUIRE(node.publish({.type = "raw", .data = "long"}).wait());
+    CHECK(worker.thrown() == "once");
+    while (node.dead_events().wait()->events.empty()) node.poll(10ms);
+    CHECK(refused == "value_too_long");
+    CHECK(node.get("attempt").wait()->entries.at(0).value() == Value(2));
+}
+
 }  // namespace
 }  // namespace starling::throwing_test

@@ -130,6 +130,10 @@ def run_on(place):
         done = [event["data"]["of"] for event in listed(place, "r.done", "--from", "start")]
         assert done == [ids[0], ids[2]], (done, ids)
         assert group(place, "r")["dead"] == 1
+        (dead,) = place.json("dead", "ls")["events"]
+        assert (dead["group"], dead["event"]["data"]) == ("r", "bad"), dead
+        assert dead["reason"] in place.run("dead", "ls").stdout
+        assert 'starling_group_ack_seconds_count{group="r"} 3\n' in place.run("metrics").stdout
         assert "r.raw" in place.run("group", "ls").stdout
         assert place.json("group", "reset", "r", "--to", "start", "--dry-run")["events"] == 3
         place.json("group", "reset", "r", "--to", "start")
@@ -142,10 +146,22 @@ def run_on(place):
         runner.wait(PATIENCE)
 
 
+def alarm(place):
+    """The group of run_on has no member any more."""
+    assert place.run("group", "ls", "--check").returncode == 0
+    rules = {"events": {"r.raw": {"max_lag": "1ms", "notify": ["r"], "within": "50ms"}}}
+    subprocess.run(place.words("apply"), env=place.env, input=json.dumps(rules), text=True,
+                   check=True)
+    place.refused(4, "not_seen", "event", "publish", "r.raw", "late")
+    checked = place.run("group", "ls", "--check")
+    assert checked.returncode == 1 and "max_lag" in checked.stderr, checked
+    assert 'starling_group_alarm{group="r"} 1\n' in place.run("metrics").stdout
+
+
 def main():
     started = time.monotonic()
     with Place() as place:
-        for part in (publish_and_tail, cloud_events, stream, run_on, over_a_restart):
+        for part in (publish_and_tail, cloud_events, stream, run_on, alarm, over_a_restart):
             part(place)
             print(f"{part.__name__:16} {time.monotonic() - started:6.2f} s", flush=True)
 
