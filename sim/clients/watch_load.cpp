@@ -77,9 +77,10 @@ void WatchLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
         if (record->phase == starling::Phase::current) paint(picture, std::move(record->entry));
         if (record->phase == starling::Phase::change) {
             const auto listing = listings_.find(host);
-            const bool is_strict = record->entry.type == KeyType::strict;
-            if (is_strict && listing != listings_.end()) {
-                listing->second.later.insert(record->entry.key);
+            const bool is_agreed =
+                record->entry.type == KeyType::strict || record->entry.reason.starts_with("group ");
+            if (is_agreed && listing != listings_.end()) {
+                listing->second.later.emplace(record->entry.key, record->entry.type);
             }
             change(picture, std::move(*record));
         }
@@ -135,9 +136,9 @@ void WatchLoad::compare(std::uint32_t host, const Watch& watch, const Listing& l
     findings_.looked(watches_miss_nothing);
     Picture shown = watch.picture;
     Picture listed = listing.picture;
-    for (const std::string& key : listing.later) {
-        shown.erase({key, KeyType::strict});
-        listed.erase({key, KeyType::strict});
+    for (const auto& key : listing.later) {
+        shown.erase(key);
+        listed.erase(key);
     }
     if (shown == listed) return;
     const auto [seen, held] = std::ranges::mismatch(shown, listed);

@@ -56,7 +56,8 @@ private:
         CallId call;
         bool whole = false;
         Picture picture;
-        std::set<std::string> later;  // strict keys that changed after it began
+        // Keys that an agreement changed after it began: strict ones, and those of groups.
+        std::set<std::pair<std::string, KeyType>> later;
     };
 
     void look_after(Clients& clients);
