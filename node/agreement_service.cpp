@@ -370,6 +370,9 @@ void AgreementService::answer(const quorum::CallEnded& ended, const Asked& asked
         case Question::list:
             answer_list(ended, asked, turn);
             return;
+        case Question::edit:  // these end in strict_keys.cpp
+        case Question::look:
+            return;
     }
 }
 

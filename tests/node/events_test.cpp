@@ -91,7 +91,7 @@ TEST_CASE("an event has what its program said, and who said it", "[node][events]
 TEST_CASE("pages have every event once, in order", "[node][events]") {
     Mesh mesh(2);
     Texts expected;
-    for (int number = 0; number < 25; ++number) {
+    for (std::size_t number = 0; number < 25; ++number) {
         expected.push_back(std::to_string(number));
         mesh.publish(number % 2, {.type = "log.raw", .data = expected.back()});
         mesh.publish(0, {.type = "other", .data = "x"});
@@ -104,7 +104,7 @@ TEST_CASE("pages have every event once, in order", "[node][events]") {
 TEST_CASE("events of a type are read by their writers' clocks, too", "[node][events]") {
     Mesh mesh(2);
     Texts expected;
-    for (int number = 0; number < 25; ++number) {
+    for (std::size_t number = 0; number < 25; ++number) {
         expected.push_back(std::to_string(number));
         mesh.publish(number % 2, {.type = "log.raw", .data = expected.back()});
         mesh.publish(0, {.type = "log.rawer", .data = "x"});

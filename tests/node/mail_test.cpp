@@ -165,7 +165,9 @@ TEST_CASE("the mesh's own events are seen only by who asks for them", "[node][ma
     CHECK_FALSE(fits("*", mail_type("bob")));
     CHECK_FALSE(fits("st*", mail_type("bob")));
     CHECK(fits(mail_type("") + "*", mail_type("bob")));
-    CHECK(mail_of({.type = mail_type("a/b%*c")}).to == "a/b%*c");
+    CloudEvent message;
+    message.type = mail_type("a/b%*c");
+    CHECK(mail_of(message).to == "a/b%*c");
 }
 
 }  // namespace
