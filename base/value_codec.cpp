@@ -51,7 +51,7 @@ Value::Map decode_map(Reader& in) {
     Value::Map map;
     while (entries.remaining() > 0) {
         std::string key(entries.text());
-        map.insert_or_assign(std::move(key), decode_value(entries));
+        map.insert_or_assign(map.end(), std::move(key), decode_value(entries));  // keys ascend
     }
     return map;
 }

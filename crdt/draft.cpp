@@ -68,6 +68,14 @@ bool Draft::is_live(std::string_view key, Type type) const {
 
 std::set<Type> Draft::types_of(std::string_view key) const {
     std::set<Type> types;
+    const SlotKey start{std::string(key), Type::any, {}};
+    const auto touched = live_.lower_bound(start);
+    bool is_known = touched != live_.end() && touched->first.key == key;
+    values_.each_key_from(start, [&](const SlotKey& first) {
+        is_known = is_known || first.key == key;
+        return false;
+    });
+    if (!is_known) return types;
     for (const Type type : {Type::lww, Type::mv, Type::counter, Type::set}) {
         if (is_live(key, type)) types.insert(type);
     }
@@ -76,8 +84,9 @@ std::set<Type> Draft::types_of(std::string_view key) const {
 
 // A name gets a second type only by concurrent creation; then both can be written.
 Result<void> Draft::check_type(const Operation& asked) const {
+    if (is_live(asked.key, asked.type)) return {};
     const std::set<Type> types = types_of(asked.key);
-    if (types.empty() || types.contains(asked.type)) return {};
+    if (types.empty()) return {};
     return failure(ErrorCode::invalid, "type_mismatch",
                    "'" + asked.key + "' is a " + std::string(name_of(*types.begin())) +
                        " here, not a " + std::string(name_of(asked.type)),
@@ -100,7 +109,7 @@ Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
 Result<void> Draft::write(Operation asked) {
     // Whether a key is strict is not for the values under it to say.
     const bool is_agreed = asked.type == Type::agreed;
-    if (auto fits = check_type(asked); !fits && !is_agreed) return fits;
+    if (auto fits = is_agreed ? Result<void>() : check_type(asked); !fits) return fits;
     if (is_agreed && is_overtaken(asked)) {  // an origin has one row, which would go back
         STARLING_PROBE(agreed_version_overtaken);
         asked.verb = Verb::tell;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cstring>
 
 namespace starling::journal {
 namespace {
@@ -17,11 +18,8 @@ constexpr std::size_t summed_frame_bytes = 8;  // of a frame's header
 
 std::uint32_t word(ByteView bytes, std::size_t at, std::endian order = std::endian::big) {
     std::uint32_t value = 0;
-    for (std::size_t i = 0; i < 4; ++i) {
-        const std::size_t place = order == std::endian::big ? i : 3 - i;
-        value = value << 8U | bytes[at + place];
-    }
-    return value;
+    std::memcpy(&value, bytes.subspan(at, sizeof value).data(), sizeof value);
+    return order == std::endian::native ? value : __builtin_bswap32(value);
 }
 
 // The sum of everything in the log so far.

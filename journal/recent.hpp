@@ -40,8 +40,7 @@ public:
 
         friend std::strong_ordering operator<=>(const Key& a, const Key& b) {
             if (a.table != b.table) return a.table <=> b.table;
-            return std::lexicographical_compare_three_way(a.key.begin(), a.key.end(), b.key.begin(),
-                                                          b.key.end());
+            return text_of(a.key) <=> text_of(b.key);
         }
 
         friend bool operator==(const Key& a, const Key& b) { return (a <=> b) == 0; }

@@ -107,6 +107,10 @@ void GroupShare::read_group(const Turn& turn) {
     const bool begins = is_new || (record && record_->reset != record->reset);
     record_ = std::move(record);
     version_ = std::move(version);
+    for (std::uint32_t number = 0; record_ && number < group_slots; ++number) {
+        const GroupMember* owner = owner_of(*record_, number);
+        slots_[number].falls_to = owner == nullptr ? GroupMember() : *owner;
+    }
     if (begins) begin_again(turn);
     for (std::uint32_t slot = 0; is_new && slot < group_slots; ++slot) on_copy(slot, turn);
 }
@@ -315,9 +319,8 @@ std::optional<SlotRecord> GroupShare::tend_slot(std::uint32_t number, std::uint6
         give_up(slot.done, turn);
         return taken(number);
     }
-    const GroupMember* next_owner = owner_of(*record_, number);
     const bool stays = !holder->has_ended && slot.record.reset == record_->reset &&
-                       next_owner != nullptr && next_owner->is(holder->member);
+                       slot.falls_to.is(holder->member);
     // Earlier events that this node missed are on their way.
     const bool is_level = around_.store.event_gaps().empty() || turn.links.empty();
     if (stays && is_level && !around_.is_draining) {
@@ -335,8 +338,7 @@ std::optional<SlotRecord> GroupShare::tend_slot(std::uint32_t number, std::uint6
 // Free slots are taken when there is something to do.
 std::optional<SlotRecord> GroupShare::taken(std::uint32_t number) {
     const Slot& slot = slots_[number];
-    const GroupMember* owner = owner_of(*record_, number);
-    const Program* program = owner == nullptr ? nullptr : program_of(*owner);
+    const Program* program = program_of(slot.falls_to);
     if (program == nullptr || program->has_ended || slot.queue.empty()) return std::nullopt;
     const bool was_held = !slot.record.owner.is_nobody();
     if (STARLING_MUTANT(174, was_held && is_listed(slot.record.owner), false)) return std::nullopt;

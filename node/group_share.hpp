@@ -146,7 +146,8 @@ private:
 
     struct Slot {
         SlotRecord record;
-        std::string version;  // empty: there is no record
+        std::string version;   // empty: there is no record
+        GroupMember falls_to;  // of the group's members
         SlotQueue queue;
         std::vector<Done> done;        // not in a commit yet
         std::vector<Done> committing;  // in the one that is being written

@@ -44,7 +44,7 @@ void each_value(const crdt::View& view, const Visit& visit) {
 
 std::vector<Act> acts_in(const Bytes& record) {
     std::vector<Act> acts;
-    for (const auto& each : quorum::Record::from(record).value_or(quorum::Record()).acts) {
+    for (const auto& each : quorum::Record::without_value(record).value_or(quorum::Record()).acts) {
         acts.push_back({each.id, each.agent, each.what, each.began_ms, each.runs});
     }
     return acts;

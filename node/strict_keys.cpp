@@ -167,7 +167,7 @@ void StrictKeys::read(CallId program, const LatestAsk& ask, const Turn& turn) {
 }
 
 bool StrictKeys::is_behind(ByteView record) {
-    const auto copy = quorum::Record::from(record);
+    const auto copy = quorum::Record::without_value(record);
     return copy && !position_.is_reached(copy->position);
 }
 
@@ -268,7 +268,7 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
 void StrictKeys::spread_for_others(const Turn& turn) {
     for (quorum::AgreedHere& agreed : quorum_.take_agreed()) {
         const Bytes* bytes = record_in(agreed.snapshot);
-        auto record = bytes == nullptr ? std::nullopt : quorum::Record::from(*bytes);
+        auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
         held_.push_back({std::move(agreed.snapshot),
                          {std::move(agreed.name), std::nullopt, {}},
                          record ? std::move(record->position) : Bytes(),
@@ -302,10 +302,9 @@ void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked) {
                     false,     asked.program,    std::move(asked.options)};
     if (record != nullptr) {
         copy.record = *record;
-        if (auto author = quorum::Record::from(*record)) {
+        if (const auto author = quorum::Record::without_value(*record)) {
             if (!author->position.empty() && position_.is_reached(author->position)) {
-                author->position.clear();  // the batch of the copy depends on it
-                copy.record = author->bytes();
+                author->cut_position(copy.record);  // the batch of the copy depends on it
             }
             copy.options.agent = author->agent;
             copy.options.reason = author->reason;

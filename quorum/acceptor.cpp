@@ -321,7 +321,7 @@ bool Acceptor::breaks_rules(const Accept& message) const {
     const bool is_new = std::ranges::any_of(message.state.window, [&](const Entry& entry) {
         return entry.round == message.ballot.round && entry.version == next.version;
     });
-    const auto record = is_new ? quorum::Record::from(*bytes) : std::nullopt;
+    const auto record = is_new ? quorum::Record::without_value(*bytes) : std::nullopt;
     const bool is_older = record && record->rules != 0 && record->rules < rules;
     if (!STARLING_MUTANT(157, is_older, false)) return false;
     STARLING_PROBE(older_rules_refused);

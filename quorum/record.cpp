@@ -34,6 +34,26 @@ RecordedAct decode_act(Reader in) {
     return act;
 }
 
+std::optional<Record> record_behind(Value value, Reader& in) {
+    Record record;
+    record.value = std::move(value);
+    if (in.remaining() > 0) {
+        record.agent = in.text(limits::name_bytes);
+        record.reason = in.text(limits::name_bytes);
+        record.trace = in.text(limits::name_bytes);
+        if (in.remaining() > 0) record.id = in.text(limits::name_bytes);
+    }
+    if (in.remaining() > 0) {
+        record.rules = in.uint();
+        record.step = static_cast<ActStep>(in.uint(static_cast<std::uint64_t>(ActStep::fail)));
+        Reader acts = in.list(acts_kept + 2);
+        while (acts.remaining() > 0) record.acts.push_back(decode_act(acts.list()));
+    }
+    if (in.remaining() > 0) record.position = copy_of(in.bytes(limits::position_bytes));
+    if (!in.ok()) return std::nullopt;
+    return record;
+}
+
 bool is_running(const std::vector<RecordedAct>& acts, const std::string& id) {
     return std::ranges::any_of(acts,
                                [&](const RecordedAct& act) { return act.runs && act.id == id; });
@@ -97,23 +117,25 @@ Bytes Record::bytes() const {
 std::optional<Record> Record::from(ByteView bytes) {
     Decoder decoder;
     Reader in = decoder.parse(bytes);
-    Record record;
-    record.value = decode_value(in);
-    if (in.remaining() > 0) {
-        record.agent = in.text(limits::name_bytes);
-        record.reason = in.text(limits::name_bytes);
-        record.trace = in.text(limits::name_bytes);
-        if (in.remaining() > 0) record.id = in.text(limits::name_bytes);
-    }
-    if (in.remaining() > 0) {
-        record.rules = in.uint();
-        record.step = static_cast<ActStep>(in.uint(static_cast<std::uint64_t>(ActStep::fail)));
-        Reader acts = in.list(acts_kept + 2);
-        while (acts.remaining() > 0) record.acts.push_back(decode_act(acts.list()));
-    }
-    if (in.remaining() > 0) record.position = copy_of(in.bytes(limits::position_bytes));
-    if (!in.ok()) return std::nullopt;
-    return record;
+    Value value = decode_value(in);
+    return record_behind(std::move(value), in);
+}
+
+std::optional<Record> Record::without_value(ByteView bytes) {
+    Decoder decoder;
+    Reader in = decoder.parse(bytes);
+    in.skip();
+    return record_behind({}, in);
+}
+
+// It is the last element of a short list, whose first byte counts them.
+void Record::cut_position(Bytes& bytes) const {
+    Bytes last;
+    Writer(last).bytes(position);
+    constexpr std::uint8_t list_of_nine = 0x99;
+    if (bytes.front() != list_of_nine || !equal(ByteView(bytes).last(last.size()), last)) return;
+    bytes.resize(bytes.size() - last.size());
+    --bytes.front();
 }
 
 bool Record::has_author(ByteView bytes) {
@@ -131,9 +153,9 @@ Value value_after(const Value& before, const Edit& edit) {
 }
 
 EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
-    const auto stands = contents ? Record::from(*contents) : std::nullopt;
+    auto stands = contents ? Record::from(*contents) : std::nullopt;
     if (contents && !stands) return EditVerdict::malformed;
-    const Record before = stands.value_or(Record());
+    const Record before = stands ? std::move(*stands) : Record();
     if (!edit.condition.empty()) {
         const auto condition = Condition::parse(edit.condition);
         if (!condition) return EditVerdict::malformed;

@@ -61,6 +61,11 @@ struct Record {
     [[nodiscard]] Bytes bytes() const;
     // Nothing: no such record.
     [[nodiscard]] static std::optional<Record> from(ByteView bytes);
+    // The same but for its value, which takes most of the time to read.
+    [[nodiscard]] static std::optional<Record> without_value(ByteView bytes);
+
+    // Takes the position out of the bytes that this was read from.
+    void cut_position(Bytes& bytes) const;
 
     // Whether they are those of a strict key, and no plain register's.
     [[nodiscard]] static bool has_author(ByteView bytes);

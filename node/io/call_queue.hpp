@@ -45,7 +45,7 @@ public:
         const CallId id{++last_id_};
         calls_.push_back({id, std::move(request)});
         sinks_.emplace(id, std::make_shared<const AnswerSink>(std::move(sink)));
-        wake_.ring();
+        if (calls_.size() == 1) wake_.ring();
         return id;
     }
 
@@ -53,7 +53,7 @@ public:
         const std::scoped_lock lock(mutex_);
         if (closed_) return;
         calls_.push_back({id, {}, true});
-        wake_.ring();
+        if (calls_.size() == 1) wake_.ring();
     }
 
     // Everything that waits; quietens the descriptor.
