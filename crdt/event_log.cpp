@@ -158,9 +158,9 @@ std::uint64_t EventLog::volume_bytes() const {
 
 bool EventLog::is_due(WallTime now) const {
     if (volumes_.size() == 1) return false;
+    const Duration age = budget_.age == Duration{} ? Duration{} : std::max(budget_.age, longest_);
     return STARLING_MUTANT(170, bytes() > budget_.bytes, false) ||
-           volumes_.size() > limits::event_volumes_max ||
-           is_past(volumes_[1].began_ms, std::max(budget_.age, longest_), now);
+           volumes_.size() > limits::event_volumes_max || is_past(volumes_[1].began_ms, age, now);
 }
 
 void EventLog::drop_oldest(Effects& out) {

@@ -50,6 +50,8 @@ public:
 
     void keep_to_budget(WallTime now, Effects& out);
 
+    [[nodiscard]] Duration age() const { return budget_.age; }
+
     // Volumes stay for this time, if it is longer than the budget's.
     void keep_for(Duration age) { longest_ = age; }
 

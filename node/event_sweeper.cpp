@@ -1,6 +1,5 @@
 #include "node/event_sweeper.hpp"
 
-#include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/mail.hpp"
 
@@ -68,10 +67,13 @@ bool EventSweeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 
 void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& event, const Turn& turn) {
     if (event.type.starts_with(own_types)) return;  // messages have times of their own
+    const Duration* own = rules_.policy().keep_of(event.type);
+    const Duration keep = own == nullptr ? store_.events().age() : *own;
+    if (keep == Duration{}) return;
     const auto volume = store_.events().volume_of(number);
     const std::uint64_t now = wall_ms(turn.now.wall);
     const std::uint64_t came = std::max(event.time.ms(), volume.began_ms);
-    const std::uint64_t over = came + whole_ms(rules_.policy().keep_of(event.type));
+    const std::uint64_t over = came + whole_ms(keep);
     if (over <= now && STARLING_MUTANT(225, !pass_->groups.needs(event, turn.now.wall), true)) {
         return store_.drop_event(number, event, turn.out);
     }

@@ -1,7 +1,6 @@
 #include "node/policy.hpp"
 
 #include "base/durations.hpp"
-#include "base/limits.hpp"
 #include "crdt/operation.hpp"
 #include "node/group_records.hpp"
 
@@ -415,9 +414,8 @@ const std::string* Policy::contract_of(Governed what, std::string_view name) con
     return found == names->second.end() ? nullptr : &found->second;
 }
 
-Duration Policy::keep_of(std::string_view type) const {
-    const Duration* keep = rule_for(keeps_, type);
-    return keep == nullptr ? limits::events_kept : *keep;
+const Duration* Policy::keep_of(std::string_view type) const {
+    return rule_for(keeps_, type);
 }
 
 const Duration* Policy::max_lag_of(std::string_view type) const {

@@ -87,8 +87,9 @@ public:
     // What values of this name must look like, such as "customer/2"; null: anything goes.
     [[nodiscard]] const std::string* contract_of(Governed what, std::string_view name) const;
 
-    // Of a type of events.  Its own rule counts, else that of the longest pattern such as log.*.
-    [[nodiscard]] Duration keep_of(std::string_view type) const;
+    // Of a type of events.  Its own rule counts, else that of the longest pattern such as log.*;
+    // null: it has none.
+    [[nodiscard]] const Duration* keep_of(std::string_view type) const;
     [[nodiscard]] const Duration* max_lag_of(std::string_view type) const;
     [[nodiscard]] const Notice* notice_of(std::string_view type) const;
 

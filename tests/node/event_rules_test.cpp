@@ -54,6 +54,18 @@ TEST_CASE("a type outlives the day of the others, over restarts", "[node][events
     CHECK(kept_bytes(mesh) == 0);
 }
 
+TEST_CASE("types without a time of their own have that of the node", "[node][events]") {
+    Mesh mesh(1);
+    mesh.kill(0);
+    mesh.events_age = GENERATE(0h, 100h);  // no limit; a long one
+    mesh.start(0);
+    mesh.apply(about("raw", {{"keep", "1h"}}));
+    mesh.publish(0, "a", 1, "other");
+    mesh.skip(40h);
+    mesh.skip(40h);
+    CHECK(mesh.outputs(0, "other").size() == 1);
+}
+
 TEST_CASE("a group that is late keeps its events, and its alarm is on", "[node][events]") {
     Mesh mesh(1);
     mesh.apply(about("raw", {{"keep", "1m"}, {"max_lag", "30s"}}));

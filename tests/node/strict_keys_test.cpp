@@ -264,6 +264,29 @@ TEST_CASE("a strict value comes behind what its writer had seen, or says so", "[
     CHECK_FALSE(mesh.entry(1, "stock/a").behind);
 }
 
+TEST_CASE("the home of a key waits for what the writer had seen", "[node][strict]") {
+    const std::size_t writer = GENERATE(0U, 1U, 2U);
+    Mesh mesh;
+    for (std::size_t turn = 0; turn < 60; ++turn) {  // rivals: their edits go to the home
+        mesh.call(turn % 3, Mesh::asks(turn % 3, WriteStep::set("stock/a", turn)));
+        mesh.run(1ms);
+    }
+    mesh.run(200ms);
+    mesh.starved = {0, 1, 2};
+    REQUIRE(mesh.write(writer, WriteStep::set("fact/a", 1)));
+    mesh.run(5ms);
+    mesh.starved.clear();
+    mesh.call(writer, Mesh::asks(writer, WriteStep::set("stock/a", "see fact/a")));
+    const auto entries = [&](std::size_t node, const std::string& key) {
+        return mesh.ask<EntryPage>(node, GetAsk{key, {}}).value().entries;
+    };
+    for (const std::size_t node : {0U, 1U, 2U}) {
+        REQUIRE(mesh.run_until(
+            [&] { return entries(node, "stock/a").at(0).value() == Value("see fact/a"); }));
+        CHECK(entries(node, "fact/a").size() == 1);
+    }
+}
+
 TEST_CASE("the latest value is that of the majority, whatever copies came", "[node][strict]") {
     Mesh mesh;
     const LatestAsk latest{"stock/a", 1s};

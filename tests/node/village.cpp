@@ -128,6 +128,7 @@ Setup Village::setup_of(std::size_t index) const {
                 index + 1,
                 {}};
     setup.history_bytes = history_bytes;
+    setup.events_age = events_age;
     const auto journal = houses_[index].shelf.read(Table::meta, view_of(journal_id_key));
     if (journal) setup.journal = *JournalId::from_bytes(*journal);
     std::vector<Contact> contacts;
