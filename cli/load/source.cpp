@@ -4,9 +4,13 @@
 #include "cli/typed.hpp"
 #include "cli/words.hpp"
 
+#include <boost/algorithm/string/trim.hpp>
+#include <boost/tokenizer.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <cctype>
 #include <optional>
 
 namespace starling::cli {
@@ -64,13 +68,14 @@ private:
 
 // "2023-11-16 18:17:03.9799600" as time since 1970.
 std::optional<nanoseconds> parse_timestamp(std::string_view text) {
+    if (text.ends_with('Z')) text.remove_suffix(1);
     Digits digits(text);
     const auto year = std::chrono::year(digits.number(4));
     digits.expect('-');
     const auto month = std::chrono::month(static_cast<unsigned>(digits.number(2)));
     digits.expect('-');
     const auto day = std::chrono::day(static_cast<unsigned>(digits.number(2)));
-    digits.expect(' ');
+    digits.expect(text.find('T') == std::string_view::npos ? ' ' : 'T');
     const auto hours = std::chrono::hours(digits.number(2));
     digits.expect(':');
     const auto minutes = std::chrono::minutes(digits.number(2));
@@ -89,10 +94,51 @@ std::optional<std::uint32_t> parse_tokens(std::string_view text) {
     return static_cast<std::uint32_t>(*number);
 }
 
-// What is wrong with the line; nothing when it was read.
-std::string read_line(std::string_view line, std::vector<LoadRequest>& requests) {
-    const auto fields = split(line, ',');
-    if (fields.size() != 3) return fmt::format("{} fields instead of 3", fields.size());
+std::vector<std::string> cells_of(const std::string& line, char separator) {
+    using Quoted = boost::escaped_list_separator<char>;
+    std::vector<std::string> cells;
+    for (const auto& cell : boost::tokenizer<Quoted>(line, Quoted("", {separator}, "\""))) {
+        cells.push_back(boost::trim_copy(cell));
+    }
+    return cells;
+}
+
+// The row that names the columns.
+struct TraceHead {
+    char separator = ',';
+    std::size_t cells = 0;
+    std::array<std::size_t, 3> places{};  // of the time, the tokens read, the tokens written
+};
+
+// Only the letters of a name count, in any case.
+std::optional<TraceHead> trace_head(const std::string& line) {
+    for (const char separator : {',', ';', '\t'}) {
+        auto cells = cells_of(line, separator);
+        for (std::string& cell : cells) {
+            std::erase_if(cell, [](unsigned char each) { return std::isalnum(each) == 0; });
+            for (char& each : cell) each = static_cast<char>(std::tolower(each));
+        }
+        const auto place = [&](const char* name) {
+            return static_cast<std::size_t>(std::ranges::find(cells, name) - cells.begin());
+        };
+        const TraceHead head{
+            separator,
+            cells.size(),
+            {place("timestamp"), place("contexttokens"), place("generatedtokens")}};
+        if (std::ranges::max(head.places) < cells.size()) return head;
+    }
+    return std::nullopt;
+}
+
+// What is wrong with the line; nothing when it was read, or is blank.
+std::string read_line(const std::string& line, const TraceHead& head,
+                      std::vector<LoadRequest>& requests) {
+    auto cells = cells_of(line, head.separator);
+    if (std::ranges::all_of(cells, [](const std::string& cell) { return cell.empty(); })) return {};
+    while (cells.size() > head.cells && cells.back().empty()) cells.pop_back();
+    if (cells.size() != head.cells)
+        return fmt::format("{} fields instead of {}", cells.size(), head.cells);
+    const std::array fields{cells[head.places[0]], cells[head.places[1]], cells[head.places[2]]};
     const auto at = parse_timestamp(fields[0]);
     if (!at) return "no time such as 2023-11-16 18:17:03.97: " + printable(fields[0]);
     const auto context = parse_tokens(fields[1]);
@@ -123,21 +169,26 @@ nanoseconds service_time(const LoadRequest& request) {
 }
 
 Result<std::vector<LoadRequest>> azure_requests(std::string_view text, const std::string& name) {
-    constexpr std::string_view head = "TIMESTAMP,ContextTokens,GeneratedTokens";
+    std::optional<TraceHead> head;
     std::vector<LoadRequest> requests;
     std::size_t number = 0;
     while (!text.empty()) {
         ++number;
         const std::size_t end = text.find('\n');
-        std::string_view line = text.substr(0, end);
+        const std::string line(text.substr(0, end));
         text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
-        if (line.ends_with('\r')) line.remove_suffix(1);
-        if (number == 1 && line == head) continue;
-        const std::string wrong =
-            number == 1 ? "the first line must be " + std::string(head) : read_line(line, requests);
+        if (!head) {  // titles may stand above it
+            head = trace_head(line);
+            continue;
+        }
+        const std::string wrong = read_line(line, *head, requests);
         if (wrong.empty()) continue;
         return failure(ErrorCode::invalid, "trace_malformed",
                        fmt::format("{}:{}: {}", name, number, wrong));
+    }
+    if (!head) {
+        return failure(ErrorCode::invalid, "trace_malformed",
+                       name + ":1: the first line must be TIMESTAMP,ContextTokens,GeneratedTokens");
     }
     if (requests.empty()) {
         return failure(ErrorCode::invalid, "trace_malformed", name + ":1: there are no requests");

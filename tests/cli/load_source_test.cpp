@@ -27,6 +27,15 @@ TEST_CASE("a recorded trace begins at zero and keeps its gaps to the nanosecond"
     CHECK(*read == std::vector<LoadRequest>{{0ns, 4808, 10}, {52ms, 3180, 8}});
 }
 
+TEST_CASE("a trace is read as spreadsheets save it", "[cli][load]") {
+    const auto* const text = GENERATE(
+        "Requests of May\n\ntimestamp;Context Tokens;generated_tokens\n;;\n2023-05-01 "
+        "10:00:00;7;3\n \n",
+        "GeneratedTokens\tTIMESTAMP\tContextTokens\n3\t2023-05-01T10:00:00Z\t 7\t\n",
+        "note,\"TIMESTAMP\",ContextTokens,GeneratedTokens\n\"a, \\b\",2023-05-01 10:00:00,\"7\",3");
+    CHECK(azure_requests(text, "trace.csv").value() == std::vector<LoadRequest>{{0ns, 7, 3}});
+}
+
 TEST_CASE("a line of a trace that cannot be read is named with file, line and cause",
           "[cli][load]") {
     const std::string good = "2023-11-16 18:17:03.97,1,1\n";
