@@ -25,8 +25,7 @@ struct Town : World {
 
     Dot publish(std::size_t node, const std::string& type, const std::string& contents,
                 const std::string& id = {}) {
-        const auto dot =
-            write(node, {Operation::publish(type, raw(contents))}, {.idempotency_key = id});
+        const auto dot = write(node, {Operation::publish(type, raw(contents))}, {"", "", "", id});
         REQUIRE(dot);
         return *dot;
     }

@@ -15,7 +15,7 @@ struct Shop : World {
     explicit Shop(std::size_t nodes) : World(nodes) {}
 
     Result<Dot> try_to_sell(std::size_t node, std::int64_t amount, const std::string& id) {
-        return write(node, {Operation::increment("sold", amount)}, {.idempotency_key = id});
+        return write(node, {Operation::increment("sold", amount)}, {"", "", "", id});
     }
 
     Dot sell(std::size_t node, std::int64_t amount, const std::string& id) {
@@ -65,14 +65,14 @@ TEST_CASE("an id stands for one write of its keys, whatever the draft makes of i
     Shop shop(2);
     shop.must_write(ann, Operation::assign("a", text("1")));
     const auto clear = [&](std::size_t node, const char* key) {
-        return shop.write(node, {Operation::clear(key)}, {.idempotency_key = "x"});
+        return shop.write(node, {Operation::clear(key)}, {"", "", "", "x"});
     };
     const auto first = clear(ann, "a");
     REQUIRE(first.has_value());
     shop.deliver_all();
     CHECK(*clear(bob, "a") == *first);
     CHECK(clear(bob, "b").error().name == "key_missing");
-    const auto set = shop.write(ann, {Operation::assign("a", text("2"))}, {.idempotency_key = "x"});
+    const auto set = shop.write(ann, {Operation::assign("a", text("2"))}, {"", "", "", "x"});
     CHECK(*set != *first);
 }
 

@@ -195,7 +195,7 @@ TEST_CASE("both write on while a snapshot goes from one to the other", "[crdt][s
     CHECK(world.traced(bob, Event::snapshot_came) == 1);
     CHECK(world.shown(ann) == world.shown(bob));
     for (const std::size_t node : {ann, bob}) {
-        for (const std::size_t gone : {0, 1, 5, 8, 13}) {
+        for (const std::size_t gone : {0U, 1U, 5U, 8U, 13U}) {
             CHECK(value_at(world, node, key_of(gone)).empty());
         }
         CHECK(value_at(world, node, key_of(7)) == text_of(text("new")));

@@ -110,9 +110,13 @@ TEST_CASE("a clock that is far ahead does not decide which of two writes came la
             const auto of_key = [&](const Change& each) { return each.key == key; };
             return *std::ranges::find_if(changes.rbegin(), changes.rend(), of_key);
         };
-        const std::vector<Bytes> both{text("12"), text("11")};
-        CHECK(last("price").all == (is_undecided ? both : std::vector<Bytes>{}));
-        CHECK(last("plan").all == std::vector<Bytes>{text("b"), text("a")});
+        const auto values = [&](std::string_view key) {
+            const View view = last(key).contest.value();
+            return std::vector<Bytes>{view.siblings.at(0).value, view.siblings.at(1).value};
+        };
+        CHECK(last("price").contest.value().undecided == is_undecided);
+        CHECK(values("price") == std::vector<Bytes>{text("12"), text("11")});
+        CHECK(values("plan") == std::vector<Bytes>{text("b"), text("a")});
     }
     world.must_write(ann, Operation::assign("price", text("13")));
     world.deliver_all();
