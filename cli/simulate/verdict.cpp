@@ -139,11 +139,12 @@ Result<Verdict> run_guarded(const sim::Plan& plan, const std::optional<sim::Opti
 Result<sim::Plan> read_plan(const std::string& path) {
     const auto text = written_text(path);
     if (!text) return tl::unexpected(text.error());
-    if (text->find_first_not_of(" \t\n") == std::string::npos) {  // not the plan of all defaults
+    auto plan = sim::plan_from(*text, printable(path));
+    // An empty file is not the plan of all defaults.
+    if (plan && text->find_first_not_of(" \t\n") == std::string::npos) {
         return failure(ErrorCode::invalid, "plan_invalid", printable(path) + ": the file is empty",
                        "starling sim run --print-plan writes one");
     }
-    auto plan = sim::plan_from(*text, printable(path));
     if (!plan || !plan->network.regions.is_file()) return plan;
     sim::Regions& regions = plan->network.regions;
     const auto latencies = written_text(regions.source.substr(sim::file_prefix.size()));

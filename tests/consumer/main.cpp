@@ -30,6 +30,9 @@ void use_all_events(starling::Node& node) {
     use(node.finish_event("group", "type", "place"));
     use(node.seen_by({}));
     use(node.latest("key"));
+    use(node.registers());
+    use(node.leases());
+    use(node.decisions());
 }
 
 void use_all_mail(starling::Node& node) {

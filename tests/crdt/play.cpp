@@ -49,6 +49,8 @@ Operation Play::operation(std::uint32_t choice) const {
             if (choice / 18 % 5 == 0) return Operation::clear(key, type_);
             return ends ? Operation::erase(key, value) : Operation::insert(key, value);
         case Type::any:
+        case Type::agreed:
+        case Type::event:
             break;
     }
     return {};

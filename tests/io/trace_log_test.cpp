@@ -94,11 +94,11 @@ TEST_CASE("a program that blocks in its log holds nobody up, and the oldest give
     std::promise<void> begins;
     std::promise<void> goes_on;
     std::atomic<int> told{0};
-    const auto log = TraceLog::open({.handler = [&](const LogRecord&) {
-        if (told++ > 0) return;
-        begins.set_value();
-        goes_on.get_future().wait();
-    }});
+    const auto log = TraceLog::open({.file = "", .handler = [&](const LogRecord&) {
+                                         if (told++ > 0) return;
+                                         begins.set_value();
+                                         goes_on.get_future().wait();
+                                     }});
     REQUIRE(log);
     (*log)->write(std::array{dead()});
     begins.get_future().wait();
@@ -114,10 +114,11 @@ TEST_CASE("nothing is told after the end, also when the program still blocks", "
     const auto told = std::make_shared<std::atomic<int>>(0);
     std::promise<void> begins;
     {
-        const auto log = TraceLog::open({.handler = [&begins, goes_on, told](const LogRecord&) {
-            if ((*told)++ == 0) begins.set_value();
-            goes_on->get_future().wait();
-        }});
+        const auto log =
+            TraceLog::open({.file = "", .handler = [&begins, goes_on, told](const LogRecord&) {
+                                if ((*told)++ == 0) begins.set_value();
+                                goes_on->get_future().wait();
+                            }});
         REQUIRE(log);
         (*log)->write(std::array{dead(), dead()});
         begins.get_future().wait();

@@ -123,7 +123,7 @@ TEST_CASE("a waiting challenger that runs out of time is told who holds it", "[q
 
 TEST_CASE("a released lease goes at once to whoever waits, on any node", "[quorum][lease]") {
     Story story(7);  // the first five vote
-    for (const auto& [holds, waits] : {std::pair{0, 1}, {0, 6}, {5, 2}, {5, 6}, {5, 5}}) {
+    for (const auto& [holds, waits] : {std::pair{0U, 1U}, {0, 6}, {5, 2}, {5, 6}, {5, 5}}) {
         INFO(holds << " holds it, " << waits << " waits");
         const std::uint64_t fence = fence_of(story.acquire(holds, 60s));
         const CallId waiting = story.wait(waits, 3s, 30s);

@@ -78,5 +78,13 @@ TEST_CASE("an output that is not made of its event is told", "[sim][group_load]"
           Names{"replays_are_the_same"});
 }
 
+TEST_CASE("a count that is not that of the outputs is told", "[sim][group_load]") {
+    Findings findings;
+    GroupLoad load(setup_of(100'000, 500ms, 20s), false, findings);
+    GroupTruth truth;
+    truth.miscounts = GENERATE(-1, 1);
+    CHECK(truth.play(load, findings) == Names{"sets_count_once"});
+}
+
 }  // namespace
 }  // namespace starling::sim::group_clients_test

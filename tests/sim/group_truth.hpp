@@ -25,7 +25,8 @@ public:
     std::function<void(std::uint32_t host, std::vector<CloudEvent>& events)> last_look =
         [](std::uint32_t, std::vector<CloudEvent>&) {};
 
-    std::uint64_t resets = 0;  // of all groups
+    std::uint64_t resets = 0;    // of all groups
+    std::int64_t miscounts = 0;  // added to each count that a handler sets
 
     Names play(Workload& load, const Findings& findings) {
         while (load.next_time()) {
@@ -65,7 +66,21 @@ private:
             page.events = events_;
             last_look(asked.host, page.events);
             answer(load, asked, page);
+        } else if (const auto get = node::request_from<node::GetAsk>(decoder, asked.request)) {
+            answer(load, asked, entries(get->key));
+        } else if (node::is_call<node::ListAsk>(asked.request)) {
+            answer(load, asked, entries(""));
         }
+    }
+
+    [[nodiscard]] EntryPage entries(const std::string& prefix) const {
+        EntryPage page;
+        for (const auto& [key, value] : state_) {
+            if (!key.starts_with(prefix)) continue;
+            page.entries.emplace_back().key = key;
+            page.entries.back().values = {value};
+        }
+        return page;
     }
 
     void add(Workload& load, const std::string& type, Bytes contents, const std::string& agent) {
@@ -110,6 +125,10 @@ private:
         const std::vector<std::optional<CloudEvent>> events{group.waiting.front()};
         const node::HandledEvents handled{group.options.group, group.reset, events};
         group.waiting.pop_front();
+        if (const auto* sets = report.set.as<Value::Map>()) {
+            for (const auto& [key, value] : *sets)
+                state_[key] = *value.as<std::int64_t>() + miscounts;
+        }
         const bool is_mailbox = node::is_mail(group.options.type);
         const auto outputs =
             is_mailbox ? node::mail_outputs(report.output, handled, group.options, WallTime{})
@@ -123,6 +142,7 @@ private:
     std::size_t next_ = 0;
     std::uint64_t given_ = 0;
     std::vector<CloudEvent> events_;
+    Value::Map state_;
     std::map<std::string, Group> groups_;
 };
 
