@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 
+#include <algorithm>
 #include <iterator>
 
 namespace starling::crdt {
@@ -36,12 +37,31 @@ EventGaps::EventGaps(const RecordSource& records) {
 }
 
 void EventGaps::add(const EventGap& gap, Effects& out) {
-    gaps_.insert_or_assign(gap.first, gap.last);
-    out.persist(Table::event_gaps, key_of(gap.first), GapEnd{gap.last});
+    keep(take_touched(gap, out), out);
 }
 
+// No event has the counter 0 or the highest one: a rest may keep them.
 void EventGaps::close(const EventGap& gap, Effects& out) {
-    if (gaps_.erase(gap.first) > 0) out.erase(Table::event_gaps, key_of(gap.first));
+    const EventGap all = take_touched(gap, out);
+    const Dot before{gap.first.origin, std::max<std::uint64_t>(gap.first.counter, 1) - 1};
+    const Dot behind{gap.last.origin, std::min(gap.last.counter + 1, counter_max)};
+    if (all.first < gap.first) keep({all.first, before}, out);
+    if (all.last > gap.last) keep({behind, all.last}, out);
+}
+
+EventGap EventGaps::take_touched(const EventGap& gap, Effects& out) {
+    EventGap all = gap;
+    while (touch(gap)) {
+        const auto taken = gaps_.extract(std::prev(gaps_.upper_bound(gap.last)));
+        all = {std::min(all.first, taken.key()), std::max(all.last, taken.mapped())};
+        out.erase(Table::event_gaps, key_of(taken.key()));
+    }
+    return all;
+}
+
+void EventGaps::keep(const EventGap& gap, Effects& out) {
+    gaps_.emplace(gap.first, gap.last);
+    out.persist(Table::event_gaps, key_of(gap.first), GapEnd{gap.last});
 }
 
 bool EventGaps::has(const Dot& dot) const {

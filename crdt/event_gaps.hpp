@@ -32,6 +32,8 @@ class EventGaps {
 public:
     explicit EventGaps(const RecordSource& records);
 
+    // Gaps that overlap become one, and only the dots of `gap` are closed: a gap may grow while
+    // somebody answers for it.
     void add(const EventGap& gap, Effects& out);
     void close(const EventGap& gap, Effects& out);
 
@@ -46,6 +48,10 @@ public:
     [[nodiscard]] std::vector<EventGap> some(std::size_t most) const;
 
 private:
+    // Removes the gaps that touch this one, and gives the span of all.
+    [[nodiscard]] EventGap take_touched(const EventGap& gap, Effects& out);
+    void keep(const EventGap& gap, Effects& out);
+
     std::map<Dot, Dot> gaps_;  // none begins in another
 };
 

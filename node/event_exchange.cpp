@@ -100,7 +100,8 @@ void EventExchange::on(const NodeId& from, const EventsGiven& given, const Turn&
     Decoder decoder;
     for (const Bytes& record : given.events) {
         const auto event = decoded<crdt::StoredEvent>(decoder, record);
-        if (event && store_.take_missed(*event, turn.now, turn.out)) ++asking_->events;
+        if (!event || !came_.insert(event->dot).second) continue;  // I3
+        if (store_.take_missed(*event, turn.now, turn.out)) ++asking_->events;
     }
     asking_->from = std::max(given.next, asking_->from + 1);
     if (!given.is_last) return ask(turn);
@@ -109,6 +110,7 @@ void EventExchange::on(const NodeId& from, const EventsGiven& given, const Turn&
     }
     turn.out.trace(Event::events_came, from.prefix(), asking_->events);
     asking_.reset();
+    came_.clear();
     tried_.clear();
     round_ = 0;
 }

@@ -8,7 +8,8 @@
 //   I1  The giver keeps nothing between two questions.
 //   I2  One node is asked at a time.  What it gives counts as all that there is if it had all, or
 //       once everybody was asked some times.
-//   I3  A node that stops in the middle asks for all again: then an event may be twice in its log.
+//   I3  An event is taken once, though a giver that moves unread messages gives it twice.  Only a
+//       node that restarts in the middle asks for all again, and may have it twice in its log.
 //
 // Not thread safe.
 #pragma once
@@ -98,7 +99,8 @@ private:
 
     crdt::Store& store_;
     std::optional<Asking> asking_;
-    std::set<NodeId> tried_;  // in this round
+    std::set<crdt::Dot> came_;  // for the gaps that are open
+    std::set<NodeId> tried_;    // in this round
     int round_ = 0;
     BootTime rests_{};
     std::uint64_t question_ = 0;

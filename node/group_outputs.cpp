@@ -78,8 +78,8 @@ void GroupOutputs::on_tick(const Turn& turn) {
             continue;
         }
         const crdt::Dot before{stream, waiting.outputs.begin()->first - 1};
-        if (waiting.asked && !store_.event_gaps().has(waiting.asked->first)) {  // it was closed
-            store_.skip_outputs(before, turn.out);                              // I2
+        if (waiting.asked && !store_.event_gaps().touch(*waiting.asked)) {  // it was closed
+            store_.skip_outputs(before, turn.out);                          // I2
             release(stream, waiting, turn);
         } else if (!waiting.asked && turn.now.boot_time >= waiting.since + copy_awaited) {
             const std::uint64_t next = store_.event_streams().last_of(stream) + 1;

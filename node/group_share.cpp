@@ -120,6 +120,7 @@ void GroupShare::begin_again(const Turn& turn) {
     constexpr std::uint64_t clocks_differ = 60'000;
     cursor_ =
         since == 0 ? 0 : around_.store.events().number_at(since - std::min(since, clocks_differ));
+    level_at_ = around_.store.events().end();
     for (std::uint32_t number = 0; number < group_slots; ++number) {
         forget_works(number);
         Slot& slot = slots_[number];
@@ -268,6 +269,13 @@ void GroupShare::look(std::uint64_t number, const crdt::StoredEvent& event, Wall
 
 void GroupShare::looked_up_to(std::uint64_t end) {
     cursor_ = std::max(cursor_, end);
+}
+
+// I5.  Events that this node missed stand in its log behind later ones.
+void GroupShare::follow_log() {
+    const bool has_gaps = !around_.store.event_gaps().empty();
+    if (std::exchange(has_gaps_, has_gaps) || has_gaps) level_at_ = around_.store.events().end();
+    if (!has_gaps && level_at_ && cursor_ >= *level_at_) level_at_.reset();
     for (Slot& slot : slots_) {
         if (const auto left = slot.queue.left_out()) cursor_ = std::min(cursor_, *left);
     }
@@ -280,6 +288,7 @@ std::vector<GroupWrite> GroupShare::act(std::uint64_t& last_work, const Turn& tu
     acted_ = turn.now.boot_time;
     if (!around_.store.has_caught_up()) return writes;  // what is agreed may not be here yet
     if (!std::exchange(is_read_, true)) read_group(turn);
+    follow_log();
     expire_works(turn.now.boot_time);
     if (record_) {
         tell_members(turn);
@@ -321,8 +330,9 @@ std::optional<SlotRecord> GroupShare::tend_slot(std::uint32_t number, std::uint6
     }
     const bool stays = !holder->has_ended && slot.record.reset == record_->reset &&
                        slot.falls_to.is(holder->member);
-    // Earlier events that this node missed are on their way.
-    const bool is_level = around_.store.event_gaps().empty() || turn.links.empty();
+    // The voter of a mesh of two goes on alone: nobody else has what it missed.
+    const bool is_alone = turn.links.empty() && around_.gossip.belonging_count() <= 2;
+    const bool is_level = !level_at_ || (has_gaps_ && is_alone);
     if (stays && is_level && !around_.is_draining) {
         reject_poison(slot, turn.now.boot_time);
         give(number, CallId{holder->member.call}, *holder, last_work, turn);
@@ -401,7 +411,7 @@ SlotRecord GroupShare::committed(std::uint32_t number, const Turn& turn) {
         next.sets.time_ms = std::max(next.sets.time_ms, wall_ms(turn.now.wall));
     }
     trim_dead(next);
-    const bool may_pass = around_.store.event_gaps().empty();
+    const bool may_pass = !level_at_;
     next.checkpoint = slot.queue.after(next.checkpoint, may_pass);
     next.deaths = 0;
     next.repeated += std::exchange(slot.repeated, 0);

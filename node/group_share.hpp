@@ -14,6 +14,8 @@
 //   I3  No program gets an event that breaks its contract, and no output that does is given out:
 //       the event is a dead letter that says why.
 //   I4  A handler reads the keys that were set for earlier events of its subject.
+//   I5  No work is given out, and no floor moves, until the events that this node missed have come
+//       and were looked at.
 //
 // Not thread safe.
 #pragma once
@@ -167,6 +169,7 @@ private:
 
     void read_group(const Turn& turn);
     void begin_again(const Turn& turn);
+    void follow_log();
     void tell_members(const Turn& turn);
     [[nodiscard]] std::optional<GroupWrite> tend_members(BootTime now);
     void expire_works(BootTime now);
@@ -200,7 +203,9 @@ private:
     bool writing_ = false;
     BootTime rests_{};
     std::array<Slot, group_slots> slots_;
-    std::uint64_t cursor_ = 0;  // all events before it were looked at
+    std::uint64_t cursor_ = 0;               // all events before it were looked at
+    std::optional<std::uint64_t> level_at_;  // I5: the cursor has to come here first
+    bool has_gaps_ = false;
     std::map<std::uint64_t, Work> works_;
     std::vector<std::pair<std::string, WriteStep>> deliveries_;
     std::uint32_t first_slot_ = 0;  // the next one to get work: each in its turn

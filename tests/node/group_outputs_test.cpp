@@ -91,5 +91,23 @@ TEST_CASE("outputs that do not come are asked for, and passed over in the end", 
     CHECK(given.numbers() == Numbers{2, 4, 5});
 }
 
+TEST_CASE("an answer for a part of a gap passes over nothing else", "[node][groups]") {
+    Given given;
+    crdt::Store& store = given.world.store(ann);
+    const std::uint64_t first = GENERATE(1U, 2U);
+    const crdt::EventGap part{output_dot("team", 3, first), output_dot("team", 3, 3)};
+    given.step([&](const Turn& turn) { store.miss_outputs(part, turn.out); });  // before a restart
+    given.take(9, 1);
+    given.tick(GroupOutputs::copy_awaited);
+    CHECK(store.event_gaps().has(output_dot("team", 3, 4)));
+    given.step([&](const Turn& turn) { store.close_gap(part, turn.out); });
+    given.tick();
+    CHECK(given.numbers().empty());
+    for (std::uint64_t number = 1; number < 9; ++number) {
+        CHECK(store.event_gaps().has(output_dot("team", 3, number)) ==
+              (number < first || number > 3));
+    }
+}
+
 }  // namespace
 }  // namespace starling::node::group_outputs_test

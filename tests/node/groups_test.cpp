@@ -2,6 +2,7 @@
 #include "node/calls/groups.hpp"
 
 #include "node/calls/state.hpp"
+#include "node/slot_queue.hpp"
 #include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>
@@ -298,6 +299,21 @@ TEST_CASE("a group handles one type, and its records are in nobody's way", "[nod
     const auto keys = mesh.ask<EntryPage>(0, ListAsk{"", ""});
     REQUIRE(keys);
     CHECK(keys->entries.empty());
+}
+
+TEST_CASE("a backlog beyond the room of a slot is handled though nothing new comes",
+          "[node][groups]") {
+    Mesh mesh(1);
+    constexpr std::size_t at_once = 256;
+    constexpr std::size_t events = SlotQueue::room + at_once;
+    const WriteAsk many{std::vector(at_once, WriteStep::publish({.type = "raw"}))};
+    for (std::size_t sent = 0; sent < events; sent += at_once) REQUIRE(mesh.ask<Written>(0, many));
+    Program ann = mesh.join(0, {.group = "team", .type = "raw", .batch = at_once, .since_ms = 0});
+    for (std::size_t handled = 0; handled < events;) {
+        const GroupWork work = mesh.next(ann);
+        handled += work.events.size();
+        mesh.finish(ann, work);
+    }
 }
 
 }  // namespace
