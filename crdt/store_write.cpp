@@ -123,7 +123,7 @@ std::optional<Result<Dot>> Store::given(const std::vector<Operation>& operations
     }
     if (info.copies > 1 && first->version.origin == own_) {
         copy_waits_.add(first->version.counter, info.copies);
-        if (!copies_due_) copies_due_ = now.boot_time + limits::copies_period;
+        copies_due_ = now.boot_time;  // its holders said so before, and say it again only if asked
     }
     return first->version;
 }

@@ -171,7 +171,9 @@ TEST_CASE("the same type and id again is the same event", "[node][events]") {
     const Publication event{.type = "log.raw", .data = "disk full", .subject = {}, .id = "a1"};
     const Written first = mesh.publish(0, event);
     mesh.run(10ms);
+    const BootTime repeated = mesh.now().boot_time;
     CHECK(mesh.publish(0, event).version == first.version);
+    CHECK(mesh.now().boot_time - repeated < 10ms);  // one round trip of simulated time
     CHECK(mesh.publish(1, event).version == first.version);
     Publication other = event;
     other.data = "something else";
