@@ -86,7 +86,7 @@ void NodeCore::Parts::settle_groups(Moment now, Effects& out) {
             groups.on_answer(answer.call, out.view(answer.body), now.boot_time);
         }
     };
-    for (const std::string& key : state.take_group_copies()) groups.on_copy(key, turn(now, out));
+    for (const auto& copy : state.take_group_copies()) groups.on_copy(copy, turn(now, out));
     for (const auto& [call, seen, written] : state.take_notifying()) {
         groups.await(call, seen, written, turn(now, out));
     }

@@ -48,10 +48,39 @@ bool EventsWanted::decode(Reader& in, EventsWanted& out) {
     return in.ok();
 }
 
-bool EventExchange::lacks(const EventsWanted& wanted) const {
-    return std::ranges::any_of(wanted.gaps, [&](const crdt::EventGap& gap) {
-        return !store_.has_passed(gap) || store_.event_gaps().touch(gap);
-    });
+void EventsGiven::encode(Writer& out) const {
+    if (whole.empty()) return write_fields(out, question, next, is_last, has_gaps, events);
+    write_fields(out, question, next, is_last, has_gaps, events, whole);
+}
+
+bool EventsGiven::decode(Reader& in, EventsGiven& out) {
+    read_fields(in, out.question, out.next, out.is_last, out.has_gaps, out.events);
+    if (in.remaining() > 0) out.whole = copy_of(in.bytes(limits::event_gaps_asked));
+    return in.ok();
+}
+
+EventsGiven EventExchange::answer_to(const EventsWanted& wanted, std::uint64_t next) const {
+    EventsGiven given{wanted.question, next, true, false, {}};
+    for (const crdt::EventGap& gap : wanted.gaps) {
+        const bool is_whole = store_.has_passed(gap) && !store_.event_gaps().touch(gap);
+        given.whole.push_back(is_whole ? 1 : 0);
+        given.has_gaps = given.has_gaps || !is_whole;
+    }
+    if (!given.has_gaps) given.whole.clear();
+    return given;
+}
+
+// I2: leaves the gaps that this giver's answer closes.
+void EventExchange::narrow(const EventsGiven& given) {
+    search_.answered.insert(asking_->giver);
+    if (STARLING_MUTANT(226, !given.has_gaps, true)) return;
+    const auto asked = std::exchange(asking_->gaps, {});
+    for (std::size_t place = 0; place < asked.size(); ++place) {
+        const bool is_whole = place < given.whole.size() && given.whole[place] == 1;
+        if (is_whole || (search_.is_over && search_.ends.contains(asked[place].last))) {
+            asking_->gaps.push_back(asked[place]);
+        }
+    }
 }
 
 void EventExchange::on(const NodeId& from, const EventsWanted& wanted, const Turn& turn) {
@@ -59,7 +88,7 @@ void EventExchange::on(const NodeId& from, const EventsWanted& wanted, const Tur
     const crdt::EventLog& log = store_.events();
     const std::uint64_t first = std::max(wanted.from, log.first());
     if (first >= log.end()) {
-        turn.out.send(from, EventsGiven{wanted.question, first, true, lacks(wanted), {}});
+        turn.out.send(from, answer_to(wanted, first));
         return;
     }
     const std::uint64_t number = ++last_given_;
@@ -75,7 +104,7 @@ bool EventExchange::on_fetched(std::uint64_t tag, std::span<const FetchedRecord>
     if (found == giving_.end()) return true;
     const Giving giving = std::move(found->second);
     giving_.erase(found);
-    EventsGiven given{giving.wanted.question, giving.end, true, lacks(giving.wanted), {}};
+    EventsGiven given = answer_to(giving.wanted, giving.end);
     Decoder decoder;
     for (const FetchedRecord& record : records) {
         if (given.events.size() == limits::page_items) break;
@@ -93,14 +122,17 @@ bool EventExchange::on_fetched(std::uint64_t tag, std::span<const FetchedRecord>
 
 void EventExchange::on(const NodeId& from, const EventsGiven& given, const Turn& turn) {
     if (!asking_ || from != asking_->giver || given.question != question_) return;
-    if (asking_->from == 0 && given.has_gaps && round_ < rounds) {  // I2
+    if (asking_->from == 0) narrow(given);
+    if (asking_->gaps.empty()) {
         asking_.reset();
         return begin(turn);
     }
     Decoder decoder;
     for (const Bytes& record : given.events) {
         const auto event = decoded<crdt::StoredEvent>(decoder, record);
-        if (!event || !came_.insert(event->dot).second) continue;  // I3
+        const auto is_wanted = [&](const crdt::EventGap& gap) { return gap.has(event->dot); };
+        if (!event || std::ranges::none_of(asking_->gaps, is_wanted)) continue;
+        if (!came_.insert(event->dot).second) continue;  // I3
         if (store_.take_missed(*event, turn.now, turn.out)) ++asking_->events;
     }
     asking_->from = std::max(given.next, asking_->from + 1);
@@ -110,9 +142,9 @@ void EventExchange::on(const NodeId& from, const EventsGiven& given, const Turn&
     }
     turn.out.trace(Event::events_came, from.prefix(), asking_->events);
     asking_.reset();
+    if (!store_.event_gaps().empty()) return;
     came_.clear();
     tried_.clear();
-    round_ = 0;
 }
 
 // Whoever comes next in this round; after the last one there is a rest.
@@ -120,13 +152,24 @@ void EventExchange::begin(const Turn& turn) {
     const auto next = std::ranges::find_if(
         turn.links, [&](const NodeId& peer) { return !tried_.contains(peer); });
     if (next == turn.links.end()) {
-        if (!tried_.empty()) ++round_;
+        if (search_.answered.size() + 1 >= gossip_.belonging_count()) ++search_.rounds;
+        if (search_.answered.empty()) search_.since = turn.now.boot_time;  // it is cut off
+        search_.is_over =
+            search_.rounds >= rounds || turn.now.boot_time >= search_.since + given_up_after;
+        search_.answered.clear();
         tried_.clear();
         rests_ = turn.now.boot_time + round_rest;
         return;
     }
     tried_.insert(*next);
     asking_ = {*next, store_.event_gaps().some(limits::event_gaps_asked), 0, 0, {}};
+    const auto is_sought = [&](const crdt::EventGap& gap) {
+        return search_.ends.contains(gap.last);
+    };
+    if (std::ranges::none_of(asking_->gaps, is_sought)) {
+        search_ = {.since = turn.now.boot_time};
+        for (const crdt::EventGap& gap : asking_->gaps) search_.ends.insert(gap.last);
+    }
     ask(turn);
 }
 

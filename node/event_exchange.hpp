@@ -6,8 +6,8 @@
 //
 // Invariants:
 //   I1  The giver keeps nothing between two questions.
-//   I2  One node is asked at a time.  What it gives counts as all that there is if it had all, or
-//       once everybody was asked some times.
+//   I2  One node is asked at a time.  Its answer closes the gaps that it has whole.  The others are
+//       given up once every member has answered some times, or after `given_up_after`.
 //   I3  An event is taken once, though a giver that moves unread messages gives it twice.  Only a
 //       node that restarts in the middle asks for all again, and may have it twice in its log.
 //
@@ -56,8 +56,10 @@ struct EventsGiven {
     bool is_last = false;       // there is nothing behind it
     bool has_gaps = false;      // the giver did not get all of them itself
     std::vector<Bytes> events;  // each a StoredEvent
+    Bytes whole{};              // with has_gaps: a byte for each gap, 1 if the giver got all of it
 
-    STARLING_FIELDS(question, next, is_last, has_gaps, events)
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, EventsGiven& out);
 };
 
 class EventExchange : public Service {
@@ -69,8 +71,9 @@ public:
     static constexpr Duration answer_awaited = std::chrono::seconds{5};
     static constexpr Duration round_rest = std::chrono::milliseconds{500};
     static constexpr int rounds = 4;  // of asking everybody
+    static constexpr Duration given_up_after = std::chrono::minutes{1};
 
-    explicit EventExchange(const Cores& cores) : store_(cores.store) {}
+    explicit EventExchange(const Cores& cores) : store_(cores.store), gossip_(cores.gossip) {}
 
     void on(const NodeId& from, const EventsWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const EventsGiven& given, const Turn& turn);
@@ -93,15 +96,26 @@ private:
         std::uint64_t end = 0;
     };
 
-    [[nodiscard]] bool lacks(const EventsWanted& wanted) const;
+    // The gaps that were open at one moment, and how they were asked for since.
+    struct Search {
+        std::set<crdt::Dot> ends{};  // of the gaps
+        BootTime since{};
+        int rounds = 0;               // in which every member answered
+        std::set<NodeId> answered{};  // in this round
+        bool is_over = false;
+    };
+
+    [[nodiscard]] EventsGiven answer_to(const EventsWanted& wanted, std::uint64_t next) const;
+    void narrow(const EventsGiven& given);
     void begin(const Turn& turn);
     void ask(const Turn& turn);
 
     crdt::Store& store_;
+    const gossip::Gossip& gossip_;
     std::optional<Asking> asking_;
     std::set<crdt::Dot> came_;  // for the gaps that are open
     std::set<NodeId> tried_;    // in this round
-    int round_ = 0;
+    Search search_;
     BootTime rests_{};
     std::uint64_t question_ = 0;
     std::map<std::uint64_t, Giving> giving_;

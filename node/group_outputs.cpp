@@ -11,7 +11,7 @@
 namespace starling::node {
 
 void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const Turn& turn) {
-    if (record.outputs.empty()) return;
+    if (record.next_output() == 1) return;
     const crdt::Origin stream = output_dot(place.group, *place.slot, 1).origin;
     const std::uint64_t last = store_.event_streams().last_of(stream);
     if (record.next_output() <= last + 1) {
@@ -19,7 +19,8 @@ void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const
         return;
     }
     Waiting& waiting = waiting_[stream];
-    if (waiting.outputs.empty()) waiting.since = turn.now.boot_time;
+    if (waiting.last == 0) waiting.since = turn.now.boot_time;
+    waiting.last = std::max(waiting.last, record.next_output() - 1);
     std::uint64_t number = record.first_output;
     for (const GroupOutput& output : record.outputs) {
         crdt::StoredEvent event;
@@ -35,7 +36,7 @@ void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const
         }
     }
     release(stream, waiting, turn);
-    if (waiting.outputs.empty()) waiting_.erase(stream);
+    if (store_.event_streams().last_of(stream) >= waiting.last) waiting_.erase(stream);
 }
 
 // Those that follow on the last one.
@@ -73,13 +74,17 @@ void GroupOutputs::on_tick(const Turn& turn) {
     for (auto each = waiting_.begin(); each != waiting_.end();) {
         auto& [stream, waiting] = *each;
         release(stream, waiting, turn);
-        if (waiting.outputs.empty()) {
+        if (store_.event_streams().last_of(stream) >= waiting.last) {
             each = waiting_.erase(each);
             continue;
         }
-        const crdt::Dot before{stream, waiting.outputs.begin()->first - 1};
+        const crdt::Dot before{
+            stream, waiting.outputs.empty() ? waiting.last : waiting.outputs.begin()->first - 1};
         if (waiting.asked && !store_.event_gaps().touch(*waiting.asked)) {  // it was closed
-            store_.skip_outputs(before, turn.out);                          // I2
+            const crdt::Dot over = std::min(before, waiting.asked->last);
+            if (over.counter > store_.event_streams().last_of(stream))
+                store_.skip_outputs(over, turn.out);  // I2
+            waiting.asked.reset();
             release(stream, waiting, turn);
         } else if (!waiting.asked && turn.now.boot_time >= waiting.since + copy_awaited) {
             const std::uint64_t next = store_.event_streams().last_of(stream) + 1;

@@ -38,6 +38,7 @@ public:
 private:
     struct Waiting {
         std::map<std::uint64_t, crdt::StoredEvent> outputs;  // by number
+        std::uint64_t last = 0;  // the highest number that a record told of
         BootTime since{};
         std::optional<crdt::EventGap> asked;
     };

@@ -152,11 +152,12 @@ void GroupService::on_call_ended(CallId call) {
 
 // ---------------------------------------------------------------------------------- what is agreed
 
-void GroupService::on_copy(const std::string& key, const Turn& turn) {
-    const auto place = group_place(key);
+void GroupService::on_copy(const crdt::Change& copy, const Turn& turn) {
+    const auto place = group_place(copy.key);
     if (!place) return;
-    if (place->slot) {
-        const auto record = agreed_record<SlotRecord>(store_, key, turn.out).first;
+    if (place->slot && copy.type == crdt::Type::agreed && copy.after) {
+        // The store may have a later one by now, with other outputs.
+        const auto record = record_in<SlotRecord>(detail::unpacked(*copy.after));
         if (record) outputs_.take(*place, *record, turn);
     }
     const auto share = shares_.find(place->group);

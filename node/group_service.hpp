@@ -82,7 +82,7 @@ public:
     void measure(Metrics& metrics) const;
 
     // The copy of an agreed record under group_prefix changed.
-    void on_copy(const std::string& key, const Turn& turn);
+    void on_copy(const crdt::Change& copy, const Turn& turn);
 
     // What it wants written.  The answers come to on_answer().
     [[nodiscard]] std::vector<std::pair<CallId, WriteAsk>> act(const Turn& turn);

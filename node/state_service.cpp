@@ -324,7 +324,7 @@ std::optional<BootTime> StateService::next_deadline() const {
 void StateService::tell_changes(const Turn& turn) {
     for (const crdt::Change& change : store_.take_changes()) {
         if (change.type == crdt::Type::agreed) strict_.on_copy(change.key, turn.now.boot_time);
-        if (change.key.starts_with(group_prefix)) group_copies_.push_back(change.key);
+        if (change.key.starts_with(group_prefix)) group_copies_.push_back(change);
         if (change.cause == crdt::Cause::remote) {
             count_latency(staleness_, age_of(change.time, turn.now.wall));
         }

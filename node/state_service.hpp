@@ -63,8 +63,8 @@ public:
         return rules_.guard(key) || key.starts_with(contract_prefix);
     }
 
-    // Keys of groups whose agreed records changed since the last call.
-    [[nodiscard]] std::vector<std::string> take_group_copies() {
+    // Every change of an agreed record of a group since the last call.
+    [[nodiscard]] std::vector<crdt::Change> take_group_copies() {
         return std::exchange(group_copies_, {});
     }
 
@@ -146,7 +146,7 @@ private:
     std::map<CallId, Watcher> watchers_;
     std::multimap<std::uint64_t, Waiting>
         waiting_;  // by counter of the write, which may be repeated
-    std::vector<std::string> group_copies_;
+    std::vector<crdt::Change> group_copies_;
     std::vector<Notifying> notifying_;
     std::vector<std::uint64_t> staleness_ = std::vector<std::uint64_t>(16);
     std::uint64_t changes_ = 0;

@@ -263,6 +263,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "an event is handled before the keys of the last one are set", "sets_count_once"},
     {225, "node/event_sweeper.cpp", "an event goes at its time although a group needs it",
      "node_test"},
+    {226, "node/event_exchange.cpp", "a giver that lacks events closes their gap",
+     "events_are_handled"},
 });
 
 }  // namespace starling::sim

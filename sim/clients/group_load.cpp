@@ -114,6 +114,8 @@ void GroupLoad::act(Duration now, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         replicas_[host] = {};
         list_tallies(host);
+        const auto call = clients.call(host, node::request_bytes(node::DeadEventsAsk{}));
+        if (call) mourning_.emplace(host, *call);
     }
 }
 
@@ -167,6 +169,13 @@ void GroupLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
     if (auto tallying = tallying_.extract({host, call})) {
         const auto page = node::answer_from<EntryPage>(decoder_, body);
         if (page) on_tally(host, std::move(tallying.mapped()), *page, now);
+        return;
+    }
+    if (mourning_.erase({host, call}) > 0) {
+        const auto page = node::answer_from<RejectedPage>(decoder_, body).value_or(RejectedPage());
+        for (const RejectedEvent& each : page.events) {
+            if (each.reason.ends_with("died")) dead_.insert(number_of(each.event));
+        }
         return;
     }
     if (listing_.erase({host, call}) > 0) {
@@ -264,6 +273,7 @@ void GroupLoad::on_crash(std::uint32_t host) {
     std::erase_if(handled_, [&](const auto& each) { return each.second.host == host; });
     std::erase_if(listing_, [&](const CallKey& each) { return each.first == host; });
     std::erase_if(tallying_, [&](const auto& each) { return each.first.first == host; });
+    std::erase_if(mourning_, [&](const CallKey& each) { return each.first == host; });
     replicas_.erase(host);
 }
 
@@ -349,7 +359,7 @@ void GroupLoad::check_handled(std::uint32_t host, const Replica& replica,
     for (const auto& [number, event] : replica.events) {
         if (published_[number].at + handled_within > setup_.survey_at) continue;
         findings_.looked(all_handled);
-        if (handled.contains(number)) continue;
+        if (handled.contains(number) || dead_.contains(number)) continue;
         findings_.violated(all_handled,
                            {now, host, "event " + std::to_string(number) + " has no output"});
     }

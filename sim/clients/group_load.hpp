@@ -10,7 +10,8 @@
 //   events_come_out_once    between two resets no event has two outputs, at any node
 //   events_come_in_order    outputs of one subject come in the order of its events
 //   events_are_handled      each event that was acknowledged has an output at every node, after a
-//                           reset too, if there was time for it after the last fault
+//                           reset too, if there was time for it after the last fault; or it is a
+//                           dead letter because three members in a row were lost
 //   replays_are_the_same    each output is made of its event as it is, bit for bit
 //   sets_count_once         a count that handlers read and set is that of their outputs
 //
@@ -119,6 +120,8 @@ private:
     std::set<CallKey> reading_;
     std::map<CallKey, Tallying> tallying_;
     std::set<CallKey> listing_;
+    std::set<CallKey> mourning_;    // these ask for dead letters
+    std::set<std::uint64_t> dead_;  // events
     std::map<std::uint32_t, Replica> replicas_;
     LoadCounts counts_;
 };

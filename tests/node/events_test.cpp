@@ -226,6 +226,30 @@ TEST_CASE("a type that is named like a strict key is refused, and is no key", "[
     CHECK(page->entries.empty());
 }
 
+TEST_CASE("missed events are waited for while the node that has them is away", "[node][events]") {
+    Mesh mesh(3);
+    mesh.history_bytes = 64 * 1024;
+    for (const std::size_t node : {0U, 1U, 2U}) mesh.kill(node);
+    mesh.start(0);
+    REQUIRE(mesh.run_until([&] { return mesh.node(0).ready(); }));
+    mesh.call(0, Mesh::publication({.type = "log.raw", .data = "missed"}));
+    for (int i = 0; i < 100; ++i) {
+        REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::set("key", std::string(900, 'x'))}}));
+    }
+    mesh.start(1);
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_missed) == 1; }));
+    mesh.kill(0);
+    mesh.start(2);
+    mesh.run(15s);
+    CHECK(mesh.traced(Event::events_came) == 0);
+    if (GENERATE(true, false)) {
+        mesh.start(0);
+        CHECK(mesh.run_until([&] { return mesh.all(1) == Texts{"missed"}; }));
+    } else {  // it stays away: they are given up
+        CHECK(mesh.run_until([&] { return mesh.traced(Event::events_came) > 0; }, 1min));
+    }
+}
+
 TEST_CASE("who was away for too long gets the events from those who have them", "[node][events]") {
     Mesh mesh(2);
     mesh.kill(1);

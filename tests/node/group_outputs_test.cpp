@@ -109,5 +109,20 @@ TEST_CASE("an answer for a part of a gap passes over nothing else", "[node][grou
     }
 }
 
+TEST_CASE("a commit without outputs tells of those that were missed", "[node][groups]") {
+    Given given;
+    given.take(1, 1);
+    given.take(4, 0);
+    given.tick(GroupOutputs::copy_awaited);
+    crdt::Store& store = given.world.store(ann);
+    const crdt::EventGap gap = store.event_gaps().some(1).at(0);
+    CHECK(gap.last.counter == 3);
+    given.take(6, 1);
+    given.step([&](const Turn& turn) { store.close_gap(gap, turn.out); });
+    given.tick();
+    given.take(4, 2);
+    CHECK(given.numbers() == Numbers{1, 4, 5, 6});
+}
+
 }  // namespace
 }  // namespace starling::node::group_outputs_test
