@@ -73,7 +73,8 @@ public:
     static constexpr int rounds = 4;  // of asking everybody
     static constexpr Duration given_up_after = std::chrono::minutes{1};
 
-    explicit EventExchange(const Cores& cores) : store_(cores.store), gossip_(cores.gossip) {}
+    explicit EventExchange(const Cores& cores)
+        : store_(cores.store), gossip_(cores.gossip), question_(cores.setup.boot.value << 20U) {}
 
     void on(const NodeId& from, const EventsWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const EventsGiven& given, const Turn& turn);
@@ -117,7 +118,7 @@ private:
     std::set<NodeId> tried_;    // in this round
     Search search_;
     BootTime rests_{};
-    std::uint64_t question_ = 0;
+    std::uint64_t question_;  // beyond those of earlier boots, whose answers may still come
     std::map<std::uint64_t, Giving> giving_;
     std::uint64_t last_given_ = 0;
 };

@@ -49,7 +49,11 @@ private:
     void serve(Workload& load, const Asked& asked) {
         Decoder decoder;
         if (const auto join = node::request_from<node::GroupServeAsk>(decoder, asked.request)) {
-            groups_.try_emplace(join->options.group, Group{asked, join->options});
+            const auto [known, is_new] =
+                groups_.try_emplace(join->options.group, Group{asked, join->options});
+            if (is_new || known->second.member.host != asked.host) return;
+            known->second.member = asked;  // it ended with its work in hand, and is back
+            give(load, known->second);
         } else if (const auto write = node::request_from<node::WriteAsk>(decoder, asked.request)) {
             const WriteStep& step = write->steps.front();
             add(load, step.key, *detail::packed(step.value), write->options.agent);
