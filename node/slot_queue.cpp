@@ -65,6 +65,7 @@ void SlotQueue::put_back(const QueueKey& key, BootTime not_before) {
     found->second.state = QueuedEvent::State::waits;
     found->second.not_before = not_before;
     found->second.holds_subject = false;
+    last_due_ = std::max(last_due_, not_before);
     ++found->second.attempts;
 }
 
@@ -107,6 +108,7 @@ const QueuedEvent* SlotQueue::find(const QueueKey& key) const {
 
 std::optional<BootTime> SlotQueue::next_due(BootTime after) const {
     std::optional<BootTime> next;
+    if (last_due_ <= after) return next;
     std::size_t seen = 0;
     for (const auto& [key, event] : events_) {
         if (seen++ == window) break;

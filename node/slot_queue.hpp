@@ -104,6 +104,7 @@ private:
     std::map<std::uint64_t, Floor> seen_;  // the last one of each node
     std::uint64_t next_ = 0;               // all before it were looked at
     bool is_full_ = false;
+    BootTime last_due_{};  // of all that were put back
 };
 
 }  // namespace starling::node

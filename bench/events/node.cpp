@@ -172,7 +172,9 @@ struct Members {
         if (handled.empty()) return;
         std::cout << R"({"at": )" << now() << R"(, "longest_ms": )"
                   << static_cast<double>(longest) / 1e6 << R"(, "events": [)";
-        for (std::size_t i = 0; i < handled.size(); ++i) std::cout << (i ? ", " : "") << handled[i];
+        for (std::size_t i = 0; i < handled.size(); ++i) {
+            std::cout << (i > 0 ? ", " : "") << handled[i];
+        }
         std::cout << "]}" << std::endl;
         handled.clear();
         longest = 0;

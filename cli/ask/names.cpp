@@ -28,7 +28,7 @@ Result<Value> held_by(const HttpClient& client, const Listed& listed, const std:
     const auto held = client.get(fmt::format("{}/{}", listed.path, percent_encoded(name)) +
                                  query_of({{"timeout_ms", timeout}}));
     if (!held && held.error().name == "not_found") return Value();
-    if (!held) return held;
+    if (!held) return tl::unexpected(held.error());
     if (!listed.exists.empty() && !flag_at(*held, listed.exists)) return Value();
     Value::Map item = map_of(*held);
     item["name"] = name;
@@ -62,7 +62,7 @@ Result<Exit> list_names(const Invocation& call, Terminal& terminal, const Listed
         more = flag_at(*page, "more");
         after = text_at(*page, "last");
     }
-    const auto exit = print_named(
+    auto exit = print_named(
         *client, Value(Value::Map{{"items", std::move(items)}, {"more", more}}), terminal,
         [&](const Value& document) { return listed.text(list_at(document, "items")); });
     if (more) terminal.note("there may be more names behind these");

@@ -83,6 +83,7 @@ std::vector<NameSurvey::Stood> NameSurvey::stood() const {
         if (swapped) note(call, call.expected);
     }
     std::vector<Stood> all;
+    all.reserve(versions.size());
     for (auto& [key, each] : versions) all.push_back(std::move(each));
     return all;
 }

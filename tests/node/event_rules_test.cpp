@@ -6,7 +6,9 @@
 namespace starling::node::event_rules_test {
 namespace {
 
-using namespace group_mesh;
+using namespace std::chrono_literals;
+using group_mesh::Mesh;
+using group_mesh::Program;
 using Map = Value::Map;
 
 Map about(const std::string& type, Map rules) {

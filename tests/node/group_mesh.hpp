@@ -26,12 +26,11 @@ struct Program {
 
 struct Mesh : Village {
     explicit Mesh(std::size_t count) : Village(count) {
-        REQUIRE(run_until([&] {
-            for (std::size_t i = 0; i < count; ++i) {
-                if (!node(i).ready()) return false;
-            }
-            return true;
-        }));
+        for (std::size_t i = 0; i < count; ++i) REQUIRE(is_ready_soon(i));
+    }
+
+    bool is_ready_soon(std::size_t index) {
+        return run_until([&] { return node(index).ready(); });
     }
 
     void publish(std::size_t index, const std::string& subject, int number,
@@ -71,7 +70,7 @@ struct Mesh : Village {
             hear(program);
             return !program.works.empty();
         }));
-        const GroupWork work = program.works.front();
+        GroupWork work = program.works.front();
         program.works.erase(program.works.begin());
         return work;
     }

@@ -5,7 +5,9 @@
 namespace starling::node::group_sets_test {
 namespace {
 
-using namespace group_mesh;
+using namespace std::chrono_literals;
+using group_mesh::Mesh;
+using group_mesh::Program;
 using Map = Value::Map;
 
 struct Counting : Mesh {

@@ -18,7 +18,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using namespace group_mesh;
+using group_mesh::Mesh;
+using group_mesh::Program;
 
 using Texts = std::vector<std::string>;
 
