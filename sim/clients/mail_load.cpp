@@ -169,11 +169,15 @@ void MailLoad::on_message(const Member& member, const GroupWork& work, Duration 
 
 void MailLoad::on_page(std::uint32_t host, const EventPage& page) {
     Replica& replica = replicas_[host];
+    // A full log moves unread messages to its end, also between two pages.
+    const auto earlier = are_dropped_ ? replica.listed : std::set<std::string>();
     for (const CloudEvent& event : page.events) {
         if (event.type.starts_with("starling/receipt/")) {
             const auto* state = event.data.as<std::string>();
             replica.receipts.emplace_back(message_of(event), state == nullptr ? "" : *state);
         } else if (event.type.starts_with("starling/mail/")) {
+            if (earlier.contains(event.id)) continue;
+            replica.listed.insert(event.id);
             const Mail mail = mail_of(event);
             ++(mail.reply_to.empty() ? replica.messages[mail.id] : replica.replies[mail.reply_to]);
         }

@@ -66,6 +66,7 @@ private:
         std::map<std::string, int> messages;                          // by id
         std::map<std::string, int> replies;                           // by the id that they answer
         std::vector<std::pair<std::string, std::string>> receipts{};  // id and state, as they came
+        std::set<std::string> listed{};                               // ids of messages and replies
     };
 
     using CallKey = std::pair<std::uint32_t, CallId>;
