@@ -2,6 +2,8 @@
 // those of production do.
 #pragma once
 
+#include "node/calls/groups.hpp"
+#include "node/calls/state.hpp"
 #include "node/event_values.hpp"
 #include "node/group_output.hpp"
 #include "node/mail.hpp"
