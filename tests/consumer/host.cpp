@@ -186,7 +186,16 @@ private:
         auto task = node_.offer_and_wait({.skill = "double", .payload = number});
         task.finished.then([this, number](const Result<TaskInfo>& info) {
             ++account_.done;
-            if (!info || info->result != Value(2 * number)) ++account_.wrong;
+            if (info && info->result == Value(2 * number)) return;
+            ++account_.wrong;
+            std::cerr << "task " << number << ": ";
+            if (!info) {
+                std::cerr << info.error().message << '\n';
+                return;
+            }
+            std::cerr << name_of(info->state) << ", " << info->result.value_or(Value()).json();
+            for (const auto& attempt : info->attempts) std::cerr << "; " << attempt.reason;
+            std::cerr << '\n';
         });
     }
 
