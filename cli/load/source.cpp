@@ -130,7 +130,7 @@ std::optional<TraceHead> trace_head(const std::string& line) {
     return std::nullopt;
 }
 
-// What is wrong with the line; nothing when it was read, or is blank.
+// Gives the fault of the line; nothing when it was read, or is blank.
 std::string read_line(const std::string& line, const TraceHead& head,
                       std::vector<LoadRequest>& requests) {
     auto cells = cells_of(line, head.separator);

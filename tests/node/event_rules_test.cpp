@@ -1,4 +1,4 @@
-// What the policy says of events: how long they stay, who is waited for, and when a group is late.
+// The policy says how long events stay, which groups are waited for, and when a group is late.
 #include "node/group_records.hpp"
 #include "node/policy.hpp"
 #include "tests/node/group_mesh.hpp"

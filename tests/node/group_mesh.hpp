@@ -106,7 +106,7 @@ struct Mesh : Village {
         return event.subject + std::to_string(*event.data.as<std::int64_t>());
     }
 
-    // What came out at a node, in order.
+    // The outputs at a node, in order.
     std::vector<std::string> outputs(std::size_t index, const std::string& type = "cooked") {
         std::vector<std::string> all;
         EventQuery query{.type = type, .after = {}, .since_ms = 0};
