@@ -60,7 +60,7 @@ async def main():
             await send("support", "we are sorry, it is repaired")
             act.set(ticket=None)
         await asyncio.gather(*others)
-        print(sorted((await support.get(ACME)).value))
+        print(sorted((await support.get(ACME, latest=True)).value))
         await support.delete(ACME)
 
 
