@@ -4,7 +4,6 @@
 import contextlib
 import json
 import os
-import shutil
 import signal
 import socket
 import sqlite3
@@ -43,7 +42,8 @@ class PlacesTest(MachineTest):
     def test_a_node_is_found_again_after_its_runtime_directory_was_removed(self):
         node = self.home.start("ann")
         self.assertEqual(self.home.asked(), node["id"])
-        shutil.rmtree(os.path.dirname(node["socket"]))
+        # In one step: the node may make its socket anew at any moment.
+        os.rename(os.path.dirname(node["socket"]), os.path.join(self.home.path, "gone"))
         self.await_true(lambda: self.home.asked() == node["id"], "the node to be found again")
         self.assertEqual(self.end(signal.SIGTERM), 0)
         self.assertEqual(os.listdir(os.path.dirname(node["socket"])), [])

@@ -1,7 +1,6 @@
 """`starling dev`: a whole mesh by one command, which takes all its processes with it."""
 import json
 import os
-import shutil
 import signal
 import subprocess
 import time
@@ -35,12 +34,15 @@ class DevTest(unittest.TestCase):
 
     def test_a_mesh_is_found_again_after_its_sockets_were_removed(self):
         with Dev(2) as dev:
-            shutil.rmtree(dev.root + "/run")
+            # In one step: a node may make its socket anew at any moment.
+            os.rename(dev.root + "/run", dev.root + "/gone")
 
-            def found():
-                code, text, _ = starling("dev", "nodes", "--json", env=dev.environment)
-                return code == 0 and len(json.loads(text)["items"]) == 2
-            await_true(found, "the mesh to be found again")
+            # The mesh and each of its nodes notice it at a time of their own.
+            for words in (["dev", "nodes"], ["status", "--node", "dev-1"],
+                          ["status", "--node", "dev-2"]):
+                await_true(lambda words=words: starling(*words, env=dev.environment)[0] == 0,
+                           f"an answer to {' '.join(words)}")
+            self.assertEqual(len(dev.nodes()), 2)
             dev.wait_alive()
 
     def test_kill_9_of_dev_leaves_no_process(self):
