@@ -14,6 +14,6 @@
 
 namespace starling {
 
-inline constexpr std::uint8_t protocol = 7;
+inline constexpr std::uint8_t protocol = 8;
 
 }  // namespace starling

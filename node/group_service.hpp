@@ -41,8 +41,7 @@ public:
     explicit GroupService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
-          around_{cores.store,       cores.gossip,     cores.rules,
-                  cores.gossip.id(), cores.setup.boot, cores.setup.name},
+          around_{cores.store, cores.gossip, cores.rules, cores.gossip.id(), cores.setup.boot},
           outputs_(cores.store),
           changes_(cores.store),
           keeper_(cores.store, cores.gossip) {}

@@ -66,7 +66,6 @@ public:
         const StandingRules& rules;
         NodeId self;
         Boot boot;
-        std::string name;          // of this node
         bool is_draining = false;  // nothing is given out any more
     };
 

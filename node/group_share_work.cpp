@@ -202,7 +202,7 @@ std::optional<Error> GroupShare::fault_in_output(const GroupOptions& options,
     const StandingRules& rules = around_.rules;
     std::optional<Error> fault;
     if (!report.set.is_null()) {
-        fault = rules.foreign_agent(options.agent, around_.name, around_.self);
+        fault = rules.foreign_agent(options.agent, around_.self);
         if (!fault) fault = fault_in_sets(report.set, options.agent, rules, around_.store, out);
     }
     if (!fault && report.output && !options.out.empty()) {

@@ -1,6 +1,7 @@
 #include "node/policy.hpp"
 
 #include "base/durations.hpp"
+#include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/group_records.hpp"
 
@@ -395,6 +396,10 @@ bool Policy::may_speak(const std::string& agent, std::string_view node_name,
     return std::ranges::any_of(found->second, [&](const std::string& node) {
         return node == node_name || (node.size() >= id_digits && node_id.starts_with(node));
     });
+}
+
+Bytes signed_part(const Value& policy, const std::string& replaces) {
+    return value_bytes(Value::List{policy, replaces});
 }
 
 bool Policy::may_apply(std::string_view agent) const {

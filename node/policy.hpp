@@ -19,13 +19,14 @@
 //   notify     the groups for which a publisher waits, and `within` how long
 //   max_lag    how long an event may wait for a group until the group's alarm is on
 //   agents     which nodes an agent speaks from, by name or id
-//   may_apply  who changes the rules; without it everybody
+//   may_apply  who changes the rules beside the mesh's root key; without it everybody
 //
 // The longest prefix counts.  The document is itself a strict value, under policy_key.
 //
 // Values, thread safe to read.
 #pragma once
 
+#include "base/bytes.hpp"
 #include "base/condition.hpp"
 #include "node/conflicts.hpp"
 #include "node/contracts.hpp"
@@ -45,6 +46,10 @@
 namespace starling::node {
 
 inline constexpr std::string_view policy_key = quorum::rules_key;
+
+// The root key signs a policy together with the version that it replaces: a signature serves once.
+inline constexpr std::string_view policy_domain = "starling/v1/policy";
+[[nodiscard]] Bytes signed_part(const Value& policy, const std::string& replaces);
 
 class Policy {
 public:
@@ -102,6 +107,10 @@ public:
     // The rule by which the agent waits; it lives as long as this.
     [[nodiscard]] const Deferral* deferral(std::string_view key, std::string_view agent,
                                            const Value& value) const;
+
+    [[nodiscard]] bool names_nodes_of(std::string_view agent) const {
+        return speakers_.contains(agent);
+    }
 
     // Whether an agent may speak from the node of these names.
     [[nodiscard]] bool may_speak(const std::string& agent, std::string_view node_name,

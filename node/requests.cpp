@@ -96,7 +96,7 @@ void on(const Request& request, const DecideProposeAsk& ask) {
 void on(const Request& request, const RegisterCasAsk& ask) {
     if (request.parts.the<StateService>().has_rules(ask.name, request.turn)) {
         return refuse(request, "strict_key",
-                      "'" + ask.name + "' is a record whose fields have owners or a contract",
+                      "'" + ask.name + "' is a record that the rules of the mesh guard",
                       "starling set and starling update ask the rules");
     }
     request.parts.the<AgreementService>().on(request.call, ask, request.turn);

@@ -52,6 +52,7 @@ struct Cores {
     quorum::Quorum& quorum;
     auction::Auctions& auctions;
     StandingRules& rules;
+    const Verifier& verifier;
     const RecordSource& records;
     Moment now;
 };

@@ -43,6 +43,7 @@ void StandingRules::refresh(crdt::Store& store, Effects& out) {
 }
 
 bool StandingRules::guard(std::string_view key) const {
+    if (key == policy_key) return true;
     if (!policy_.is_strict(key)) return false;
     return policy_.has_owners(key) || policy_.contract_of(Governed::records, key) != nullptr;
 }
@@ -58,9 +59,11 @@ std::optional<Error> StandingRules::foreign_write(const std::string& key,
 }
 
 std::optional<Error> StandingRules::foreign_agent(const std::string& agent,
-                                                  std::string_view node_name,
                                                   const NodeId& node) const {
-    if (agent.empty() || policy_.may_speak(agent, node_name, node.hex())) return std::nullopt;
+    if (agent.empty() || !policy_.names_nodes_of(agent)) return std::nullopt;
+    const auto member = members_.member(node);
+    const std::string name = member && member->claim ? member->claim->name : "";
+    if (policy_.may_speak(agent, name, node.hex())) return std::nullopt;
     return Error{ErrorCode::conflict, "agent_elsewhere",
                  agent + " may not speak from this node: the rules of the mesh name others",
                  "connect it to one of them: starling policy show", Changed::no};
@@ -75,6 +78,9 @@ std::optional<Error> StandingRules::fault_in(Governed what, std::string_view nam
 
 EditVerdict StandingRules::judge(const quorum::Edit& edit, const Value& before,
                                  const Value& after) const {
+    if (STARLING_MUTANT(228, foreign_agent(edit.agent, edit.node).has_value(), false)) {
+        return EditVerdict::not_owner;
+    }
     const bool begins = edit.step == quorum::ActStep::begin;
     if (begins && policy_.deferral(edit.key, edit.agent, before) != nullptr) {
         return STARLING_MUTANT(158, EditVerdict::deferred, EditVerdict::changed);

@@ -10,6 +10,7 @@
 // Not thread safe; const functions are.
 #pragma once
 
+#include "gossip/gossip.hpp"
 #include "node/contracts.hpp"
 #include "node/policy.hpp"
 #include "quorum/record.hpp"
@@ -23,6 +24,9 @@ namespace starling::node {
 
 class StandingRules final : public quorum::Rules {
 public:
+    // `members` outlive the rules, which name nodes as people do.
+    explicit StandingRules(const gossip::Gossip& members) : members_(members) {}
+
     // Takes what came since.
     void refresh(crdt::Store& store, Effects& out);
 
@@ -40,9 +44,8 @@ public:
     [[nodiscard]] std::optional<Error> foreign_write(const std::string& key,
                                                      std::string_view agent) const;
 
-    // agent_elsewhere: the agent may not speak from the node of this name and id.
+    // agent_elsewhere: the agent may not speak from this node.
     [[nodiscard]] std::optional<Error> foreign_agent(const std::string& agent,
-                                                     std::string_view node_name,
                                                      const NodeId& node) const;
 
     // How a value of a key, an event, a task or a result breaks its contract.  broken_contract,
@@ -51,6 +54,7 @@ public:
                                                 const Value& value) const;
 
 private:
+    const gossip::Gossip& members_;
     Policy policy_;
     Contracts contracts_;
     std::uint64_t version_ = 0;

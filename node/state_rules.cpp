@@ -1,4 +1,5 @@
 // State service: the rules of the mesh, as writes meet them.
+#include "base/mutant.hpp"
 #include "node/event_values.hpp"
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
@@ -16,7 +17,7 @@ const Policy& StateService::policy(const Turn& turn) {
 std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     const std::string& agent = ask.options.agent;
-    if (auto fault = rules_.foreign_agent(agent, name_, gossip_.id())) return fault;
+    if (auto fault = rules_.foreign_agent(agent, gossip_.id())) return fault;
     for (const WriteStep& step : ask.steps) {
         if (step.action == WriteAction::publish) {
             const auto fine = check_event(step.key, step.value).and_then([&] {
@@ -35,21 +36,37 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
     return std::nullopt;
 }
 
-// What is wrong with a policy, before anybody agrees on it.
-std::optional<Error> StateService::fault_in_policy(const WriteAsk& ask, const Turn& turn) {
+std::optional<Error> StateService::foreign_policy(const WriteAsk& ask) const {
+    const std::string& agent = ask.options.agent;
+    if (ask.options.root_signature.empty()) {
+        if (rules_.policy().may_apply(agent)) return std::nullopt;
+        return Error{ErrorCode::conflict, "not_owner",
+                     "the rules name who may change them, and it is not " +
+                         (agent.empty() ? "an agent without a name" : agent),
+                     "starling policy show; starling apply --as AGENT, or with --root-key FILE",
+                     Changed::no};
+    }
     const WriteStep& step = ask.steps.front();
+    const auto signature = Signature::from_hex(ask.options.root_signature);
+    const Bytes part = signed_part(step.value, step.if_version.value_or(""));
+    if (signature && verifier_.verify(root_, policy_domain, part, *signature)) return std::nullopt;
+    return Error{ErrorCode::invalid, "root_key_foreign",
+                 "the root key of this mesh did not sign this policy for this version",
+                 "use the file that starling mesh init wrote for this mesh", Changed::no};
+}
+
+// What is wrong with a policy, before anybody agrees on it.
+std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& turn) {
+    WriteStep& step = ask.steps.front();
     if (step.key != policy_key) return std::nullopt;
     if (step.action != WriteAction::put) {
         return Error{ErrorCode::invalid, "policy_malformed", "a policy is written as a whole",
                      "starling apply -f FILE", Changed::no};
     }
-    if (!policy(turn).may_apply(ask.options.agent)) {
-        return Error{
-            ErrorCode::conflict, "not_owner",
-            "the rules name who may change them, and it is not " +
-                (ask.options.agent.empty() ? "an agent without a name" : ask.options.agent),
-            "starling policy show; starling apply --as AGENT", Changed::no};
+    if (STARLING_MUTANT(229, !step.if_version, false)) {
+        step.if_version = rules_.version() == 0 ? "" : std::to_string(rules_.version());
     }
+    if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
     for (const auto& [name, place] : next->contracts()) {

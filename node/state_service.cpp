@@ -86,7 +86,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
         WriteStep& first = strict.steps.front();
         const bool is_contract = first.key.starts_with(contract_prefix);
         const auto fault =
-            is_contract ? fault_in_contract(first, turn) : fault_in_policy(ask, turn);
+            is_contract ? fault_in_contract(first, turn) : fault_in_policy(strict, turn);
         if (fault) return turn.out.answer(call, Failed{*fault});
         if (is_contract || first.key == policy_key) {  // who had an older one would write by it
             strict.options.copies = static_cast<std::uint32_t>(gossip_.alive_count());

@@ -40,7 +40,8 @@ public:
     explicit StateService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
-          name_(cores.setup.name),
+          root_(cores.setup.genesis.root),
+          verifier_(cores.verifier),
           rules_(cores.rules),
           strict_(cores.quorum, cores.store, rules_) {}
 
@@ -108,7 +109,9 @@ private:
 
     // What the rules refuse before a majority is asked.
     [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask, const Turn& turn);
-    [[nodiscard]] std::optional<Error> fault_in_policy(const WriteAsk& ask, const Turn& turn);
+    // Of a new policy, which then replaces only the one by which it was judged.
+    [[nodiscard]] std::optional<Error> fault_in_policy(WriteAsk& ask, const Turn& turn);
+    [[nodiscard]] std::optional<Error> foreign_policy(const WriteAsk& ask) const;
     // Of a new version of a contract, which gets the level of the last one if it has none.
     [[nodiscard]] std::optional<Error> fault_in_contract(WriteStep& step, const Turn& turn);
     // The first value that breaks its contract.
@@ -140,7 +143,8 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    std::string name_;  // of this node
+    NodeId root_;  // the key of the mesh
+    const Verifier& verifier_;
     StandingRules& rules_;
     StrictKeys strict_;
     std::map<CallId, Watcher> watchers_;

@@ -128,6 +128,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
                       .key = step.key,
                       .agent = options.agent,
                       .waited = std::max<Duration>(options.waited, Duration{}),
+                      .node = store_.origin().node,
                       .rules = &rules_};
     if (step.if_version) {
         edit.expected = version_in(*step.if_version);
@@ -338,6 +339,7 @@ void StrictKeys::tell(const Turn& turn) {
 
 // What the rules say, from what stood there when they were asked.
 Error StrictKeys::refusal_by_rules(const Told& told) const {
+    if (auto fault = rules_.foreign_agent(told.agent, store_.origin().node)) return *fault;
     const std::string key = "'" + told.key + "'";
     const Bytes* stands = record_in(told.ended.snapshot);
     const auto record = stands == nullptr ? std::nullopt : quorum::Record::from(*stands);

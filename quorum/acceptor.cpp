@@ -233,6 +233,7 @@ VoterVerdict Acceptor::on_prepare(const NodeId& from, const Prepare& message, Bo
     Promise granted;
     granted.name = message.name;
     granted.ballot = message.ballot;
+    granted.rules = version(plain_name(rules_key));
     results_.drop_old(now, out);
     if (!message.asked.empty()) granted.aside = results_.find(message.name, message.asked);
     const auto absent = waiting_.find(message.name);

@@ -21,7 +21,7 @@
 //   I9  A memory that takes a seat begins above all that the others have seen: their floor is its
 //       own, and of results that left a window it says that it may have dropped them.
 //   I10 A record that names older rules than those accepted here is refused, unless it was made
-//       before (record.hpp).
+//       before (record.hpp).  Each promise tells the version of the rules.
 //
 // Promises, votes and reads leave through gates, so nobody sees what is not durable.  Not thread
 // safe.

@@ -166,7 +166,9 @@ void Homes::on_edit_asked(const NodeId& from, const EditAsked& message, Moment n
     guests_.emplace(
         ticket, Guest{from, message.boot, message.ticket, std::string(called_name(message.name))});
     Operation operation = message.operation;
-    std::get<Edit>(operation.change).rules = rules_;
+    Edit& edit = std::get<Edit>(operation.change);
+    edit.node = from;
+    edit.rules = rules_;
     registers_.change(
         {ticket, message.name, std::move(operation), now.boot_time + message.remaining}, now, out);
 }

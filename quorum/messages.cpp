@@ -103,9 +103,9 @@ bool Prepare::decode(Reader& in, Prepare& message) {
 }
 
 void Promise::encode(Writer& out) const {
-    const bool freed = floor.all != 0;
+    const bool freed = floor.all != 0 || rules != 0;
     const bool keeps = !aside.entries.empty() || aside.dropped != 0 || freed;
-    out.list(freed ? 10 : keeps ? 8 : unchanged != Duration{} ? 6 : 5);
+    out.list(rules != 0 ? 11 : freed ? 10 : keeps ? 8 : unchanged != Duration{} ? 6 : 5);
     encode_name(out, name);
     ballot.encode(out);
     out.id(journal);
@@ -117,6 +117,7 @@ void Promise::encode(Writer& out) const {
     if (!freed) return;
     out.uint(floor.all);
     out.uint(floor.named);
+    if (rules != 0) out.uint(rules);
 }
 
 bool Promise::decode(Reader& in, Promise& message) {
@@ -131,6 +132,7 @@ bool Promise::decode(Reader& in, Promise& message) {
     if (in.remaining() == 0) return in.ok();
     message.floor.all = in.uint(limits::round_max);
     message.floor.named = in.uint(limits::round_max);
+    if (in.remaining() > 0) message.rules = in.uint(limits::round_max);
     return in.ok();
 }
 

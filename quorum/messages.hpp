@@ -46,9 +46,10 @@ struct Promise {
     JournalId journal;
     Ballot accepted;  // zero: nothing
     State state;
-    Duration unchanged{};  // of a lease or a decision: how long this voter has kept it so
-    Aside aside{};         // what it keeps of the operations asked for
-    Forgotten floor{};     // nothing accepted: the name may have come free up to there
+    Duration unchanged{};     // of a lease or a decision: how long this voter has kept it so
+    Aside aside{};            // what it keeps of the operations asked for
+    Forgotten floor{};        // nothing accepted: the name may have come free up to there
+    std::uint64_t rules = 0;  // the version of the mesh's rules that this voter accepted
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Promise& message);

@@ -43,6 +43,13 @@ Duration waited_of(const Waiting& waiting) {
     return edit == nullptr ? Duration{} : edit->waited;
 }
 
+// I9
+bool lacks_rules(const Waiting& waiting, std::uint64_t version) {
+    const auto* edit = std::get_if<Edit>(&waiting.operation.change);
+    if (edit == nullptr || edit->rules == nullptr || edit->key == rules_key) return false;
+    return STARLING_MUTANT(227, edit->rules->version() < version, false);
+}
+
 const FreeName* freeing_of(const Waiting& waiting) {
     return std::get_if<FreeName>(&waiting.operation.change);
 }
@@ -114,6 +121,7 @@ void Proposer::prepare(Moment now, Effects& out) {
     best_ = {};
     base_ = {};
     aside_ = {};
+    rules_ = 0;
     floor_ = {~0ULL, ~0ULL};
     since_ = now.boot_time;
     begin_attempt(Phase::preparing, now);
@@ -146,6 +154,11 @@ VoteCounted Proposer::on_promise(const NodeId& from, const Promise& message, Mom
     desk_->learn(message.accepted.round);
     if (phase_ != Phase::preparing || message.ballot != ballot_) return VoteCounted::stale;
     if (votes_.has(*voter)) return VoteCounted::repeated;
+    const auto is_behind = [&](const Waiting& each) { return lacks_rules(each, message.rules); };
+    if (std::ranges::any_of(queue_, is_behind)) {
+        return on_conflict(from, {name_, ballot_, message.journal, 0, 0, Refusal::busy}, now, out);
+    }
+    rules_ = std::max(rules_, message.rules);
     if (votes_.count() > 0 && message.accepted != best_) {
         STARLING_PROBE(promises_differ);
         identical_ = false;
@@ -210,7 +223,7 @@ void Proposer::apply_batch(State& next, Stamp stamp) {
     std::size_t added = 0;
     batch_.clear();
     for (Waiting& waiting : queue_) {
-        if (!has_room(next, stamp.round) || added > quota) break;
+        if (!has_room(next, stamp.round) || added > quota || lacks_rules(waiting, rules_)) break;
         const bool unasked = waiting.asked_in != ballot_.round;
         if (next.aside != 0 && unasked && may_have_result(waiting)) break;  // I5
         Operation& operation = waiting.operation;

@@ -33,6 +33,9 @@
 //       again: an accept under it would be in vain, and nobody could tell.
 //   I8  A ballot is used under one electorate: what was promised or accepted under another is void,
 //       and the operations get a new round.
+//   I9  An edit is judged by rules that are no older than those of the voters whose promises count.
+//       It waits for them: a voter with newer ones counts as busy.  The rules themselves are
+//       written over a version, and wait for nothing.
 //
 // Not thread safe.
 #pragma once
@@ -183,6 +186,7 @@ private:
     BootTime since_{};   // by this node's clock: a voter has kept the contents of base_ since then
     Duration agreed_{};  // for so long all that promised have kept it
     State state_;        // what the accept carries
+    std::uint64_t rules_ = 0;  // the newest that the promises told
     std::uint64_t next_round_ = 0;
     std::vector<Done> batch_;
     BootTime started_{};

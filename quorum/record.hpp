@@ -16,6 +16,7 @@
 #pragma once
 
 #include "base/bytes.hpp"
+#include "base/ids.hpp"
 #include "base/moment.hpp"
 #include <starling/value.hpp>
 
@@ -114,6 +115,7 @@ struct Edit {
     std::string key{};
     std::string agent{};           // who edits
     Duration waited{};             // so long it was tried in vain: it goes before others
+    NodeId node{};                 // where the agent is; no frame carries it: its sender is known
     const Rules* rules = nullptr;  // outlives the edit
 };
 

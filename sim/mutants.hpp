@@ -265,6 +265,11 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {226, "node/event_exchange.cpp", "a giver that lacks events closes their gap",
      "events_are_handled"},
+    {227, "quorum/proposer.cpp", "an edit is judged by older rules than its voters have",
+     "node_test"},
+    {228, "node/standing_rules.cpp", "nobody but its own node asks where an agent speaks from",
+     "node_test"},
+    {229, "node/state_rules.cpp", "a policy replaces one that its node never saw", "node_test"},
 });
 
 }  // namespace starling::sim

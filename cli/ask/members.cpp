@@ -2,6 +2,7 @@
 
 #include "cli/ask/asking.hpp"
 #include "cli/ask/follow.hpp"
+#include "cli/ask/policy.hpp"
 #include "cli/commands.hpp"
 #include "cli/http/client.hpp"
 #include "cli/json.hpp"
@@ -48,7 +49,10 @@ Result<Exit> show_status(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     const auto answer =
         call.has("wait") ? status_once_ready(*client, call.timeout) : client->get("/v1/status");
-    return print(answer, terminal, status_text);
+    return print(answer, terminal, [&](const Value& status) {
+        const auto policy = standing_policy(*client);
+        return status_text(status, policy ? rules_text(policy->version, policy->rules) : "unknown");
+    });
 }
 
 Result<Exit> show_members(const Invocation& call, Terminal& terminal) {

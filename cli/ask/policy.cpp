@@ -1,10 +1,13 @@
 // The rules of the mesh: apply, show, diff.
+#include "cli/ask/policy.hpp"
+
 #include "cli/ask/asking.hpp"
 #include "cli/commands.hpp"
 #include "cli/http/message.hpp"
 #include "cli/json.hpp"
 #include "cli/typed.hpp"
 #include "cli/words.hpp"
+#include <starling/mesh.hpp>
 
 #include <fmt/format.h>
 
@@ -20,13 +23,8 @@ Result<Value> policy_in(const Invocation& call) {
     return written_text(call.text("file")).and_then(json_value);
 }
 
-// An empty object when there is none yet.
 Result<Value> policy_of(const HttpClient& client) {
-    const auto answer = client.get("/v1/state/" + percent_encoded(policy_key));
-    if (!answer && answer.error().name == "key_missing") return Value(Value::Map{});
-    if (!answer) return tl::unexpected(answer.error());
-    const auto& items = list_at(*answer, "items");
-    return items.empty() ? Value(Value::Map{}) : at(items.front(), "value");
+    return standing_policy(client).map([](const StandingPolicy& policy) { return policy.rules; });
 }
 
 Value change_at(const std::string& path, const Value* before, const Value* after) {
@@ -80,20 +78,27 @@ std::string changes_text(const Value& document) {
 Result<Exit> apply(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto present = policy_of(*client);
-    if (!present) return tl::unexpected(present.error());
     auto policy = policy_in(call);
     if (!policy) return tl::unexpected(policy.error());
-    if (*present == *policy) {
+    const auto present = standing_policy(*client);
+    if (!present) return tl::unexpected(present.error());
+    if (present->rules == *policy) {
         terminal.note("the mesh has this policy already");
         return Exit::ok;
     }
-    Value::Map step{
-        {"action", "set"}, {"key", std::string(policy_key)}, {"value", std::move(*policy)}};
+    const auto signature = call.has("root-key")
+                               ? sign_policy(*policy, present->version, call.text("root-key"))
+                               : std::string();
+    if (!signature) return tl::unexpected(signature.error());
+    Value::Map step{{"action", "set"},
+                    {"key", std::string(policy_key)},
+                    {"value", std::move(*policy)},
+                    {"if_version", present->version}};
     const auto answer =
         client->post("/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
                                              {"agent", call.text("as")},
                                              {"reason", call.text("reason")},
+                                             {"root_signature", *signature},
                                              {"timeout_ms", timeout_value(call)}});
     return print(answer, terminal, [&](const Value& written) {
         return fmt::format("policy {}  on {} nodes", text_at(written, "version"),
@@ -134,7 +139,8 @@ const std::vector<Command> policy_table{
      .summary = "give the mesh its rules",
      .options = {file_option,
                  {"reason", "TEXT", "why, for people"},
-                 {"as", "AGENT", "who acts (default this program)"}},
+                 {"as", "AGENT", "who acts (default this program)"},
+                 {"root-key", "FILE", "the mesh's root key: it may apply whatever may_apply says"}},
      .examples = {"starling apply -f mesh.json"},
      .notes = policy_notes,
      .run = apply},
@@ -152,6 +158,15 @@ const std::vector<Command> policy_table{
 };
 
 }  // namespace
+
+Result<StandingPolicy> standing_policy(const HttpClient& client) {
+    const auto answer = client.get("/v1/state/" + percent_encoded(policy_key));
+    if (!answer && answer.error().name == "key_missing") return StandingPolicy{};
+    if (!answer) return tl::unexpected(answer.error());
+    const auto& items = list_at(*answer, "items");
+    if (items.empty()) return StandingPolicy{};
+    return StandingPolicy{at(items.front(), "value"), text_at(items.front(), "version")};
+}
 
 std::span<const Command> policy_commands() {
     return policy_table;

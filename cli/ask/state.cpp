@@ -53,6 +53,11 @@ Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) 
                                   {"timeout_ms", timeout_value(call)}};
     const auto answer = client->post("/v1/state", body);
     return print(answer, terminal, [&](const Value& written) {
+        // Only a strict key has numbers for versions.
+        const std::string version = text_at(written, "version");
+        if (version.find_first_not_of("0123456789") == std::string::npos) {
+            return fmt::format("{}  agreed, version {}", printable(call.words[0]), version);
+        }
         const auto count = number_at(written, "copies");
         return fmt::format("{}  durable on {} node{}", printable(call.words[0]), count,
                            count == 1 ? "" : "s");

@@ -275,7 +275,8 @@ const std::vector<Route> state_route_table{
          {{"steps",
            "each {key, action: set, patch, del, add, insert, remove, begin, end or fail, value, "
            "type, amount, if_version, if, act}",
-           Field::maps, Field::required}}),
+           Field::maps, Field::required},
+          {"root_signature", "of a policy, as starling apply --root-key makes it"}}),
      Answer::late},
     {"GET",
      "/v1/state/{key}",

@@ -109,7 +109,17 @@ std::string mesh_text(const Value& status) {
 
 }  // namespace
 
-std::string status_text(const Value& status) {
+std::string rules_text(const std::string& version, const Value& policy) {
+    if (version.empty()) return "none yet; everybody may apply a policy";
+    if (at(policy, "may_apply").is_null()) return "policy " + version + "; everybody may change it";
+    std::string agents;
+    for (const Value& agent : list_at(policy, "may_apply")) {
+        if (const auto* name = agent.as<std::string>()) agents += printable(*name) + ", ";
+    }
+    return "policy " + version + "; changed only by " + agents + "the root key";
+}
+
+std::string status_text(const Value& status, const std::string& rules) {
     std::vector<std::vector<std::string>> rows{
         {"node", shown_name(status) + (flag_at(status, "ready") ? "  ready" : "  not ready")},
         {"id", text_at(status, "id")},
@@ -122,6 +132,7 @@ std::string status_text(const Value& status) {
                                         "voters away for long, their seats are vacant"))},
         {"links", links_text(status)},
         {"state", replica_text(status)},
+        {"rules", rules},
         {"history", kept_text(status)},
         {"journal",
          "oldest unsynced batch " + age_text(status, "oldest_batch_ms") + free_text(status)},

@@ -22,7 +22,9 @@ enum class MetricNames : std::uint8_t { current, all };
 [[nodiscard]] std::string metrics_text(const GroupList& list);
 
 // For people, from the documents above (the command line gets them over HTTP).
-[[nodiscard]] std::string status_text(const Value& status);
+[[nodiscard]] std::string status_text(const Value& status, const std::string& rules);
+// Which policy stands, and who may change it.  An empty version: none.
+[[nodiscard]] std::string rules_text(const std::string& version, const Value& policy);
 [[nodiscard]] std::string members_text(const Value::List& members, const Value& status);
 [[nodiscard]] std::string agents_text(const Value::List& agents, const Value::List& members);
 [[nodiscard]] std::string member_event_text(const Value& event);

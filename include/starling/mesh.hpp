@@ -9,6 +9,7 @@
 
 #include <starling/error.hpp>
 #include <starling/export.hpp>
+#include <starling/value.hpp>
 
 #include <string>
 #include <vector>
@@ -62,6 +63,12 @@ struct Admission {
 // key file that is missing, open to others or damaged.
 [[nodiscard]] STARLING_EXPORT Result<void> check_root_key(const std::string& mesh_file,
                                                           const std::string& root_key_file);
+
+// Signs a policy with the mesh's root key, for WriteOptions::root_signature.  `replaces` is the
+// version of the policy that stands; empty: there is none.  Errors: those of a key file.
+[[nodiscard]] STARLING_EXPORT Result<std::string> sign_policy(const Value& policy,
+                                                              const std::string& replaces,
+                                                              const std::string& root_key_file);
 
 // The contents of a mesh file without its certificates.
 struct MeshSummary {

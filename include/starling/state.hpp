@@ -105,6 +105,10 @@ struct WriteOptions {
     // meanwhile.  Of changes that meet, the one that waited longest goes first; while it comes
     // again, later ones wait for it, a quarter of a second at most.
     std::chrono::nanoseconds waited{};
+
+    // From sign_policy(), for a write of "starling/policy": it counts whatever `may_apply` says.
+    // Error root_key_foreign: another key signed, or the signature is for another write.
+    std::string root_signature{};
 };
 
 struct STARLING_EXPORT Written {

@@ -18,7 +18,7 @@ constexpr WriteAction last_of(WriteAction) {
 }
 
 STARLING_DESCRIBE(WriteStep, key, action, value, type, amount, if_version, condition, act)
-STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited)
+STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature)
 STARLING_DESCRIBE(Written, version, copies)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)

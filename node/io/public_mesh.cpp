@@ -2,6 +2,7 @@
 #include "node/io/identity.hpp"
 #include "node/io/key_file.hpp"
 #include "node/io/mesh_file.hpp"
+#include "node/policy.hpp"
 #include <starling/mesh.hpp>
 
 #include <algorithm>
@@ -87,6 +88,15 @@ Result<void> check_root_key(const std::string& mesh_file, const std::string& roo
     const auto seed = io::read_key(root_key_file);
     if (!seed) return tl::unexpected<Error>(seed.error());
     return io::check_root(mesh->genesis, SigningKey(*seed));
+}
+
+Result<std::string> sign_policy(const Value& policy, const std::string& replaces,
+                                const std::string& root_key_file) {
+    return io::read_key(root_key_file).map([&](const SigningKey::Seed& seed) {
+        return SigningKey(seed)
+            .sign(node::policy_domain, node::signed_part(policy, replaces))
+            .hex();
+    });
 }
 
 Result<MeshSummary> read_mesh(const std::string& mesh_file) {

@@ -47,6 +47,7 @@ void use_all_ways_in(starling::Node& node) {
     use(node.agents());
     static_cast<void>(node.attach("agent"));
     static_cast<void>(starling::check_root_key("mesh", "file"));
+    static_cast<void>(starling::sign_policy(starling::Value::Map{}, "", "file"));
     static_cast<void>(starling::accept_invitation("line", {}));
     auto invitation = starling::Invitation::open({});
     static_cast<void>(invitation);

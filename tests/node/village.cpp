@@ -106,6 +106,10 @@ NodeId Village::id(std::size_t index) const {
     return keys_[index].id();
 }
 
+SigningKey Village::root_key() {
+    return key_of(root_number);
+}
+
 gossip::Certificate Village::certificate_for(std::size_t number) const {
     gossip::CertificateTerms terms;
     terms.mesh = genesis_.mesh_id();

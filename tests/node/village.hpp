@@ -55,6 +55,8 @@ public:
     // Of anybody, whether its house stands or not.
     [[nodiscard]] gossip::Certificate certificate_for(std::size_t number) const;
 
+    [[nodiscard]] static SigningKey root_key();
+
     // Of nodes that start from now on.
     std::uint64_t history_bytes = limits::log_bytes;
     Duration events_age = limits::events_kept;
