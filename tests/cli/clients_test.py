@@ -1,0 +1,272 @@
+#!/usr/bin/env python3
+"""The usual HTTP clients, each as it comes, talk to every route of a node's port.
+
+    curl, http.client, urllib, Node's http, Go's net/http ──> one story ──> a mesh of one
+
+Each answer has the status that the story expects, and the content type that the OpenAPI document
+names.  A route that the story leaves out fails the test.  Node and Go are left out where they are
+not installed.
+"""
+
+import collections
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+
+PROGRAM = os.environ["STARLING_PROGRAM"]
+CLIENTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients")
+PATIENCE = 20
+TEXT = "grüß & <dich> + 😀"
+
+Answer = collections.namedtuple("Answer", "status type body")
+
+
+def run_client(words, stack):
+    process = stack.enter_context(subprocess.Popen(words, stdout=subprocess.PIPE))
+    stack.callback(process.kill)
+    return process.stdout
+
+
+def by_program(*program):
+    def ask(stack, *request):
+        body = run_client([*program, *request], stack)
+        status, kind = body.readline().decode().split(maxsplit=1)
+        return Answer(int(status), kind, body)
+    return ask
+
+
+def by_curl(stack, method, url, authorization, sent):
+    words = ["curl", "-sSN", "--noproxy", "*", "-D", "-", "-X", method, url,
+             "-H", "Authorization: " + authorization, *(["-d", sent] if sent else [])]
+    body = run_client(words, stack)
+    status = int(body.readline().split()[1])
+    return Answer(status, http.client.parse_headers(body)["Content-Type"], body)
+
+
+def by_http_client(stack, method, url, authorization, sent):
+    parts = urllib.parse.urlsplit(url)
+    connection = http.client.HTTPConnection(parts.netloc, timeout=PATIENCE)
+    stack.callback(connection.close)
+    connection.request(method, url.split(parts.netloc)[1], sent.encode() or None,
+                       {"Authorization": authorization})
+    answer = stack.enter_context(connection.getresponse())
+    return Answer(answer.status, answer.headers["Content-Type"], answer)
+
+
+def by_urllib(stack, method, url, authorization, sent):
+    request = urllib.request.Request(url, sent.encode() or None, {"Authorization": authorization},
+                                     method=method)
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        answer = opener.open(request, timeout=PATIENCE)
+    except urllib.error.HTTPError as refusal:
+        answer = refusal
+    stack.callback(answer.close)
+    return Answer(answer.status, answer.headers["Content-Type"], answer)
+
+
+class Talk:
+    """A client at a node of its own."""
+
+    def __init__(self, client, stack):
+        self.client, self.stack = client, stack
+        self.place = stack.enter_context(tempfile.TemporaryDirectory(prefix="starling-"))
+        self.node = stack.enter_context(subprocess.Popen(
+            [PROGRAM, "node", "--dir", self.place + "/node", "--tcp", "127.0.0.1:0", "--bind",
+             "127.0.0.1:0", "--log", "off", "-q", "-o", "jsonl"], stdout=subprocess.PIPE,
+            env={"XDG_RUNTIME_DIR": self.place}))
+        stack.callback(self.node.kill)
+        self.url = json.loads(self.node.stdout.readline())["url"].rstrip("/")
+        with open(self.place + "/node/http.token", encoding="ascii") as file:
+            self.authorization = "Bearer " + file.read().strip()
+        paths = json.loads(subprocess.check_output([PROGRAM, "openapi"]))["paths"]
+        self.routes = {f"{method.upper()} {path}": next(iter(each["responses"]["200"]["content"]))
+                       for path, methods in paths.items() for method, each in methods.items()}
+        self.left = set(self.routes)
+
+    def send(self, stack, route, name, fields):
+        method, path = route.split()
+        if name is not None:
+            path = path[:path.index("{")] + urllib.parse.quote(name) + path[path.index("}") + 1:]
+        in_query = method in ("GET", "DELETE")
+        query = "?" + urllib.parse.urlencode(fields) if in_query and fields else ""
+        sent = "" if in_query or not fields else json.dumps(fields, ensure_ascii=False)
+        self.left.discard(route)
+        return self.client(stack, method, self.url + path + query, self.authorization, sent)
+
+    def __call__(self, route, name=None, /, status=200, **fields):
+        with contextlib.ExitStack() as stack:
+            answer = self.send(stack, route, name, fields)
+            body = answer.body.read().decode()
+        assert answer.status == status, (route, answer.status, body)
+        kind = self.routes[route] if status == 200 else "application/problem+json"
+        assert answer.type.startswith(kind), (route, answer.type)
+        document = json.loads(body) if kind.endswith("json") else body
+        assert status == 200 or (document["message"] and document["hint"]), (route, body)
+        return document
+
+    def stream(self, route, name=None, /, **fields):
+        """Gives a function that waits for the next event of a name; the stream stays open."""
+        answer = self.send(self.stack, route, name, fields)
+        assert answer.status == 200 and answer.type.startswith(self.routes[route]), (route, answer)
+
+        def wait_for(event):
+            for line in answer.body:
+                if line.decode().strip() == "event: " + event:
+                    return json.loads(next(each for each in answer.body
+                                           if each.startswith(b"data:"))[5:])
+            raise AssertionError(f"{route} ended without {event}")
+        return wait_for
+
+
+def until(condition):
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+def node(ask):
+    assert ask("GET /v1/ready")["ready"]
+    own = ask("GET /v1/status")["id"]
+    assert ask("GET /v1/members")["items"][0]["id"] == own
+    assert ask.stream("GET /v1/events")("member")["member"]["id"] == own
+    assert ask("GET /v1/mesh")["mesh_file"]
+    assert ask("GET /healthz") and ask("GET /readyz") and "# HELP" in ask("GET /metrics")
+    assert os.path.exists(ask("POST /v1/backup", file=ask.place + "/copy")["file"])
+    ask("POST /v1/admit", status=400, certificate="00")
+    ask("POST /v1/disturb", status=400, peer=own, cut=True)
+    ask.stream("GET /v1/session", agent=TEXT)
+    until(lambda: TEXT in [each["agent"] for each in ask("GET /v1/agents")["items"]])
+    assert ask("GET /v1/tools")["items"]
+    assert not ask("POST /v1/tools/{tool}", "state_list", arguments={})["is_error"]
+
+
+def state(ask):
+    key = "a/" + TEXT
+    changes = ask.stream("GET /v1/watch", prefix=key)
+    changes("state")
+    ask("PUT /v1/state/{key}", key, value={"a": TEXT})
+    assert changes("state")["entry"]["key"] == key
+    ask("PATCH /v1/state/{key}", key, value={"b": 1})
+    assert ask("GET /v1/state/{key}", key)["items"][0]["value"] == {"a": TEXT, "b": 1}
+    ask("POST /v1/state", steps=[{"key": key + "2", "value": "x" * 60_000}])
+    assert len(ask("GET /v1/state", prefix=key)["items"]) == 2
+    assert len(ask("GET /v1/history/{key}", key)["items"]) == 2
+    assert ask("GET /v1/conflicts")["items"] == []
+    ask("DELETE /v1/state/{key}", key)
+    ask("GET /v1/state/{key}", key, status=404)
+    ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})
+    assert len(ask("GET /v1/contracts")["items"]) == 1
+    assert ask("GET /v1/contracts/{contract}", "count/1")["schema"] == {"type": "integer"}
+    ask("POST /v1/contracts/{contract}/check", "count", value=1)
+    ask("POST /v1/contracts/{contract}/check", "count", status=400, value=TEXT)
+
+
+def events(ask):
+    member = ask.stream("GET /v1/groups/{group}/serve", "parse", type="log")
+    member("member")
+    tail = ask.stream("GET /v1/events/stream", type="log")
+    tail("caught_up")
+    ask("POST /v1/events", type="log", data=TEXT)
+    assert tail("event")["data"] == TEXT
+    assert ask("GET /v1/events/list", type="log", **{"from": "start"})["items"][0]["data"] == TEXT
+    ask("POST /v1/groups/{group}/report", "parse", id=member("work")["id"], end="reject")
+    until(lambda: ask("GET /v1/dead-events")["items"])
+    assert ask("POST /v1/groups/{group}/requeue", "parse")["events"] == 1
+    ask("POST /v1/groups/{group}/reset", "parse", **{"from": "start"})
+    assert ask("GET /v1/groups")["items"][0]["group"] == "parse"
+
+
+def mail(ask):
+    receipts = ask.stream("GET /v1/mail/receipts", agent="bob")
+    receipts("caught_up")
+    first, second = (ask("POST /v1/mail", to="bob", agent="ann", data=TEXT)["id"] for _ in "12")
+    assert len(ask("GET /v1/mail", agent="bob")["items"]) == 2
+    ask("POST /v1/mail/{id}/read", first, agent="bob")
+    message = ask.stream("GET /v1/inbox", agent="bob")("mail")
+    assert (message["id"], message["data"]) == (second, TEXT), message
+    assert ask("POST /v1/inbox/done", work=message["work"])["counts"]
+    assert receipts("event")
+    until(lambda: ask("GET /v1/mail/{id}", second)["state"] == "read")
+
+
+def agreement(ask):
+    ask("POST /v1/registers/{register}", TEXT, value=1, expected=0, operation="first")
+    ask("POST /v1/registers/{register}", TEXT, status=412, value=2, expected=0)
+    settled = ask("POST /v1/registers/{register}/settle", TEXT, operation="first")
+    assert settled["outcome"] == "applied"
+    assert ask("GET /v1/registers/{register}", TEXT)["value"] == 1
+    fence = ask("POST /v1/leases/{lease}/acquire", TEXT, term_ms=60_000)["fence"]
+    ask("POST /v1/leases/{lease}/renew", TEXT, fence=fence)
+    assert ask("GET /v1/leases/{lease}", TEXT)["fence"] == fence
+    ask("POST /v1/decisions/{decision}", TEXT, options=["yes", "no"], status_quo="no")
+    for kind in ("registers", "leases", "decisions"):
+        assert ask("GET /v1/" + kind)["items"] == [TEXT]
+    ask("POST /v1/leases/{lease}/release", TEXT, fence=fence)
+    ask("POST /v1/decisions/{decision}/votes", TEXT, option="yes")
+    assert ask("GET /v1/decisions/{decision}", TEXT)["votes"]
+    claim = "ab" * 16
+    ask.stream("GET /v1/holds/{lease}", "claim/" + claim)("held")
+    ask("POST /v1/claims", id=claim, patterns=["src/**"])
+    assert len(ask("GET /v1/claims")["items"]) == 1
+    ask("DELETE /v1/claims/{claim}", claim)
+
+
+def tasks(ask):
+    worker = ask.stream("GET /v1/serve", skill="echo")
+
+    def fail():
+        task = worker("task")
+        ask("POST /v1/tasks/{task}/fail", task["id"], epoch=task["epoch"])
+        until(lambda: ask("GET /v1/dead-letters")["items"])
+
+    done = ask("POST /v1/tasks", skill="echo", payload=TEXT)["id"]
+    epoch = worker("task")["epoch"]
+    ask("POST /v1/tasks/{task}/progress", done, epoch=epoch)
+    assert ask("POST /v1/tasks/{task}/finish", done, epoch=epoch, result=TEXT)["counts"]
+    assert ask("GET /v1/tasks/{task}", done)["result"] == TEXT
+    dead = ask("POST /v1/tasks", skill="echo", attempts=1)["id"]
+    fail()
+    assert ask("GET /v1/dead-letters/{task}", dead)["id"] == dead
+    ask("POST /v1/dead-letters/{task}/requeue", dead)
+    fail()
+    ask("DELETE /v1/dead-letters/{task}", dead)
+    ask("DELETE /v1/tasks/{task}", ask("POST /v1/tasks", skill="nobody")["id"])
+    assert ask("GET /v1/tasks")["items"]
+
+
+def clients(folder):
+    found = {"curl": by_curl, "http.client": by_http_client, "urllib": by_urllib}
+    if shutil.which("node"):
+        found["Node"] = by_program("node", CLIENTS + "/ask.js")
+    if shutil.which("go"):
+        subprocess.run(["go", "build", "-o", folder + "/ask", CLIENTS + "/ask.go"], check=True)
+        found["Go"] = by_program(folder + "/ask")
+    return found
+
+
+def main():
+    with tempfile.TemporaryDirectory() as folder:
+        for name, client in clients(folder).items():
+            with contextlib.ExitStack() as stack:
+                ask = Talk(client, stack)
+                for part in (node, state, events, mail, agreement, tasks):
+                    part(ask)
+                ask("POST /v1/leave")
+                assert ask.node.wait(PATIENCE) == 0
+                assert not ask.left, f"the story leaves out {sorted(ask.left)}"
+            print(f"{name}: {len(ask.routes)} routes", flush=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
