@@ -21,13 +21,15 @@ struct Numbers {
     std::uint64_t bytes = 0;
     std::uint64_t ms = 0;
     std::uint64_t freed = 0;
+    std::optional<std::uint64_t> mixed_end{};  // of the end; without it all of the log may be mixed
 
     void encode(Writer& out) const {
-        out.list(freed == 0 ? 3 : 4);
+        out.list(mixed_end ? 5 : freed == 0 ? 3 : 4);
         out.uint(event);
         out.uint(bytes);
         out.uint(ms);
-        if (freed != 0) out.uint(freed);
+        if (mixed_end || freed != 0) out.uint(freed);
+        if (mixed_end) out.uint(*mixed_end);
     }
 
     static bool decode(Reader& in, Numbers& out) {
@@ -35,6 +37,7 @@ struct Numbers {
         out.bytes = in.uint();
         out.ms = in.uint();
         if (in.remaining() > 0) out.freed = in.uint();
+        if (in.remaining() > 0) out.mixed_end = in.uint();
         return in.ok();
     }
 };
@@ -88,6 +91,7 @@ EventLog::EventLog(const RecordSource& records, const Budget& budget) : budget_(
         if (number == end_record) {
             end_ = numbers->event;
             bytes_ = numbers->bytes;
+            mixed_end_ = numbers->mixed_end.value_or(end_);
         } else {
             volumes_.push_back(
                 {number, numbers->event, numbers->bytes, numbers->ms, numbers->freed});
@@ -135,7 +139,7 @@ void EventLog::drop(std::uint64_t number, const StoredEvent& event, Effects& out
 
 void EventLog::keep_end(Effects& out) {
     if (!std::exchange(has_moved_, false)) return;
-    out.persist(Table::event_volumes, key_of(end_record), Numbers{end_, bytes_, 0});
+    out.persist(Table::event_volumes, key_of(end_record), Numbers{end_, bytes_, 0, 0, mixed_end_});
 }
 
 void EventLog::keep_to_budget(WallTime now, Effects& out) {

@@ -6,11 +6,12 @@
 //
 //   records   Table::event_volumes   volume -> its first number, how long the log was then, when,
 //                                              the bytes that were taken out of it
-//                                    end    -> the next number, how long the log is
+//                                    end    -> the next number, how long the log is, mixed_end()
 //
 // Invariants:
 //   I1  Numbers rise and none is given twice, over restarts too.
-//   I2  Events of one origin have rising numbers, but for those that were missed (event_gaps.hpp).
+//   I2  Events of one origin have rising numbers, but for those that were missed (event_gaps.hpp)
+//       or moved.  These lie before mixed_end().
 //   I3  No memory for an event: a volume takes some bytes.
 //   I4  The current volume stays.
 //   I5  Who is asked first does not hold more than three times the budget.
@@ -44,6 +45,12 @@ public:
     EventLog(const RecordSource& records, const Budget& budget);
 
     void add(const StoredEvent& event, Effects& out);
+
+    // One that belongs before events that are here already.
+    void add_late(const StoredEvent& event, Effects& out) {
+        add(event, out);
+        mixed_end_ = end_;
+    }
 
     // Keeps how far the log goes.  Belongs into the commit of what was added.
     void keep_end(Effects& out);
@@ -91,6 +98,9 @@ public:
 
     [[nodiscard]] std::uint64_t end() const { return end_; }
 
+    // From this number on no event stands behind one that it caused.
+    [[nodiscard]] std::uint64_t mixed_end() const { return mixed_end_; }
+
     [[nodiscard]] std::uint64_t bytes() const { return bytes_ - volumes_.front().bytes - freed_; }
 
     // No event that came at this time or later has a lower number.
@@ -120,6 +130,7 @@ private:
     Budget budget_;
     std::deque<Volume> volumes_;  // the last one is current
     std::uint64_t end_ = 0;
+    std::uint64_t mixed_end_ = 0;
     std::uint64_t bytes_ = 0;  // of all events that ever came
     std::uint64_t freed_ = 0;  // of all volumes that are here
     Duration longest_{};

@@ -88,7 +88,7 @@ bool Store::take_missed(const StoredEvent& event, Moment now, Effects& out) {
         return is_new;
     }
     const Section section = event.section();
-    if (!was_published(section)) events_.add(event, out);
+    if (!was_published(section)) events_.add_late(event, out);
     given_ids_.note(section, event.dot, now.wall, out);
     events_.keep_end(out);
     return true;
@@ -101,7 +101,7 @@ void Store::take_output(const StoredEvent& event, Effects& out) {
 }
 
 void Store::drop_events(std::span<const StoredEvent> kept, Effects& out) {
-    for (const StoredEvent& event : kept) events_.add(event, out);
+    for (const StoredEvent& event : kept) events_.add_late(event, out);
     events_.drop_oldest(out);
     events_.keep_end(out);
 }

@@ -48,13 +48,14 @@ void SlotRecord::begin_again(std::uint64_t next) {
 
 void SlotRecord::encode(Writer& out) const {
     write_fields(out, reset, owner, deaths, repeated, checkpoint, dead, last_ms, first_output,
-                 outputs, sets, dropped);
+                 outputs, sets, dropped, gathered);
 }
 
 bool SlotRecord::decode(Reader& in, SlotRecord& record) {
     read_fields(in, record.reset, record.owner, record.deaths, record.repeated, record.checkpoint,
                 record.dead, record.last_ms, record.first_output, record.outputs);
     if (in.remaining() > 0) read_fields(in, record.sets, record.dropped);  // since protocol 7
+    if (in.remaining() > 0) read_fields(in, record.gathered);
     return in.ok();
 }
 

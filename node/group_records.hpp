@@ -136,7 +136,8 @@ struct SlotRecord {
     std::uint64_t first_output = 1;    // the number of the first one below
     std::vector<GroupOutput> outputs;  // of the last commit, and of those that may be unknown
     SlotSets sets{};
-    std::uint64_t dropped = 0;  // rejected events that `dead` had no room for
+    std::uint64_t dropped = 0;   // rejected events that `dead` had no room for
+    std::uint64_t gathered = 0;  // events of the last commit
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 

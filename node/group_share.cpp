@@ -113,6 +113,9 @@ void GroupShare::read_group(const Turn& turn) {
     }
     if (begins) begin_again(turn);
     for (std::uint32_t slot = 0; is_new && slot < group_slots; ++slot) on_copy(slot, turn);
+    // A group that begins sorts all that is there.  One that is under way need not wait for that.
+    const auto has_begun = [&](const Slot& slot) { return slot.record.reset == record_->reset; };
+    if (is_new && std::ranges::any_of(slots_, has_begun)) level_at_.reset();
 }
 
 void GroupShare::begin_again(const Turn& turn) {
@@ -279,6 +282,8 @@ void GroupShare::follow_log() {
     for (Slot& slot : slots_) {
         if (const auto left = slot.queue.left_out()) cursor_ = std::min(cursor_, *left);
     }
+    const std::uint64_t mixed_end = STARLING_MUTANT(231, around_.store.events().mixed_end(), 0U);
+    if (cursor_ < mixed_end) level_at_ = std::max(level_at_.value_or(0), mixed_end);
 }
 
 // ----------------------------------------------------------------------------------------- slots
@@ -340,6 +345,7 @@ std::optional<SlotRecord> GroupShare::tend_slot(std::uint32_t number, std::uint6
     // What was given out last must outlive any disk before other outputs take its place.
     const bool gave_out = !slot.record.outputs.empty() || !slot.record.sets.values.empty();
     if (!slot.is_spread && gave_out) return slot.record;
+    if (stays && is_gathering(slot, turn.now.boot_time)) return std::nullopt;
     if (!slot.done.empty()) return committed(number, turn);
     if (!stays && (holder->has_ended || slot.queue.in_hand() == 0)) return let_go(number, *holder);
     return std::nullopt;
@@ -356,7 +362,7 @@ std::optional<SlotRecord> GroupShare::taken(std::uint32_t number) {
     next.owner = program->member;
     if (was_held) {
         ++next.deaths;
-        const std::uint64_t in_hand = handled_beside * program->options.batch;
+        const std::uint64_t in_hand = handled_beside * program->options.batch + next.gathered;
         next.repeated += std::min<std::uint64_t>(in_hand, slot.queue.size());
     }
     if (next.reset != record_->reset) next.begin_again(record_->reset);
@@ -380,6 +386,7 @@ SlotRecord GroupShare::committed(std::uint32_t number, const Turn& turn) {
     SlotRecord next = slot.record;
     next.first_output = next.next_output();
     next.outputs.clear();
+    next.gathered = 0;
     std::vector<GroupSet>& sets = next.sets.values;
     sets.clear();
     std::size_t bytes = 0;
@@ -389,6 +396,7 @@ SlotRecord GroupShare::committed(std::uint32_t number, const Turn& turn) {
         const bool fits = bytes <= output_bytes && sets.size() + done.sets.size() <= group_sets_max;
         if (!fits && !slot.committing.empty()) break;
         sets.insert(sets.end(), done.sets.begin(), done.sets.end());
+        next.gathered += done.keys.size();
         for (const QueueKey& event : done.keys) {
             if (done.rejected) {
                 next.dead.push_back({event.place, *done.rejected});
@@ -430,6 +438,7 @@ std::optional<BootTime> GroupShare::next_deadline() const {
     }
     for (const Slot& slot : slots_) {
         add(slot.rests);
+        if (!slot.done.empty()) add(slot.gathers);
         add(slot.queue.next_due(acted_));
     }
     return next;

@@ -16,6 +16,8 @@
 //   I4  A handler reads the keys that were set for earlier events of its subject.
 //   I5  No work is given out, and no floor moves, until the events that this node missed have come
 //       and were looked at.
+//   I6  A slot with a backlog gathers what is done for a moment: a commit costs every node the same
+//       for one event as for a hundred.  Without a backlog it commits at once.
 //
 // Not thread safe.
 #pragma once
@@ -156,6 +158,7 @@ private:
         bool is_spread = false;      // the last outputs are known to be on other nodes
         std::uint64_t repeated = 0;  // not in the record yet
         BootTime rests{};            // after a write that failed
+        BootTime gathers{};          // I6: until then
         HybridTime latest{};         // of the events that are done
     };
 
@@ -181,6 +184,7 @@ private:
     [[nodiscard]] Result<Done> done_with(const Work& work, const WorkReport& report,
                                          WallTime now) const;
     void forget_works(std::uint32_t slot);
+    [[nodiscard]] bool is_gathering(const Slot& slot, BootTime now) const;
     static void settle(Slot& slot);
     static void forget_committed(Slot& slot, const Turn& turn);
     static void give_up(std::vector<Done>& done, const Turn& turn);

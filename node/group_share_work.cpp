@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::size_t why_bytes = 128;
 constexpr Duration contract_awaited = std::chrono::seconds{1};  // its copy is on its way here
+constexpr Duration gathers_for = std::chrono::milliseconds{250};
+constexpr std::size_t backlog_min = 64;  // events that wait in a slot
 
 // Whole characters of a reason.
 std::string why_of(std::string_view reason) {
@@ -57,6 +59,21 @@ bool GroupShare::is_busy() const {
     return !works_.empty() || std::ranges::any_of(slots_, [](const Slot& slot) {
         return !slot.done.empty() || !slot.committing.empty();
     });
+}
+
+// I6.  Not while somebody waits for the commit: a reporter, a subject, the sender of a message.
+bool GroupShare::is_gathering(const Slot& slot, BootTime now) const {
+    if (slot.done.empty() || now >= slot.gathers || slot.record.deaths > 0) return false;
+    if (around_.is_draining || is_mail(record_->type)) return false;
+    std::size_t events = 0;
+    std::size_t bytes = 0;
+    for (const Done& done : slot.done) {
+        if (done.awaited_by || !done.sets.empty()) return false;
+        events += done.keys.size();
+        bytes += done.bytes();
+    }
+    return slot.queue.size() >= events + backlog_min && events < SlotQueue::window / 2 &&
+           bytes < output_bytes / 2;
 }
 
 void GroupShare::expire_works(BootTime now) {
@@ -244,6 +261,7 @@ bool GroupShare::report(std::uint64_t id, const WorkReport& report, CallId call,
             done.awaited_by = call;
         else
             turn.out.answer(call, Ok{WorkReported{true}});
+        if (slot.done.empty()) slot.gathers = turn.now.boot_time + gathers_for;
         slot.done.push_back(std::move(done));
     }
     --programs_.at(work.program).works;

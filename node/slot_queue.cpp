@@ -8,13 +8,13 @@
 namespace starling::node {
 
 void SlotQueue::look(const QueuedEvent& event, bool is_done) {
-    if (event.number < next_ || is_full_) return;
-    if (!is_done && events_.size() == room) {
-        is_full_ = true;
+    if (event.number < next_) return;
+    if (!full_at_ && !is_done && events_.size() >= room) {
+        full_at_ = events_.rbegin()->first;
         next_ = event.number;
-        return;
     }
-    next_ = event.number + 1;
+    if (full_at_ && STARLING_MUTANT(230, event.key > *full_at_, true)) return;
+    if (!full_at_) next_ = event.number + 1;
     const Floor& place = event.key.place;
     Floor& seen = seen_.try_emplace(place.node, place).first->second;
     seen = std::max(seen, place);
@@ -24,8 +24,8 @@ void SlotQueue::look(const QueuedEvent& event, bool is_done) {
 }
 
 std::optional<std::uint64_t> SlotQueue::left_out() {
-    if (!is_full_ || events_.size() > room / 2) return std::nullopt;
-    is_full_ = false;
+    if (!full_at_ || events_.size() > room / 2) return std::nullopt;
+    full_at_.reset();
     return next_;
 }
 

@@ -8,7 +8,8 @@
 //
 // Invariants:
 //   I1  The checkpoint that is made here has an event only if it is finished, or was in it before.
-//   I2  At most `room` events wait; what came behind them is looked at again later.
+//   I2  At most `room` events wait; what came behind them is looked at again later.  Only one
+//       that belongs before the last of them gets in at once.
 //   I3  At most `window` events are beyond the first one that is not done.
 //
 // Not thread safe.
@@ -60,7 +61,7 @@ public:
     // Everything that comes by is looked at again.
     void look_again() {
         next_ = 0;
-        is_full_ = false;
+        full_at_.reset();
     }
 
     // A slot with room may want what it left out: from this event on; nothing: it left none out.
@@ -103,8 +104,8 @@ private:
     std::map<QueueKey, QueuedEvent> events_;
     std::map<std::uint64_t, Floor> seen_;  // the last one of each node
     std::uint64_t next_ = 0;               // all before it were looked at
-    bool is_full_ = false;
-    BootTime last_due_{};  // of all that were put back
+    std::optional<QueueKey> full_at_;      // the last event, while there is no room
+    BootTime last_due_{};                  // of all that were put back
 };
 
 }  // namespace starling::node

@@ -270,6 +270,9 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {228, "node/standing_rules.cpp", "nobody but its own node asks where an agent speaks from",
      "node_test"},
     {229, "node/state_rules.cpp", "a policy replaces one that its node never saw", "node_test"},
+    {230, "node/slot_queue.cpp", "a full slot leaves out events that its node missed", "node_test"},
+    {231, "node/group_share.cpp", "a group works on before it found the events that were missed",
+     "node_test"},
 });
 
 }  // namespace starling::sim

@@ -25,6 +25,7 @@ starling_test(node_test
     slot_queue_test.cpp
     strict_keys_test.cpp
     tasks_test.cpp
+    group_backlog_test.cpp
     older_rules_test.cpp
     village.cpp
   COMPONENTS node)

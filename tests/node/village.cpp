@@ -155,6 +155,7 @@ void Village::start(std::size_t index) {
 }
 
 void Village::kill(std::size_t index) {
+    houses_[index].read.clear();
     houses_[index].core.reset();
     for (std::size_t other = 0; other < houses_.size(); ++other) {
         const auto link = houses_[other].links.find(id(index));
@@ -195,13 +196,17 @@ void Village::step() {
         const Travelling arrived = std::move(travelling_.front());
         travelling_.pop_front();
         auto& core = houses_[arrived.to].core;
-        const bool is_batch = read_header(arrived.frame)->kind == crdt::Batches::kind;
-        if (is_batch && starved.contains(arrived.to)) continue;
+        const Kind kind = read_header(arrived.frame)->kind;
+        if (kind == crdt::Batches::kind && starved.contains(arrived.to)) continue;
+        if (lost.contains(kind)) continue;
         if (core && !deaf.contains(arrived.to))
             core->on_frame(arrived.from, arrived.frame, now_, effects[arrived.to]);
     }
     for (std::size_t i = 0; i < houses_.size(); ++i) {
         if (!houses_[i].core) continue;
+        for (const auto& [tag, records] : std::exchange(houses_[i].read, {})) {
+            houses_[i].core->on_fetched(tag, records, now_, effects[i]);
+        }
         houses_[i].core->on_tick(now_, Backlog::drained, effects[i]);
         carry_out(i, effects[i]);
     }
@@ -230,8 +235,12 @@ void Village::carry_out(std::size_t index, Effects& out) {
     }
     Effects later;
     for (const Fetch& fetch : out.fetches()) {
-        const auto records = house.shelf.fetch(out, fetch);
-        house.core->on_fetched(fetch.tag, records, now_, later);
+        auto records = house.shelf.fetch(out, fetch);
+        if (reads_slowly) {
+            house.read.emplace_back(fetch.tag, std::move(records));
+        } else {
+            house.core->on_fetched(fetch.tag, records, now_, later);
+        }
     }
     if (!later.empty()) carry_out(index, later);
 }

@@ -83,6 +83,12 @@ public:
     // Batches to these nodes are lost, and all other frames arrive.
     std::set<std::size_t> starved{};
 
+    // Frames of these kinds are lost.
+    std::set<Kind> lost{};
+
+    // What a node reads from its shelf comes a step later, and not within its turn.
+    bool reads_slowly = false;
+
     // Hands a frame to a node as if `from` had sent it.
     FrameVerdict inject(std::size_t to, std::size_t from, ByteView frame);
     // The link that `from` introduced to `to`.
@@ -123,6 +129,7 @@ private:
         Shelf kept;
         Boot boot;
         std::map<NodeId, LinkId> links;  // outgoing, by peer
+        std::vector<std::pair<std::uint64_t, std::vector<FetchedRecord>>> read;  // by tag
     };
 
     struct Travelling {

@@ -1,0 +1,143 @@
+// Consumer groups that are far behind.
+#include "node/calls/groups.hpp"
+#include "node/calls/state.hpp"
+#include "node/slot_queue.hpp"
+#include "tests/node/group_mesh.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <algorithm>
+#include <cstdint>
+#include <numeric>
+#include <string>
+#include <vector>
+
+namespace starling::node::group_backlog_test {
+namespace {
+
+using namespace std::chrono_literals;
+using group_mesh::Program;
+using Numbers = std::vector<std::int64_t>;
+
+constexpr std::uint32_t at_once = 256;
+
+// All events have one subject, and are numbered as they are published.
+struct Backlog : group_mesh::Mesh {
+    Backlog() : Mesh(3) { reads_slowly = true; }
+
+    void publish_many(std::size_t count) {
+        for (std::size_t sent = 0; sent < count; sent += at_once) {
+            WriteAsk many;
+            while (many.steps.size() < at_once) {
+                many.steps.push_back(WriteStep::publish({.type = "raw", .data = published++}));
+            }
+            REQUIRE(ask<Written>(0, many));
+        }
+    }
+
+    void restart(std::size_t index) {
+        kill(index);
+        start(index);
+        REQUIRE(is_ready_soon(index));
+    }
+
+    Program join_from_start(std::size_t index, std::uint32_t batch) {
+        return join(index, {.group = "team", .type = "raw", .batch = batch, .since_ms = 0});
+    }
+
+    // Handles at least so many events; gives their numbers.
+    Numbers handle(Program& program, std::int64_t count) {
+        Numbers numbers;
+        while (std::ssize(numbers) < count) {
+            const GroupWork work = next(program);
+            for (const auto& event : work.events) numbers.push_back(*event.data.as<std::int64_t>());
+            finish(program, work);
+        }
+        return numbers;
+    }
+
+    std::int64_t published = 0;
+};
+
+TEST_CASE("events that a node missed keep their place in a full slot", "[node][groups]") {
+    constexpr std::size_t full = SlotQueue::room + at_once;
+    Backlog mesh;
+    mesh.history_bytes = 12UL * 1024 * 1024;
+    for (const std::size_t node : {0U, 1U, 2U}) mesh.restart(node);
+    mesh.publish_many(GENERATE_COPY(std::size_t{0}, full));
+    mesh.run(100ms);
+    mesh.kill(2);
+    mesh.publish_many(at_once);
+    const WriteAsk much{std::vector(100, WriteStep::set("key", std::string(900, 'x')))};
+    for (int i = 0; i < 200; ++i) REQUIRE(mesh.ask<Written>(0, much));
+    mesh.lost = {Kind::events_given};
+    mesh.start(2);
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_missed) == 1; }));
+    mesh.publish_many(full);
+    mesh.run(100ms);
+    mesh.lost.clear();
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_came) > 0; }));
+    if (GENERATE(false, true)) mesh.restart(2);
+    Program ann = mesh.join_from_start(2, at_once);
+    Numbers wanted(static_cast<std::size_t>(mesh.published));
+    std::iota(wanted.begin(), wanted.end(), 0);
+    const bool is_in_order = mesh.handle(ann, mesh.published) == wanted;
+    CHECK(is_in_order);
+}
+
+TEST_CASE("a slot that is behind gathers its commits, and the last one is prompt",
+          "[node][groups]") {
+    Backlog mesh;
+    mesh.publish_many(4UL * at_once);
+    Program ann = mesh.join_from_start(0, 1);
+    mesh.handle(ann, 1);
+    const std::size_t commits = mesh.traced(Event::register_changed);
+    mesh.handle(ann, 800);
+    CHECK(mesh.traced(Event::register_changed) - commits < 20);
+    mesh.handle(ann, mesh.published - 801);
+    mesh.run(20ms);
+    CHECK(mesh.info(1).lag == 0);
+}
+
+TEST_CASE("what a slot has gathered is committed though its handler says no more",
+          "[node][groups]") {
+    Backlog mesh;
+    mesh.publish_many(at_once);
+    Program ann = mesh.join_from_start(0, 1);
+    mesh.handle(ann, 3);
+    mesh.run(300ms);
+    CHECK(mesh.info(1).lag == at_once - 3);
+}
+
+TEST_CASE("what a killed node had gathered counts as repeated", "[node][groups]") {
+    Backlog mesh;
+    mesh.publish_many(4UL * at_once);
+    Program ann = mesh.join_from_start(2, 1);
+    const Numbers first = mesh.handle(ann, 300);
+    mesh.kill(2);
+    Program bob = mesh.join_from_start(1, 1);
+    const std::int64_t again = first.back() + 1 - mesh.handle(bob, 1).front();
+    REQUIRE(again > 4);
+    CHECK(mesh.info(1).repeated >= static_cast<std::uint64_t>(again));
+}
+
+TEST_CASE("a member that takes over gets events before its node has read the whole log",
+          "[node][groups]") {
+    Backlog mesh;
+    mesh.publish_many(at_once);
+    const WriteAsk other{
+        std::vector(2, WriteStep::publish({.type = "other", .data = std::string(50'000, 'x')}))};
+    constexpr int pages = 100;
+    for (int i = 0; i < 2 * pages; ++i) REQUIRE(mesh.ask<Written>(0, other));
+    Program ann = mesh.join_from_start(0, 1);
+    mesh.handle(ann, 1);
+    mesh.end_call(0, ann.call);
+    mesh.run(1s);
+    const BootTime joined = mesh.now().boot_time;
+    Program bob = mesh.join_from_start(1, 1);
+    CHECK(mesh.handle(bob, 1) == Numbers{1});
+    CHECK(mesh.now().boot_time - joined < 1ms * pages / 2);  // a page takes a step
+}
+
+}  // namespace
+}  // namespace starling::node::group_backlog_test
