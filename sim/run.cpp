@@ -96,6 +96,8 @@ constexpr Duration load_from = 2s;
 constexpr Duration writes_settle = 1500ms;
 constexpr Duration tasks_settle = 4500ms;
 constexpr int hops_to_settle = 16;
+// A seat is filled again, and a subject with a backlog commits some ten times, one after the other.
+constexpr int hops_to_catch_up = 64;
 constexpr std::uint32_t swaps_per_listing = 4;  // of the names
 
 LoadSetup load_setup(const Plan& plan, std::uint32_t rate, Duration settle) {
@@ -105,7 +107,8 @@ LoadSetup load_setup(const Plan& plan, std::uint32_t rate, Duration settle) {
             .until = survey_time(plan) - settle - hops_to_settle * longest_way(plan),
             .survey_at = survey_time(plan),
             .healed_at = plan.healed_at,
-            .last_timeout = last_timeout(plan)};
+            .last_timeout = last_timeout(plan),
+            .handled_within = LoadSetup().handled_within + hops_to_catch_up * longest_way(plan)};
 }
 
 // Of those who write what one disk may hold alone.

@@ -26,7 +26,6 @@ constexpr std::uint64_t work_stream = 0x65766e02ULL << 32U;
 constexpr std::uint64_t reset_stream = 0x65766e03ULL << 32U;
 constexpr std::uint32_t members_most = 3;
 constexpr Duration member_missed = 200ms;  // between two looks
-constexpr Duration handled_within = 12s;   // of the last fault, takeovers included
 constexpr std::uint64_t resets_most = 4;   // of one request: who made it may try again
 
 std::uint64_t number_of(const CloudEvent& event) {
@@ -237,7 +236,7 @@ void GroupLoad::check_tallies(std::uint32_t host, const Replica& replica, Durati
     auto after = replica.tallies.back();
     std::map<std::string, std::uint64_t> outputs;
     for (const auto& [key, tally] : before) outputs[key] = 0;
-    bool has_all = !are_dropped_ && setup_.healed_at + handled_within <= setup_.survey_at;
+    bool has_all = !are_dropped_ && setup_.healed_at + setup_.handled_within <= setup_.survey_at;
     for (const CloudEvent& output : replica.outputs) {
         const auto found = all.find(output.id);
         has_all = has_all && found != all.end();
@@ -355,9 +354,9 @@ void GroupLoad::check_outputs(std::uint32_t host, const Replica& replica, Durati
 
 void GroupLoad::check_handled(std::uint32_t host, const Replica& replica,
                               const std::set<std::uint64_t>& handled, Duration now) {
-    if (are_dropped_ || setup_.healed_at + handled_within > setup_.survey_at) return;
+    if (are_dropped_ || setup_.healed_at + setup_.handled_within > setup_.survey_at) return;
     for (const auto& [number, event] : replica.events) {
-        if (published_[number].at + handled_within > setup_.survey_at) continue;
+        if (published_[number].at + setup_.handled_within > setup_.survey_at) continue;
         findings_.looked(all_handled);
         if (handled.contains(number) || dead_.contains(number)) continue;
         findings_.violated(all_handled,

@@ -19,7 +19,6 @@ constexpr std::uint64_t mail_choice_stream = 0x6d61696dULL << 32U;
 constexpr std::uint64_t reader_stream = 0x6d61696eULL << 32U;
 constexpr std::uint32_t agents = 2;
 constexpr Duration reader_missed = 200ms;  // between two looks
-constexpr Duration read_within = 12s;      // of the last fault, takeovers included
 
 std::string agent_name(std::uint32_t number) {
     return "a" + std::to_string(number);
@@ -251,9 +250,10 @@ void MailLoad::check_receipts(std::uint32_t host, const Replica& replica, Durati
 
 void MailLoad::check_read(std::uint32_t host, const Replica& replica,
                           const std::set<std::string>& read, Duration now) {
-    const bool had_time = !are_dropped_ && setup_.healed_at + read_within <= setup_.survey_at;
+    const bool had_time =
+        !are_dropped_ && setup_.healed_at + setup_.handled_within <= setup_.survey_at;
     for (const auto& [id, sent] : sent_) {
-        const bool is_due = sent.at + read_within <= setup_.survey_at;
+        const bool is_due = sent.at + setup_.handled_within <= setup_.survey_at;
         if (!had_time || !is_due || !replica.messages.contains(id)) continue;
         findings_.looked(mail_read);
         if (!read.contains(id)) findings_.violated(mail_read, {now, host, id + " was not read"});

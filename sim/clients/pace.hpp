@@ -29,6 +29,8 @@ struct LoadSetup {
     Duration healed_at{};  // no fault is in force from then on
     // Who is asked then answers within this.
     Duration last_timeout = std::chrono::milliseconds{400};
+    // Groups have done an event so long after it, or after the last fault: takeovers included.
+    Duration handled_within = std::chrono::seconds{12};
     const LostWrites* lost = nullptr;  // what may be gone with a disk; null: nothing
 
     // Of a write that was acknowledged with this version.
