@@ -2,7 +2,10 @@
 
 #include "base/assert.hpp"
 #include "base/limits.hpp"
+#include "base/mutant.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace starling::crdt {
@@ -11,14 +14,25 @@ ParkVerdict Waiting::park(Parcel parcel) {
     Queue& queue = queues_[parcel.batch.origin];
     if (queue.contains(parcel.batch.first)) return ParkVerdict::parked_already;
     const std::size_t size = parcel.whole_size();
-    const bool fits = count_ < limits::batches_waiting &&
-                      bytes_ + size <= limits::batches_waiting_bytes &&
-                      queue.size() < limits::batches_waiting_per_origin;
-    if (!fits) {
-        if (queue.empty()) queues_.erase(parcel.batch.origin);
-        return ParkVerdict::no_room;  // I1
-    }
     const std::uint64_t first = parcel.batch.first;
+    // Live batches of a busy mesh fill all room, far ahead of those that a node needs to catch up.
+    const auto has_later = [&]() -> Queue* {
+        if (!queue.empty() && queue.rbegin()->first > first) return &queue;
+        const auto length = [](const auto& each) { return each.second.size(); };
+        Queue& longest = std::ranges::max_element(queues_, {}, length)->second;
+        return longest.size() > queue.size() + 1 ? &longest : nullptr;
+    };
+    while (count_ >= limits::batches_waiting || bytes_ + size > limits::batches_waiting_bytes ||
+           queue.size() >= limits::batches_waiting_per_origin) {
+        Queue* const giver = STARLING_MUTANT(232, has_later(), nullptr);  // I1
+        if (giver == nullptr) {
+            if (queue.empty()) queues_.erase(parcel.batch.origin);
+            return ParkVerdict::no_room;
+        }
+        const auto last = giver->extract(std::prev(giver->end()));
+        --count_;
+        bytes_ -= last.mapped().whole_size();
+    }
     queue.emplace(first, std::move(parcel));
     ++count_;
     bytes_ += size;

@@ -4,8 +4,8 @@
 //   park ──> [ origin: first, first, ... ] ──candidates(advanced)──> front() ──pop()──> applied
 //
 // Invariants:
-//   I1  Bounded in number, in bytes, and per origin; what does not fit is refused, to be asked for
-//       again.
+//   I1  Bounded in number, in bytes, and per origin.  A batch takes the room of one that is needed
+//       later, else it is refused: what is not kept is asked for again.
 //   I2  Everything here had a valid signature.
 //
 // Not thread safe.

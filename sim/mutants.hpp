@@ -273,6 +273,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {230, "node/slot_queue.cpp", "a full slot leaves out events that its node missed", "node_test"},
     {231, "node/group_share.cpp", "a group works on before it found the events that were missed",
      "node_test"},
+    {232, "crdt/waiting.cpp", "live batches keep out those that a node needs to catch up",
+     "crdt_store"},
 });
 
 }  // namespace starling::sim

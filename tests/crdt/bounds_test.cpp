@@ -36,6 +36,23 @@ TEST_CASE("waiting batches are bounded in number", "[crdt][limits]") {
     CHECK(waiting.park(parcel_of(origin_of(1), 3, 1)) == ParkVerdict::parked);
 }
 
+TEST_CASE("a batch that is needed sooner takes the room of a later one", "[crdt][limits]") {
+    constexpr std::uint64_t of_each = limits::batches_waiting_per_origin;
+    const std::uint64_t origins = GENERATE(std::uint64_t{1}, limits::batches_waiting / of_each);
+    Waiting waiting;
+    for (std::uint64_t i = 0; i < origins * of_each; ++i) {
+        const Parcel parcel = parcel_of(origin_of(i % origins), 1000 + i, 1);
+        REQUIRE(waiting.park(parcel) == ParkVerdict::parked);
+    }
+    CHECK(waiting.park(parcel_of(origin_of(0), 9000, 1)) == ParkVerdict::no_room);
+    CHECK(waiting.park(parcel_of(origin_of(0), 1, 1)) == ParkVerdict::parked);
+    CHECK(waiting.front(origin_of(0))->batch.first == 1);
+    CHECK(waiting.count() == origins * of_each);
+    CHECK(waiting.park(parcel_of(origin_of(origins), 1, 1)) == ParkVerdict::parked);
+    CHECK(waiting.count() <= limits::batches_waiting);
+    CHECK(waiting.bytes() == waiting.count() * parcel_of(origin_of(0), 1, 1).size());
+}
+
 TEST_CASE("waiting batches are bounded in bytes", "[crdt][limits]") {
     Waiting waiting;
     const std::size_t count = limits::batches_waiting_bytes / limits::batch_bytes;

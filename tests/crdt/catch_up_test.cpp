@@ -341,5 +341,31 @@ TEST_CASE("batches that wait are bounded per origin and found again later", "[cr
     CHECK(world.store(bob).values().sum_of("c") == static_cast<std::int64_t>(count));
 }
 
+TEST_CASE("a node far behind two writers catches up while they write on", "[crdt][catch_up]") {
+    World world(3);
+    const auto write_in_turns = [&](std::size_t rounds) {
+        for (std::size_t i = 0; i < 2 * rounds; ++i) {
+            world.must_write(i % 2, Operation::increment("c", 1));
+            world.deliver_all();
+        }
+    };
+    world.cut(ann, eve);
+    world.cut(bob, eve);
+    constexpr std::size_t missed = 100;
+    constexpr std::size_t early = limits::batches_waiting_per_origin;
+    write_in_turns(missed + early);
+    for (const std::size_t writer : {ann, bob}) {
+        for (std::uint64_t i = missed + 1; i <= missed + early; ++i) {
+            const Batches batch = world.stored(writer, {world.store(writer).origin(), i});
+            REQUIRE(world.receive(eve, writer, batch) == BatchVerdict::waiting);
+        }
+    }
+    world.heal();
+    world.advance(limits::pull_timeout);  // what it asked for until now is lost
+    world.step(eve, [&](Store& store, Effects& out) { store.on_tick({}, world.now(eve), out); });
+    write_in_turns(2);
+    CHECK(world.store(eve).values().sum_of("c") == world.store(ann).values().sum_of("c"));
+}
+
 }  // namespace
 }  // namespace starling::crdt::catch_up_test
