@@ -41,6 +41,10 @@ constexpr Duration offered_twice_within = 6s;
 constexpr std::uint64_t cancelled = 8;  // every so many that are acknowledged
 constexpr Duration cancelled_within = 100ms;
 constexpr std::uint32_t asked_nodes = 2;
+// Hundreds of results in pieces take a node longer than the last questions may: it reads a few at a
+// time, and asks again after 2 s for a piece that a crowded giver left out.
+constexpr Duration done_asked_before = 3s;
+constexpr Duration mesh_settles = 10s;  // after the last fault
 constexpr Duration run_limit = 2s;
 constexpr Duration late_by_max = 3s;
 constexpr std::uint32_t attempts_max = 5;
@@ -66,11 +70,13 @@ TaskLoad::TaskLoad(const LoadSetup& setup, Findings& findings, const Workers& wo
         findings_.expect(each);
     }
     if (workers.poison > 0) findings_.expect(poison_is_contained);
+    const Duration early = setup.survey_at - done_asked_before;
+    if (early >= std::max(healed_at, setup.healed_at) + mesh_settles) asks_done_ = early;
 }
 
 std::optional<Duration> TaskLoad::next_time() const {
     if (setup_.rate == 0 || asked_) return std::nullopt;
-    Duration next = std::min(next_round_, setup_.survey_at);
+    Duration next = std::min(next_round_, asks_done_.value_or(setup_.survey_at));
     if (const auto due = pace_.next()) next = std::min(next, *due);
     if (!again_.empty()) next = std::min(next, again_.begin()->first);
     if (!twice_.empty()) next = std::min(next, twice_.begin()->first);
@@ -105,7 +111,8 @@ void TaskLoad::act(Duration now, Clients& clients) {
         unwanted_.erase(unwanted_.begin());
         cancel(task, clients);
     }
-    if (!asked_ && now >= setup_.survey_at) ask_ledger(clients);
+    if (asks_done_ && now >= *asks_done_) ask_ledger(clients, true);
+    if (!asked_ && now >= setup_.survey_at) ask_ledger(clients, false);
 }
 
 void TaskLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool last, Duration now) {
@@ -129,7 +136,11 @@ void TaskLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool la
         return;
     }
     const auto question = questions_.find(key);
-    if (question != questions_.end() && info) on_shown(tasks_[question->second], *info);
+    if (question == questions_.end()) return;
+    Task& task = tasks_[question->second];
+    task.answers += "; node " + std::to_string(host + 1) + " said " +
+                    (info ? std::string(name_of(info->state)) : info.error().name);
+    if (info) on_shown(task, *info);
 }
 
 void TaskLoad::on_reported(const Report& report, ByteView body, Duration now) {
@@ -208,11 +219,12 @@ void TaskLoad::conclude(const Task& task, Duration now) {
     const std::uint32_t ended = task.shown_done + (may_die ? task.shown_dead : 0) +
                                 (task.may_be_cancelled ? task.shown_cancelled : 0);
     if (ended < asked_nodes) {
-        findings_.violated(acked_tasks_end,
-                           {now, 0,
-                            task.name + " is done for " + std::to_string(task.shown_done) +
-                                " of the nodes asked, dead for " + std::to_string(task.shown_dead) +
-                                ", cancelled for " + std::to_string(task.shown_cancelled)});
+        findings_.violated(
+            acked_tasks_end,
+            {now, 0,
+             task.name + " is done for " + std::to_string(task.shown_done) +
+                 " of the nodes asked, dead for " + std::to_string(task.shown_dead) +
+                 ", cancelled for " + std::to_string(task.shown_cancelled) + task.answers});
     }
     // Where another majority may have decided, more than one end is possible, and counted.
     if (moves_ == nullptr || !moves_->has_moved(*task.id)) check_one_end(task, now);
@@ -391,10 +403,12 @@ TaskLoad::Conduct TaskLoad::conduct_of(std::size_t task, std::uint64_t attempt,
     return Conduct::honest;
 }
 
-void TaskLoad::ask_ledger(Clients& clients) {
-    asked_ = true;
+void TaskLoad::ask_ledger(Clients& clients, bool only_done) {
+    asks_done_.reset();
+    asked_ = !only_done;
     for (std::size_t task = 0; task < tasks_.size(); ++task) {
-        if (!tasks_[task].id) continue;
+        const bool waits = only_done && tasks_[task].told.empty();
+        if (!tasks_[task].id || waits || std::exchange(tasks_[task].is_asked, true)) continue;
         for (std::uint32_t i = 0; i < asked_nodes; ++i) {
             const auto host = static_cast<std::uint32_t>((task + i) % clients.hosts());
             const node::TaskShowAsk ask{tasks_[task].id->hex()};

@@ -93,6 +93,8 @@ private:
         std::uint32_t shown_done = 0;     // of the two nodes asked in the end
         std::uint32_t shown_dead = 0;
         std::uint32_t shown_cancelled = 0;
+        bool is_asked = false;
+        std::string answers;            // of these nodes, for people
         bool may_be_cancelled = false;  // somebody asked for it
         bool is_cancelled = false;      // and was told so
         bool poison = false;
@@ -140,7 +142,7 @@ private:
     void cancel(std::size_t task, Clients& clients);
     void on_shown(Task& task, const TaskInfo& info);
     void check_cancelled(const Task& task, Duration now);
-    void ask_ledger(Clients& clients);
+    void ask_ledger(Clients& clients, bool only_done);
     void on_offer_answer(std::map<CallKey, std::size_t>::iterator offer, ByteView body, bool last,
                          Duration now);
     void on_assignment(std::uint32_t host, CallId serving, ByteView body, Duration now);
@@ -165,6 +167,7 @@ private:
     std::multimap<Duration, Execution> halfway_;  // by when to report progress
     std::map<CallKey, Report> reports_;           // that wait for a word
     Duration next_round_;                         // of looking after workers
+    std::optional<Duration> asks_done_;           // the ledger, for tasks whose result a client has
     bool asked_ = false;
     std::uint64_t executions_made_ = 0;
     std::uint64_t offers_made_ = 0;
