@@ -15,6 +15,7 @@
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
 #include "node/calls/state.hpp"
+#include "node/core.hpp"
 #include "node/group_survey.hpp"
 #include "node/turn.hpp"
 
