@@ -78,10 +78,10 @@ std::string changes_text(const Value& document) {
 Result<Exit> apply(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    auto policy = policy_in(call);
-    if (!policy) return tl::unexpected(policy.error());
     const auto present = standing_policy(*client);
     if (!present) return tl::unexpected(present.error());
+    auto policy = policy_in(call);
+    if (!policy) return tl::unexpected(policy.error());
     if (present->rules == *policy) {
         terminal.note("the mesh has this policy already");
         return Exit::ok;

@@ -163,7 +163,8 @@ void push_contract(Node& node, const HttpRequest& request, const Exchange& excha
                {.field = "trace", .is_elsewhere = true},
                {.field = "copies", .is_elsewhere = true},
                {.field = "id", .is_elsewhere = true},
-               {.field = "waited", .is_elsewhere = true}});
+               {.field = "waited", .is_elsewhere = true},
+               {.field = "root_signature", .is_elsewhere = true}});
     if (const auto error = in.error()) return exchange.fail(*error);
     push_next(node, push, pushes_tried, exchange);
 }

@@ -40,7 +40,8 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
               {{.field = "copies", .min = 1, .max = 65'535},
                {.field = "within", .called = "timeout_ms"},
                {.field = "id", .is_elsewhere = true},
-               {.field = "waited", .is_elsewhere = true}});
+               {.field = "waited", .is_elsewhere = true},
+               {.field = "root_signature", .is_elsewhere = true}});
     SeenQuery seen;
     seen.groups = in.texts("seen_by");
     seen.within = in.duration("within_ms", std::chrono::seconds(1));

@@ -32,7 +32,8 @@ void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange)
                {.field = "copies", .min = 1, .max = 65'535},
                {.field = "within", .called = "timeout_ms"},
                {.field = "id", .is_elsewhere = true},
-               {.field = "waited", .is_elsewhere = true}});
+               {.field = "waited", .is_elsewhere = true},
+               {.field = "root_signature", .is_elsewhere = true}});
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.send(letter, options), exchange,
                 [to = letter.to, sender = options.agent](const Published& sent) {

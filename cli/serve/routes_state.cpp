@@ -26,7 +26,8 @@ WriteOptions options_in(Fields& in) {
     read_into(in, options,
               {{.field = "copies", .min = 1, .max = 65'535},
                {.field = "within", .called = "timeout_ms"},
-               {.field = "waited", .called = "waited_ms"}});
+               {.field = "waited", .called = "waited_ms"},
+               {.field = "root_signature", .is_elsewhere = true}});
     return options;
 }
 
@@ -135,7 +136,8 @@ void erase_entry(Node& node, const HttpRequest& request, const Exchange& exchang
 
 void write_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const WriteOptions options = options_in(in);
+    WriteOptions options = options_in(in);
+    options.root_signature = in.text("root_signature");
     const Value steps = in.value("steps");
     const auto* list = steps.as<Value::List>();
     if (list == nullptr) in.fault("steps must be a list");
