@@ -42,9 +42,10 @@ enum class BuggifySite : std::uint8_t {
     origins_retired_early,
     seat_vacated_early,
     result_in_pieces,
+    catching_up_waits_early,
 };
 
-inline constexpr std::size_t buggify_sites = 22;
+inline constexpr std::size_t buggify_sites = 23;
 
 class Buggify {
 public:

@@ -80,6 +80,7 @@
     STARLING_ROW(snapshot_brings_it, "crdt.snapshot_brings_it")                                   \
     STARLING_ROW(snapshot_slot_same, "crdt.snapshot_slot_same")                                   \
     STARLING_ROW(snapshot_slot_gone, "crdt.snapshot_slot_gone")                                   \
+    STARLING_ROW(catching_up_waits, "crdt.catching_up_waits")                                     \
     STARLING_ROW(snapshot_joined, "crdt.snapshot_joined")                                         \
     STARLING_ROW(joined_before_use, "crdt.joined_before_use")                                     \
     STARLING_ROW(origins_retired, "crdt.origins_retired")                                         \

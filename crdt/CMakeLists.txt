@@ -15,6 +15,7 @@ target_sources(starling_crdt PRIVATE
   messages.cpp
   operation.cpp
   origins.cpp
+  pace.cpp
   packed_map.cpp
   packed_row.cpp
   pieces.cpp

@@ -99,8 +99,9 @@ void Store::on_peer_lost(const NodeId& peer) {
 void Store::catch_up(std::span<const NodeId> neighbours, std::span<const NodeId> greeted,
                      Moment now, Effects& out) {
     for (const NodeId& peer : greeted) on_reconcile(peer, now, out);
-    // The vector stands still until a snapshot is whole.
-    if (!taken_.is_copying()) catch_up_.look(neighbours, origins_, now.boot_time);
+    // The vector stands still until a snapshot is whole, and while the disk is behind.
+    if (taken_.is_copying() || !pace_.has_room()) return;
+    catch_up_.look(neighbours, origins_, now.boot_time);
 }
 
 HeadsVerdict Store::on_heads(const NodeId& from, const Heads& message, Moment now, Effects& out) {
@@ -120,7 +121,7 @@ HeadsVerdict Store::on_heads(const NodeId& from, const Heads& message, Moment no
         const std::uint64_t counter = origins_.counter_of(origin);
         if (origin.node == from && counter > 0) out.send(from, Copies{origin, counter});
     }
-    pulls_.ask(origins_, now, out);
+    ask_on(now, out);
     return worst;
 }
 
@@ -180,15 +181,27 @@ void Store::ask_copies(const Step& step) {
                       Heads{Purpose::confirm, std::nullopt, std::nullopt, {entry_of(own_, *own)}});
 }
 
+void Store::ask_on(Moment now, Effects& out) {
+    if (!pace_.has_room()) return;
+    pulls_.ask(origins_, now, out);
+    taken_.ask_on(out);
+}
+
+bool Store::on_disk(std::uint64_t handed, std::uint64_t durable) {
+    const bool waited = !pace_.has_room();
+    pace_.on_disk(handed, durable);
+    return waited && pace_.has_room();
+}
+
 void Store::on_tick(std::span<const NodeId> links, Moment now, Effects& out) {
     seal(out);
     pulls_.on_tick(now);
-    pulls_.ask(origins_, now, out);
+    ask_on(now, out);
     if (copy_waits_.count() == 0) copies_due_.reset();
     ask_copies({links, now, out});
     given_.on_tick(now.boot_time);
     taken_.on_tick(now, out);
-    if (!is_disk_behind_) join_some(limits::slots_joined_per_turn, out);
+    if (pace_.has_room()) join_some(out);
     ticked_ = now.boot_time;
     pieces_.on_tick(now.boot_time, log_limit_ / 4, out);
     keep_to_budget(now, out);
@@ -196,9 +209,8 @@ void Store::on_tick(std::span<const NodeId> links, Moment now, Effects& out) {
 }
 
 std::optional<BootTime> Store::next_deadline() const {
-    const bool waits_for_disk = taken_.is_joining() && is_disk_behind_;
-    const auto joins = waits_for_disk ? ticked_ + limits::disk_look : taken_.next_deadline();
-    const auto next = earlier(given_.next_deadline(), joins);
+    const auto goes_on = pace_.has_room() ? taken_.next_deadline() : ticked_ + limits::disk_look;
+    const auto next = earlier(given_.next_deadline(), goes_on);
     return earlier(next, earlier(pulls_.next_deadline(), copies_due_));
 }
 

@@ -36,6 +36,7 @@
 #include "crdt/given_snapshots.hpp"
 #include "crdt/messages.hpp"
 #include "crdt/origins.hpp"
+#include "crdt/pace.hpp"
 #include "crdt/pieces.hpp"
 #include "crdt/pulls.hpp"
 #include "crdt/retirement.hpp"
@@ -228,9 +229,8 @@ public:
     // Of the links that later calls name; at first some.
     void on_reach(Reach reach) { reach_ = reach; }
 
-    // How long the oldest record waits to be durable.  A disk that is behind gets no slots of a
-    // snapshot but those that are used: else all answers would wait for them.
-    void note_lag(Duration oldest) { is_disk_behind_ = oldest > limits::lag_while_joining; }
+    // As in Pace.  True: catching up waited for that, and goes on with the next tick.
+    bool on_disk(std::uint64_t handed, std::uint64_t durable);
 
     void on_tick(std::span<const NodeId> links, Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -305,6 +305,9 @@ public:
 
     [[nodiscard]] bool is_joining() const { return taken_.is_joining(); }
 
+    // Slots of a snapshot that came and are not joined yet.
+    [[nodiscard]] std::size_t staged() const { return taken_.staged(); }
+
     [[nodiscard]] const Volumes& volumes() const { return volumes_; }
 
     // Of stored batches.
@@ -355,6 +358,7 @@ private:
     [[nodiscard]] HeadsVerdict on_head(const NodeId& from, const HeadEntry& entry, Effects& out);
     void answer_heads(const NodeId& from, const Heads& message, Effects& out) const;
     void ask_copies(const Step& step);
+    void ask_on(Moment now, Effects& out);
 
     // store_retire.cpp
     [[nodiscard]] bool has_exactly(const Heads& message) const;
@@ -372,8 +376,7 @@ private:
     void take_over(const Step& step);
     void join(const SlotKey& key, Effects& out);
     void join_key(std::string_view key, Effects& out);
-    void join_some(std::size_t most, Effects& out);
-    void join_all(Effects& out);
+    void join_some(Effects& out);
 
     SigningKey key_;
     Origin own_;
@@ -396,6 +399,7 @@ private:
     Waiting waiting_;
     AppliedBatches applied_lately_;
     Pulls pulls_;
+    Pace pace_;
     CatchUp catch_up_;
     Serves serves_;
     Retirement retirement_;
@@ -410,7 +414,6 @@ private:
     std::vector<Change> changes_;
     std::vector<CopiesReached> reached_;
     bool origin_reused_ = false;
-    bool is_disk_behind_ = false;
     BootTime ticked_{};
 };
 

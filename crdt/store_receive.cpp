@@ -25,12 +25,14 @@ BatchVerdict Store::on_batches(const NodeId& from, const Batches& message,
                                std::span<const NodeId> links, Moment now, Effects& out) {
     seal(out);
     const Step step{links, now, out};
+    const std::size_t records = out.stored().size();
     BatchVerdict worst = BatchVerdict::applied;
     for (const SealedBatch& sealed : message.batches) {
         worst = std::max(worst, receive(from, sealed, message.freshness, step));
     }
     wake_released(step);
-    pulls_.ask(origins_, now, out);
+    if (message.freshness == Freshness::stored) pace_.add(out, records);
+    ask_on(now, out);
     return worst;
 }
 

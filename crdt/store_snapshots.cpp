@@ -55,15 +55,22 @@ void Store::on_log_gone(const NodeId& from, const LogGone& message, Moment now, 
 void Store::on_snapshot_wanted(const NodeId& from, const SnapshotWanted& message, Moment now,
                                Effects& out) {
     seal(out);
-    if (message.part == 0) join_all(out);  // its rows and its vector must go together
+    if (message.part == 0) {
+        // Rows and vector must go together.  Whoever gets no answer asks again, here or elsewhere.
+        if (taken_.staged() <= limits::slots_joined_per_turn) join_some(out);
+        if (STARLING_MUTANT(234, taken_.is_joining(), false)) return;
+    }
     given_.on_wanted(from, message, now, out);
 }
 
 bool Store::on_snapshot(const NodeId& from, const Snapshot& message, std::span<const NodeId> links,
                         Moment now, Effects& out) {
     seal(out);
+    const std::size_t records = out.stored().size();
     const auto verdict = taken_.on_part(from, message, values_, now, out);
     if (verdict == TakenSnapshot::Part::last) take_over({links, now, out});
+    pace_.add(out, records);
+    if (pace_.has_room()) taken_.ask_on(out);
     return verdict != TakenSnapshot::Part::refused;
 }
 
@@ -120,16 +127,14 @@ void Store::join_key(std::string_view key, Effects& out) {
     }
 }
 
-void Store::join_some(std::size_t most, Effects& out) {
-    for (std::size_t i = 0; i < most; ++i) {
+void Store::join_some(Effects& out) {
+    const std::size_t records = out.stored().size();
+    for (std::size_t i = 0; i < limits::slots_joined_per_turn; ++i) {
         const auto staged = taken_.first_from({});
-        if (!staged) return;
+        if (!staged) break;
         join(*staged, out);
     }
-}
-
-void Store::join_all(Effects& out) {
-    join_some(~std::size_t{0}, out);
+    pace_.add(out, records);
 }
 
 std::vector<View> Store::read(std::string_view key, Effects& out) {

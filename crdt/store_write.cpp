@@ -253,7 +253,7 @@ std::vector<Dot> Store::position(std::span<const NodeId> links, Moment now, Effe
 void Store::want(const Dot& dot, const NodeId& holder, Moment now, Effects& out) {
     if (has_seen(dot)) return;
     pulls_.want(dot.origin, dot.counter, holder);
-    pulls_.ask(origins_, now, out);
+    ask_on(now, out);
 }
 
 }  // namespace starling::crdt

@@ -89,10 +89,12 @@ void TakenSnapshot::begin(const NodeId& giver, Moment now, Effects& out) {
     begun_.reset();
     next_ = {};
     expires_ = now.boot_time + limits::snapshot_patience;
-    ask(out);
+    is_asked_ = false;
+    ask_on(out);
 }
 
-void TakenSnapshot::ask(Effects& out) const {
+void TakenSnapshot::ask_on(Effects& out) {
+    if (!is_copying() || std::exchange(is_asked_, true)) return;
     out.send(giver_, SnapshotWanted{number_, part_});
 }
 
@@ -125,10 +127,8 @@ TakenSnapshot::Part TakenSnapshot::on_part(const NodeId& from, const Snapshot& p
     }
     ++part_;
     expires_ = now.boot_time + limits::snapshot_patience;
-    if (!part.is_last) {
-        ask(out);
-        return Part::taken;
-    }
+    is_asked_ = false;
+    if (!part.is_last) return Part::taken;
     pass_to(nullptr, values, out);
     out.trace(Event::snapshot_came, giver_.prefix(), part_, staged_.size());
     return Part::last;

@@ -49,9 +49,12 @@ public:
 
     enum class Part : std::uint8_t { refused, taken, last };
 
-    // Stages what differs from `values`, and asks for the next part.
+    // Stages what differs from `values`.
     [[nodiscard]] Part on_part(const NodeId& from, const Snapshot& part, const Values& values,
                                Moment now, Effects& out);
+
+    // Asks for the next part, if one came since the last question.
+    void ask_on(Effects& out);
 
     // How far an origin was at this node and at the other one.  Under (node, boot 0): up to which
     // boot the node's origins were retired.
@@ -88,7 +91,6 @@ private:
     void stage(const SlotKey& key, ByteView record);
     void note_reaches(const HeadMap& here);
     [[nodiscard]] Reach reach_of_row(const Row& row) const;
-    void ask(Effects& out) const;
     void end(Effects& out);
 
     std::uint64_t first_number_;  // of this boot
@@ -96,7 +98,8 @@ private:
     std::uint64_t number_ = 0;  // of this snapshot, or of the last one; never used again
     bool has_leftovers_ = false;
     NodeId giver_;
-    std::uint64_t part_ = 0;  // the one that was asked for
+    std::uint64_t part_ = 0;  // the next one
+    bool is_asked_ = false;   // for that one
     BootTime expires_{};
     HeadMap heads_;
     bool has_heads_ = false;             // all

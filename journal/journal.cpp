@@ -19,6 +19,7 @@ constexpr int format_version = 4;
 // makes them 4.
 // Format 1 had no sums.
 constexpr int oldest_format = 2;
+constexpr std::uint64_t logs_kept_max = 4;  // a log of so many usual lengths gives its room back
 
 // Exclusive locking keeps the index of the write-ahead log in memory and the lock until close (I3).
 constexpr const char* setup_sql =
@@ -223,7 +224,8 @@ Result<void> Journal::checkpoint(int mode) {
 
 Result<void> Journal::checkpoint_if_due() {
     if (log_pages_ < options_.checkpoint_pages) return {};
-    return checkpoint();
+    // The log's file is used again and never gets shorter by itself.
+    return log_pages_ < logs_kept_max * options_.checkpoint_pages ? checkpoint() : empty_log();
 }
 
 std::uint64_t Journal::file_bytes() const {

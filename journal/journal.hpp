@@ -95,7 +95,8 @@ public:
     // Does some of that, in a commit of its own.
     [[nodiscard]] Result<void> do_chores();
 
-    // Moves what the write-ahead log holds into the main file.
+    // Moves what the write-ahead log holds into the main file.  When that is due and a huge commit
+    // made the log long, its file is cut, too.
     [[nodiscard]] Result<void> checkpoint();
     [[nodiscard]] Result<void> checkpoint_if_due();
 

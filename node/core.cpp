@@ -279,6 +279,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
         {"members_absent", states[MemberState::introduced]},
         {"links_up", links.linked().size()},
         {"state_values", store.values().rows()},
+        {"state_values_staged", store.staged()},
         {"state_log_bytes", store.log_bytes()},
         {"state_batches_waiting", store.waiting()},
         {"voters_reachable", quorum.registers().reachable()},
@@ -445,7 +446,7 @@ void NodeCore::on_health(const DriverHealth& health, Effects& out) {
     parts_->health = health;
     parts_->settle_refusals();
     parts_->gossip.set_health(health.oldest_batch, health.last_turn);
-    parts_->store.note_lag(health.oldest_batch);
+    if (parts_->store.on_disk(health.handed, health.durable)) parts_->touch();
 }
 
 const NodeId& NodeCore::id() const {

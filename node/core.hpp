@@ -87,6 +87,8 @@ struct DriverHealth {
     Duration oldest_batch{};  // age of the oldest batch not yet durable
     Duration last_turn{};
     std::uint64_t free_bytes = ~0ULL;
+    std::uint64_t handed = 0;   // number of the last batch that the journal got
+    std::uint64_t durable = 0;  // and of the last one that it made durable
 
     [[nodiscard]] bool is_disk_low() const { return free_bytes < limits::disk_low_bytes; }
 
@@ -141,6 +143,7 @@ public:
 
     void on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, Moment now,
                     Effects& out);
+    // At the start of every turn.
     void on_health(const DriverHealth& health, Effects& out);
 
     // At the end of every turn.

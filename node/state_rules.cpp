@@ -55,7 +55,7 @@ std::optional<Error> StateService::foreign_policy(const WriteAsk& ask) const {
                  "use the file that starling mesh init wrote for this mesh", Changed::no};
 }
 
-// What is wrong with a policy, before anybody agrees on it.
+// A policy is checked before anybody agrees on it.
 std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& turn) {
     WriteStep& step = ask.steps.front();
     if (step.key != policy_key) return std::nullopt;

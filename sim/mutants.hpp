@@ -275,6 +275,9 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {232, "crdt/waiting.cpp", "live batches keep out those that a node needs to catch up",
      "crdt_store"},
+    {233, "crdt/pace.cpp", "catching up runs ahead of the disk", "crdt_store"},
+    {234, "crdt/store_snapshots.cpp", "a node gives a snapshot before it joined the one it took",
+     "crdt_store"},
 });
 
 }  // namespace starling::sim

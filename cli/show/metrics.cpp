@@ -62,6 +62,8 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"events_kept_bytes", "Events on the disk."},
     {"state_log_bytes", "Stored changes of the state."},
     {"state_values", "Values of the state."},
+    {"state_values_staged",
+     "Values of a snapshot that came and are not stored in their place yet."},
     {"task_messages", "Messages about tasks."},
     {"tasks_adopted", "Tasks taken over from an announcer that is gone."},
     {"tasks_cancelled", "Tasks that somebody cancelled."},

@@ -114,8 +114,8 @@ std::optional<BootTime> DriverLoop::wake_at() const {
 void DriverLoop::turn() {
     const Moment now = read_clocks();
     TurnStore::Turn turn = turns_.next();
-    backlog_ = take_in(now, *turn);
     tell_health(now, *turn);
+    backlog_ = take_in(now, *turn);
     core_->on_tick(now, backlog_, *turn);
     ready_ = core_->ready() && !failed_;
     if (const auto boot = core_->superseded()) return give_way(*boot);
@@ -170,6 +170,8 @@ void DriverLoop::tell_health(Moment now, Effects& out) {
     if (const auto oldest = turns_.oldest()) health.oldest_batch = now.boot_time - *oldest;
     health.last_turn = last_turn_;
     health.free_bytes = watchdog_->free_bytes();
+    health.handed = handed_;
+    health.durable = journal_->durable();
     core_->on_health(health, out);
 }
 

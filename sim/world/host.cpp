@@ -297,6 +297,8 @@ void Host::report_health(Duration now) {
     if (const auto oldest = disk_.oldest_waiting()) health.oldest_batch = now - *oldest;
     health.last_turn = last_turn_;
     health.free_bytes = free_bytes_;
+    health.handed = disk_.written();
+    health.durable = disk_.durable();
     core_->on_health(health, effects_);
 }
 

@@ -288,21 +288,6 @@ TEST_CASE("who takes a snapshot has not caught up, however long it takes", "[crd
     }
 }
 
-TEST_CASE("a disk that is behind gets only slots that are used", "[crdt][snapshot]") {
-    Transfer world;
-    world.ticks = false;
-    while (world.traced(bob, Event::snapshot_came) == 0) world.take_parts(1);
-    world.store(bob).note_lag(std::chrono::seconds{1});
-    const std::size_t staged = stored_bytes(world, bob, Table::staged);
-    tick(world, bob);
-    CHECK(stored_bytes(world, bob, Table::staged) == staged);
-    CHECK(value_at(world, bob, key_of(2)) == text_of(large(102)));
-    CHECK(stored_bytes(world, bob, Table::staged) < staged);
-    world.store(bob).note_lag({});
-    tick(world, bob);
-    CHECK_FALSE(world.store(bob).is_joining());
-}
-
 TEST_CASE("a long value stands beside its batch until all have it", "[crdt][snapshot]") {
     World world(3);
     cut_off(world, eve);

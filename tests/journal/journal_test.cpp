@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <fstream>
 #include <string>
 #include <utility>
@@ -258,6 +259,27 @@ TEST_CASE("a checkpoint empties the log into the file", "[journal]") {
     REQUIRE(journal->checkpoint());
     CHECK(journal->log_pages() == 0);
     CHECK(journal->file_bytes() >= before + 100'000);
+}
+
+TEST_CASE("a log that one huge commit made long gives its room back", "[journal]") {
+    const Scratch scratch;
+    const auto log_bytes = [&] {
+        return std::filesystem::file_size(scratch.file("journal.db-wal"));
+    };
+    const std::string huge(1'000'000, 'x');
+    {
+        Options options{scratch.file("journal.db"), {}};
+        options.checkpoint_pages = 16;
+        const auto journal = Journal::open(options).value();
+        REQUIRE(commit(*journal, putting("huge", huge)));
+        REQUIRE(log_bytes() > huge.size());
+        REQUIRE(journal->checkpoint_if_due());
+        REQUIRE(commit(*journal, putting("small", "x")));
+        CHECK(log_bytes() < huge.size() / 10);
+    }
+    const auto journal = opened(scratch);
+    CHECK(value_of(*journal, "huge") == huge);
+    CHECK(value_of(*journal, "small") == "x");
 }
 
 TEST_CASE("free bytes are those of the file system", "[journal]") {

@@ -43,7 +43,7 @@ struct Behind : RuledMesh {
         return call(2, WriteAsk{{std::move(step)}, {.agent = agent}});
     }
 
-    // What the majority holds and every node shows, once node 2 has caught up.
+    // The majority holds this value and every node shows it, once node 2 has caught up.
     void check_stands(const std::string& key, const Value& value) {
         starved.clear();
         run(3s);

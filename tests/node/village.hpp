@@ -86,7 +86,7 @@ public:
     // Frames of these kinds are lost.
     std::set<Kind> lost{};
 
-    // What a node reads from its shelf comes a step later, and not within its turn.
+    // Records that a node reads from its shelf come a step later, and not within its turn.
     bool reads_slowly = false;
 
     // Hands a frame to a node as if `from` had sent it.
