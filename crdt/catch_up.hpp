@@ -42,6 +42,9 @@ public:
 
     void on_peer_lost(const NodeId& peer) { peers_.erase(peer); }
 
+    // Progress waits for something that will come: patience begins anew.
+    void wait_on() { moved_.reset(); }
+
     // Looks at what came since.  `neighbours`: everybody who may have something; none: that is not
     // known yet.
     void look(std::span<const NodeId> neighbours, const Origins& origins, BootTime now);

@@ -100,7 +100,7 @@ void Store::catch_up(std::span<const NodeId> neighbours, std::span<const NodeId>
                      Moment now, Effects& out) {
     for (const NodeId& peer : greeted) on_reconcile(peer, now, out);
     // The vector stands still until a snapshot is whole, and while the disk is behind.
-    if (taken_.is_copying() || !pace_.has_room()) return;
+    if (taken_.is_copying() || !pace_.has_room()) return catch_up_.wait_on();
     catch_up_.look(neighbours, origins_, now.boot_time);
 }
 

@@ -131,5 +131,24 @@ TEST_CASE("a node gives no snapshot while it has much of one to join", "[crdt][p
     CHECK(world.shown(eve) == world.shown(ann));
 }
 
+TEST_CASE("a node that waits for a busy giver does not say that it has caught up", "[crdt][pace]") {
+    Behind world(short_log);
+    world.run_until_joining_is(true);
+    const std::vector<NodeId> neighbours{world.id(bob)};
+    const auto turn = [&] {
+        world.step(eve, [&](Store& store, Effects& out) {
+            store.on_tick({}, world.now(eve), out);
+            store.catch_up(neighbours, neighbours, world.now(eve), out);
+        });
+        world.run();
+    };
+    for (Duration waited{}; waited < 2 * CatchUp::patience; waited += limits::reconcile_period) {
+        turn();
+        world.advance(limits::reconcile_period);
+    }
+    REQUIRE(world.traced(eve, Event::snapshot_broke_off) > 1);
+    CHECK_FALSE(world.store(eve).has_caught_up());
+}
+
 }  // namespace
 }  // namespace starling::crdt::pace_test
