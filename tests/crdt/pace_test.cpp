@@ -25,7 +25,7 @@ struct Behind : World {
                 operations.push_back(
                     Operation::assign("key/" + std::to_string(i), text(std::string(100, 'x'))));
             }
-            REQUIRE(write(ann, std::move(operations)));
+            REQUIRE(write(ann, operations));
         }
         ticks = false;
         heal();
