@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import copy
+import re
+from base64 import b64decode
 from collections.abc import AsyncGenerator, Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, TypeAlias
@@ -12,12 +14,16 @@ from typing import Any, TypeAlias
 from .errors import Error, Invalid, error_of
 from .handlers import in_thread, is_async
 from .local_node import log
-from .records import Document, shown, time_of
+from .records import Document, shown
 from .session import Session
 from .tracing import follow
+from .values import snapshot
 from .wire import query_of
 
 Since: TypeAlias = str | float | datetime | None  # "start", "10:00", seconds since 1970
+
+_TRACE_BYTES = 256  # a node refuses writes with a longer trace
+_LEAP_SECOND = re.compile(r"(?<=[T ]\d\d:\d\d:)60(\.\d+)?")
 
 
 @dataclass(slots=True, repr=False)
@@ -28,7 +34,7 @@ class Event:
     type: str
     subject: str
     data: Any
-    time: datetime | None  # by its writer's clock
+    time: datetime | None  # by its writer's clock; None if it is not a time that Python can hold
     agent: str = ""  # who published it
     reason: str = ""
     attempt: int = 1  # above 1: it was handled before, and may have had an effect
@@ -38,21 +44,31 @@ class Event:
     _sets: dict[str, Any] | None = field(default=None, compare=False)  # while its handler runs
 
     @classmethod
-    def of(cls, document: Document) -> Event:
-        said = document.get
+    def of(cls, document: Document, attempt: int = 1) -> Event:
+        """Any producer may have set the attributes, so none of them makes this fail."""
         return cls(
             document["id"],
             document["type"],
-            said("subject") or "",
-            said("data"),
-            time_of(said("time")),
-            said("agent") or "",
-            said("reason") or "",
-            said("attempt") or 1,
-            bool(said("late")),
-            bool(said("behind")),
+            _text_in(document, "subject"),
+            _data_in(document),
+            _time_of(_text_in(document, "time")),
+            _text_in(document, "agent"),
+            _text_in(document, "reason"),
+            attempt,
+            document.get("late") is True,
+            document.get("behind") is True,
             document,
         )
+
+    @property
+    def source(self) -> str:
+        """Where it comes from. Events of two sources may have the same `id`."""
+        return _text_in(self.document, "source")
+
+    @property
+    def _trace(self) -> str:
+        trace = _text_in(self.document, "traceparent") or _text_in(self.document, "trace")
+        return trace if len(trace.encode(errors="surrogateescape")) <= _TRACE_BYTES else ""
 
     def set(self, key: str, value: Any) -> None:
         """Sets a shared key together with the group's checkpoint and output, or not at all.
@@ -61,11 +77,33 @@ class Event:
         """
         if self._sets is None:
             raise Invalid("event.set() is for the handler of a group", "mesh.set() writes at once")
-        self._sets[key] = copy.deepcopy(value)
+        if not isinstance(key, str):
+            raise TypeError(f"event.set({key!r:.60}, ...): the key must be a string")
+        self._sets[key] = snapshot(key, value)
 
     def __repr__(self) -> str:
         about = f" {self.subject}" if self.subject else ""
         return f"<{self.type}{about}: {shown(self.data)}>"
+
+
+def _text_in(document: Document, name: str) -> str:
+    text = document.get(name)
+    return text if isinstance(text, str) else ""
+
+
+def _data_in(document: Document) -> Any:
+    if "data_base64" in document:
+        with suppress(TypeError, ValueError):  # an older node passes any such attribute through
+            return b64decode(document["data_base64"], validate=True)
+    return document.get("data")
+
+
+def _time_of(text: str) -> datetime | None:
+    """Reads RFC 3339. None for what a datetime cannot hold, such as the year 0000."""
+    try:
+        return datetime.fromisoformat(_LEAP_SECOND.sub("59.999999", text.upper()))
+    except ValueError:
+        return None
 
 
 def moment(since: Since) -> str:
@@ -186,7 +224,7 @@ class Subscriber:
         if why := event.document.get("brokencontract"):
             log.warning("%s: event %s is left out: %s", self.name, event.id, why)
             return
-        follow(event.document.get("traceparent") or event.document.get("trace") or "")
+        follow(event._trace)
         try:
             if self._is_async:
                 await self._handler(event)

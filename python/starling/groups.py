@@ -17,10 +17,11 @@ from .errors import Error, Reject, Retry, error_of
 from .events import Event, Since, moment
 from .handlers import in_thread, is_async
 from .local_node import LAST_PAUSE, log
-from .named_errors import ConnectionLost, NodeUnreachable, NotReady, ValueTooLong
+from .named_errors import ConnectionLost, NodeUnreachable, NotReady
 from .records import Document
 from .session import Session
 from .tracing import follow
+from .values import UNFIT
 from .wire import path_of, query_of
 
 FAILURES_MAX = 8  # then an event is a dead letter
@@ -96,7 +97,7 @@ class Member:
 
     async def _do(self, work: Document) -> None:
         attempt = work.get("attempt") or 1
-        events = [Event.of({**each, "attempt": attempt}) for each in work["events"]]
+        events = [Event.of({"attempt": attempt, **each}, attempt) for each in work["events"]]
         try:
             await self._report({"id": work["id"], **await self._outcome(events, attempt)})
         except Error as error:
@@ -104,8 +105,7 @@ class Member:
 
     async def _outcome(self, events: list[Event], attempt: int) -> Document:
         """Runs the handler. Its return value or its error makes the report."""
-        said = events[0].document
-        follow(said.get("traceparent") or said.get("trace") or "")
+        follow(events[0]._trace)
         given = events if self._takes_many else events[0]
         sets: dict[str, Any] = {}
         for event in events:
@@ -142,10 +142,11 @@ class Member:
                 if self._is_closing:
                     raise
                 await asyncio.sleep(LAST_PAUSE)
-            except (TypeError, ValueTooLong) as unfit:
+            except UNFIT as unfit:
                 log.error("%s: what the handler returned: %s", self.name, unfit)
                 fields = {"id": fields["id"], **_rejected(f"the output is unfit: {unfit}")}
 
 
 def _rejected(why: str) -> Document:
-    return {"end": "reject", "reason": why.encode()[:REASON_BYTES].decode(errors="ignore")}
+    reason = why.encode(errors="backslashreplace")[:REASON_BYTES].decode(errors="ignore")
+    return {"end": "reject", "reason": reason}

@@ -127,7 +127,7 @@ class _Inbox:
                 if work is None:
                     break
                 message._work = work
-        except Error:
+        except (Error, TypeError):
             self._confirming.pop(name)  # refused: the program may say something else
             raise
         self._confirming.pop(name)

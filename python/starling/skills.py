@@ -20,16 +20,15 @@ from .errors import Error, Reject, Retry, error_of
 from .handlers import arguments_of, in_thread, is_async
 from .local_node import LAST_PAUSE, LocalNode, log
 from .named_errors import (
-    BodyTooLarge,
     ConnectionLost,
     FinishUnknown,
     NodeUnreachable,
     NotReady,
     QueryMalformed,
-    ValueTooLong,
 )
 from .records import Document, seconds
 from .tracing import handle
+from .values import UNFIT
 from .wire import path_of, query_of
 
 if TYPE_CHECKING:
@@ -213,7 +212,8 @@ class Skill:
                 arguments = self._arguments(task.data, BlockingTask(task, self._loop))
                 result = await in_thread(self._handler, *arguments)
             if isinstance(result, str) and len(result) > RESULT_MAX:
-                said = f"{len(result.encode())} bytes, at most {RESULT_MAX} are allowed"
+                size = len(result.encode(errors="replace"))
+                said = f"{size} bytes, at most {RESULT_MAX} are allowed"
                 return _failure(f"the result is unfit: it has {said}", retry=False)
             return "finish", {"result": result}
         except Retry as later:
@@ -233,7 +233,7 @@ class Skill:
                 continue
             except FinishUnknown:
                 return  # the node keeps the result and goes on offering it
-            except (TypeError, ValueTooLong, BodyTooLarge) as unfit:
+            except UNFIT as unfit:
                 log.error("skill %s: the result of task %s: %s", self.name, task.id, unfit)
                 action, fields = _failure(f"the result is unfit: {unfit}", retry=False)
                 continue
@@ -263,6 +263,6 @@ class Skill:
 
 def _failure(reason: str, retry: bool = True) -> Report:
     return "fail", {
-        "reason": reason.encode()[:REASON_BYTES].decode(errors="ignore"),
+        "reason": reason.encode(errors="backslashreplace")[:REASON_BYTES].decode(errors="ignore"),
         "retry": retry,
     }

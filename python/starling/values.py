@@ -5,8 +5,8 @@
     infinities and not-a-number    {"$double": "-Infinity"}
     a map that looks like those    {"$map": [["$base64", "a user's own"]]}
 
-The program `starling` writes them in the same way. Most values need none of these forms, and no
-step in Python for each of their parts.
+The program `starling` writes them in the same way. Most values need none of these forms and are
+only checked, not copied.
 """
 
 from __future__ import annotations
@@ -14,9 +14,26 @@ from __future__ import annotations
 import binascii
 import json
 import math
+import re
 from base64 import b64decode, b64encode
-from typing import Any
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any, TypeAlias
 
+from .named_errors import BodyTooLarge, NumberInexact, TextNotUtf8, ValueTooDeep, ValueTooLong
+
+LEVELS_MAX = 15  # of lists and maps in a value
+
+# What a call raises when it cannot carry a value: sending it again would not help.
+UNFIT = (TypeError, NumberInexact, TextNotUtf8, ValueTooDeep, ValueTooLong, BodyTooLarge)
+
+_Path: TypeAlias = tuple[str | int, ...]
+
+_REQUEST_LEVELS = LEVELS_MAX + 5  # a request wraps its values; the node checks the exact limit
+_INT_MIN, _INT_MAX = -(2**63), 2**63 - 1
+_SCALARS = {str, float, bool, type(None)}
+_STRINGS = {str}
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _FORMS = {"$base64", "$base64-text", "$double", "$map"}
 _encode = json.JSONEncoder(
     separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False
@@ -24,14 +41,21 @@ _encode = json.JSONEncoder(
 
 
 def to_json(value: Any) -> bytes:
-    """Raises TypeError for what is no value: an object, a set, a date."""
-    try:
-        text = _encode(value)
-        if '{"$' not in text:
-            return text.encode()
-    except (TypeError, ValueError):  # bytes, infinities, or a text that is no UTF-8
-        pass
-    return _encode(_spelt(value)).encode()
+    """Encodes a request, or refuses a value in it that would not come back as it was given.
+
+    Raises TypeError for an unsupported type (a set, a date) and for a map key that is not a string,
+    and NumberInexact, TextNotUtf8 or ValueTooDeep. A tuple is sent as a list.
+    """
+    if _is_plain((value,), _REQUEST_LEVELS):
+        with suppress(ValueError):  # infinities, NaN and surrogates need the slow path
+            return _encode(value).encode()
+    return _encode(_spelt(value, ())).encode()
+
+
+def snapshot(name: str, value: Any) -> Any:
+    """A deep copy of a value that is sent later. Raises now what to_json() would raise then."""
+    _spelt(value, (name,), LEVELS_MAX + 1)
+    return from_json(to_json(value))
 
 
 def from_json(text: bytes) -> Any:
@@ -40,25 +64,108 @@ def from_json(text: bytes) -> Any:
     return json.loads(text.decode())
 
 
-def _spelt(value: Any) -> Any:
-    """The value with forms where JSON has no word."""
+def _is_plain(items: Iterable[Any], levels: int) -> bool:
+    """Whether the JSON encoder keeps all of these values as they are, or fails on them."""
+    for item in items:
+        kind = type(item)
+        if kind in _SCALARS or (kind is int and _INT_MIN <= item <= _INT_MAX):
+            continue
+        if kind is dict:
+            if not _STRINGS.issuperset(map(type, item)) or _looks_like_form(item):
+                return False
+            item = item.values()
+        elif kind is not list:
+            return False
+        if levels == 0 or not _is_plain(item, levels - 1):
+            return False
+    return True
+
+
+def _looks_like_form(value: dict[Any, Any]) -> bool:
+    return len(value) == 1 and not _FORMS.isdisjoint(value)
+
+
+def _spelt(value: Any, path: _Path, levels: int = _REQUEST_LEVELS) -> Any:
+    """The value with forms where JSON has no word. `path` leads to it, for error messages."""
     match value:
         case bytes() | bytearray() | memoryview():
-            return {"$base64": b64encode(value).decode()}
+            return {"$base64": b64encode(bytes(value)).decode()}
         case str():
-            broken = value.encode(errors="surrogateescape")
-            is_text = broken.isascii() or value == broken.decode(errors="replace")
-            return value if is_text else {"$base64-text": b64encode(broken).decode()}
+            return _spelt_text(value, path)
         case float() if not math.isfinite(value):
             name = "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
             return {"$double": name}
+        case int() if not _INT_MIN <= value <= _INT_MAX:
+            bits = value.bit_length()
+            raise NumberInexact(
+                f"{_where(path)} does not fit a 64-bit integer: "
+                + (str(value) if bits <= 256 else f"it has {bits} bits"),
+                "send it as a string",
+                code="E118",
+            )
+        case None | int() | float():
+            return value
+        case list() | tuple() | dict() if len(path) >= levels:
+            raise ValueTooDeep(
+                f"{_where(path[:1])} has more than {LEVELS_MAX} levels of lists and maps, "
+                "or contains itself",
+                "flatten it, or send the inner part as a string",
+                code="E331",
+            )
         case list() | tuple():
-            return [_spelt(item) for item in value]
+            return [_spelt(item, (*path, index), levels) for index, item in enumerate(value)]
         case dict():
-            if len(value) == 1 and not _FORMS.isdisjoint(value):
-                return {"$map": [[key, _spelt(item)] for key, item in value.items()]}
-            return {key: _spelt(item) for key, item in value.items()}
-    return value
+            return _spelt_map(value, path, levels)
+    raise TypeError(
+        f"{_where(path)} has the type {type(value).__name__}, which is not JSON serializable: "
+        "convert it to None, bool, int, float, str, bytes, list or dict"
+    )
+
+
+def _spelt_map(value: dict[Any, Any], path: _Path, levels: int) -> Any:
+    pairs = []
+    for key, item in value.items():
+        if not isinstance(key, str):
+            raise TypeError(
+                f"the map key {key!r:.60} in {_where(path)} has the type {type(key).__name__}: "
+                "map keys must be strings, convert it with str()"
+            )
+        pairs.append((_spelt_text(key, path), _spelt(item, (*path, key), levels)))
+    if _looks_like_form(value) or not all(isinstance(key, str) for key, _ in pairs):
+        return {"$map": pairs}
+    return dict(pairs)
+
+
+def _spelt_text(text: str, path: _Path) -> Any:
+    """Surrogates are carried only where they stand for bytes that are not UTF-8 (PEP 383)."""
+    surrogate = None if text.isascii() else _SURROGATE.search(text)
+    if surrogate is None:
+        return text
+    with suppress(UnicodeEncodeError):
+        raw = text.encode(errors="surrogateescape")
+        if raw.decode(errors="surrogateescape") == text:
+            return {"$base64-text": b64encode(raw).decode()}
+    raise TextNotUtf8(
+        f"a string in {_where(path)} has the surrogate {surrogate[0]!a} at index "
+        f"{surrogate.start()}, which UTF-8 cannot encode",
+        'send it as bytes: text.encode(errors="surrogatepass")',
+        code="E119",
+    )
+
+
+def _where(path: _Path) -> str:
+    """("value", "rows", 1) is value['rows'][1]."""
+    if not path:
+        return "the value"
+    return f"{path[0]!r}".strip("'") + "".join(f"[{part!r:.60}]" for part in path[1:])
+
+
+def _bytes_of(text: str) -> bytes:
+    """Raises ValueError unless the text is canonical base64, which is all that a node accepts."""
+    raw = b64decode(text, validate=True)
+    if b64encode(raw).decode() != text:
+        raise ValueError("not canonical base64")
+    return raw
 
 
 def _map_of(pairs: list[Any]) -> dict[str, Any]:
@@ -80,9 +187,9 @@ def _meant(found: dict[str, Any]) -> Any:
     try:
         match form, inner:
             case "$base64", str():
-                return b64decode(inner, validate=True)
+                return _bytes_of(inner)
             case "$base64-text", str():
-                return b64decode(inner, validate=True).decode(errors="surrogateescape")
+                return _bytes_of(inner).decode(errors="surrogateescape")
             case "$double", "NaN" | "Infinity" | "-Infinity":
                 return float(inner)
             case "$map", list():
