@@ -358,18 +358,24 @@ class SyncMesh:
     def offer(self, skill: str, data: Any = None, **options: Any) -> Any:
         return self._loop.run(self._mesh.offer(skill, data, **options))
 
-    def skill(self, name: str, *, slots: int = 1) -> Callable[[Handler], Handler]:
-        return self._registering(lambda: self._mesh.skill(name, slots=slots))
+    @overload
+    def skill(self, name: Handler, *, slots: int = 1) -> Handler: ...
+
+    @overload
+    def skill(self, name: str | None = None, *, slots: int = 1) -> Callable[[Handler], Handler]: ...
+
+    def skill(self, name: Any = None, *, slots: int = 1) -> Any:
+        if callable(name):
+            return self.skill(slots=slots)(name)
+        return self._registering(self._mesh.skill(name, slots=slots))
 
     def on(self, type: str, **how: Any) -> Callable[[Handler], Handler]:
-        return self._registering(lambda: self._mesh.on(type, **how))
+        return self._registering(self._mesh.on(type, **how))
 
-    def _registering(
-        self, decorator: Callable[[], Callable[[Handler], Handler]]
-    ) -> Callable[[Handler], Handler]:
+    def _registering(self, decorator: Callable[[Handler], Handler]) -> Callable[[Handler], Handler]:
         def serve(handler: Handler) -> Handler:
             async def register() -> Handler:
-                return decorator()(handler)
+                return decorator(handler)
 
             return self._loop.run(register())
 

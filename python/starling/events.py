@@ -130,8 +130,8 @@ class Events(Session):
         subject: str = "",
         id: str = "",
         reason: str | None = None,
-        seen_by: Iterable[str] = (),
-        within: float = 1.0,
+        seen_by: str | Iterable[str] = (),
+        within: float | None = None,
         **more: Any,
     ) -> str:
         """Tells everybody who listens that something happened; returns the id of the event.
@@ -139,17 +139,23 @@ class Events(Session):
         It returns once two nodes have the event. CopiesMissing: this node is alone; it keeps the
         event, which spreads later. Publishing the same type and `id` again within an hour has no
         second effect; with other data it raises IdDiffers. With `seen_by` it returns once a member
-        of each of these groups has handled the event; NotSeen, after `within` seconds, names those
-        that have not.
+        of each of these groups has handled the event; NotSeen, after `within` seconds (default 1),
+        names those that have not.
         """
         fields = {"type": type, "data": data, "subject": subject, "id": id, **more}
         fields = self._signed(reason, fields)
-        groups = list(seen_by)
+        groups = [seen_by] if isinstance(seen_by, str) and seen_by else list(seen_by)
+        waits = 0.0
         if groups:
-            fields |= {"seen_by": groups, "within_ms": round(within * 1000)}
-        answer = await self._node.call(
-            "POST", "/v1/events", fields, safe=bool(id), waits=within if groups else 0.0
-        )
+            fields["seen_by"] = groups
+            within_ms = 1000 if within is None else round(within * 1000)
+            waits = fields.setdefault("within_ms", within_ms) / 1000
+        elif within is not None and seen_by == ():  # a computed list may be empty
+            raise Invalid(
+                f"publish({type!r}): within= has no effect without seen_by=",
+                'add seen_by=["GROUP"], or remove within=',
+            )
+        answer = await self._node.call("POST", "/v1/events", fields, safe=bool(id), waits=waits)
         return str(answer["id"])
 
     async def events(self, type: str = "*", *, since: Since = None) -> AsyncGenerator[Event, None]:

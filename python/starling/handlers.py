@@ -16,9 +16,28 @@ from collections.abc import Callable
 from contextvars import copy_context
 from typing import Any
 
+from .errors import Invalid
+
 Arguments = Callable[[Any, Any], tuple[Any, ...]]
 
 _AT_PLACE = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
+
+
+def check_handler(handler: object) -> None:
+    """Raises Invalid for a handler whose code would never run."""
+    if not callable(handler):
+        raise Invalid(f"the handler {handler!r} is not callable", "pass a function")
+    if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+        name = getattr(handler, "__name__", "the handler")
+        raise Invalid(f"{name} is a generator, so it would never run", "use return, not yield")
+
+
+def skill_name_of(handler: Callable[..., Any]) -> str:
+    """The name of a skill that was registered without one."""
+    name = str(getattr(handler, "__name__", ""))
+    if not name.isidentifier():
+        raise Invalid(f"{handler!r} has no name to give the skill", 'use mesh.skill("NAME")')
+    return name
 
 
 def arguments_of(handler: Callable[..., Any]) -> Arguments:

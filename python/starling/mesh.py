@@ -7,7 +7,7 @@ import signal
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable
 from types import TracebackType
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias, TypeVar, overload
 
 from .acts import Act
 from .agreement import Agreement
@@ -16,6 +16,7 @@ from .contracts import Contracts
 from .errors import Invalid
 from .events import Events, Since, Subscriber
 from .groups import Member as GroupMember
+from .handlers import check_handler, skill_name_of
 from .leases import Lease
 from .local_node import LocalNode
 from .mail import Mail
@@ -31,6 +32,8 @@ Handler = TypeVar("Handler", bound=Callable[..., Any])
 Serving: TypeAlias = Skill | Subscriber | GroupMember
 
 SLOTS_MAX = 256
+BATCH_MAX = 256
+HANDLER_LIMIT = 60.0  # seconds
 
 
 class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
@@ -93,18 +96,30 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
 
     # ---- handlers
 
-    def skill(self, name: str, *, slots: int = 1) -> Callable[[Handler], Handler]:
+    @overload
+    def skill(self, name: Handler, *, slots: int = 1) -> Handler: ...
+
+    @overload
+    def skill(self, name: str | None = None, *, slots: int = 1) -> Callable[[Handler], Handler]: ...
+
+    def skill(self, name: Any = None, *, slots: int = 1) -> Any:
         """Makes a function do the tasks of this skill, `slots` at a time.
 
+        Without a name, as in `@mesh.skill`, the skill is named after the function.
         The function gets the data of the task; a parameter called `task` gets the task itself.
         Its return value is the result. It may raise Retry(after=20) or Reject("why"). After any
         other error the task is tried again. A function that is no coroutine runs in a thread.
         """
+        if callable(name):
+            return self.skill(slots=slots)(name)
+        if name is not None and not (isinstance(name, str) and name):
+            raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
         if not 1 <= slots <= SLOTS_MAX:
             raise Invalid(f"skill {name!r}: slots={slots}", f"slots are 1 to {SLOTS_MAX}")
 
         def serve(handler: Handler) -> Handler:
-            self._begin(Skill(self, name, slots, handler))
+            check_handler(handler)
+            self._begin(Skill(self, name or skill_name_of(handler), slots, handler))
             return handler
 
         return serve
@@ -117,7 +132,7 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         out: str = "",
         batch: int | None = None,
         since: Since = None,
-        limit: float = 60.0,
+        limit: float | None = None,
     ) -> Callable[[Handler], Handler]:
         """Makes a function get the events of a type: `@mesh.on("order.paid")`.
 
@@ -129,13 +144,31 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         subject in order. What the function returns is told as an event of the type `out`, once,
         even if a member dies and another one handles the event again. It may raise
         Retry(after=20), and events of other subjects go on, or Reject("why"). With `batch=20` it
-        gets a list of up to so many events. It has `limit` seconds. A function that is no coroutine
-        runs in a thread.
+        gets a list of up to so many events. It has `limit` seconds, 60 by default. `out`, `batch`
+        and `limit` require a group. A function that is no coroutine runs in a thread.
         """
+        if not isinstance(type, str) or not type:
+            given = "a function" if callable(type) else repr(type)
+            raise Invalid(
+                f"mesh.on() needs an event type, got {given}",
+                'write @mesh.on("order.paid"), once for each type or pattern',
+            )
+        for option, value in (("out", out or None), ("batch", batch), ("limit", limit)):
+            if value is not None and not group:
+                raise Invalid(
+                    f"mesh.on({type!r}): {option}= has no effect without group=",
+                    f'add group="NAME", or remove {option}=',
+                )
+        if batch is not None and not 1 <= batch <= BATCH_MAX:
+            raise Invalid(f"mesh.on({type!r}): invalid batch={batch}", f"use 1 to {BATCH_MAX}")
+        seconds = HANDLER_LIMIT if limit is None else limit
+        if seconds < 0.001:
+            raise Invalid(f"mesh.on({type!r}): invalid limit={limit}", "use at least 0.001 seconds")
 
         def listen(handler: Handler) -> Handler:
+            check_handler(handler)
             if group:
-                member = GroupMember(self, type, handler, group, out, batch, since, limit)
+                member = GroupMember(self, type, handler, group, out, batch, since, seconds)
                 self._begin(member)
             else:
                 self._begin(Subscriber(self, type, since, handler))
