@@ -1,24 +1,41 @@
 """Acts: an agent does something about a strict key, and nobody else does meanwhile.
 
 async with ──waits for its turn──> begun ──block──> written, and over
-              └── a rule refuses: Deferred            └── raised: nothing is written
+              └── a rule refuses: Deferred            └── raised, or Conflict: nothing is written
 """
 
 from __future__ import annotations
 
 import asyncio
+import copy
 from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from .errors import Error
 from .leases import Lease
+from .named_errors import ActOver, NotOwner
+from .stored import as_stored, check_limits, is_identical, merged
 from .tracing import fresh_id
 
 if TYPE_CHECKING:
     from .mesh import Mesh
 
 TERM = 6.0  # seconds that an agent may be cut off before others take it for dead
+
+
+def _owners_of(key: str, policy: Any) -> dict[str, str]:
+    """The owner of each field under the longest matching prefix; "" is the whole record."""
+    records = (policy or {}).get("records") or {}
+    prefix = max((each for each in records if key.startswith(each)), key=len, default=None)
+    owners = records.get(prefix, {}).get("owners") or {}
+    return {"": owners} if isinstance(owners, str) else dict(owners)
+
+
+def _field_of(value: Any, field: str) -> Any:
+    if not field:
+        return value
+    return value.get(field) if isinstance(value, dict) else None
 
 
 class Act:
@@ -28,6 +45,10 @@ class Act:
     before they told the end: what they did outside may have happened. `set(field=value)` is
     written as the block ends; if the block raises, nothing is. `fence` rises with every act of the
     key: hand it to systems that can check it.
+
+    Writers do not wait for an act. If another agent changed a field that `set` names, or removed
+    the record, the block ends with Conflict: nothing is written, and the next act finds this one
+    in `unfinished`.
     """
 
     def __init__(self, mesh: Mesh, key: str, what: str, within: float) -> None:
@@ -37,6 +58,9 @@ class Act:
         self.record: Any = None
         self.unfinished: list[dict[str, Any]] = []
         self._changes: dict[str, Any] = {}
+        self._before: Any = None  # `record`, which the caller may modify
+        self._owners: dict[str, str] = {}
+        self._is_over = False
         self._mesh = mesh
         self._lease = Lease(mesh, f"act/{key}", TERM, within, {})
 
@@ -47,28 +71,68 @@ class Act:
     def fence(self) -> int:
         return self._lease.fence
 
-    def set(self, **fields: Any) -> None:
-        """Fields to write as the block ends; None removes one."""
-        self._changes.update(fields)
+    def set(self, /, **fields: Any) -> None:
+        """Fields to write as the block ends; None removes one. The values are copied.
+
+        Raises at once, and keeps none of these fields, if one belongs to another agent (NotOwner)
+        or cannot be stored (TypeError, Invalid).
+        """
+        if self._is_over:
+            raise ActOver(
+                f"the act {self.what!r} on {self.key!r} has ended, so set() would write nothing",
+                "call act.set() inside the with block",
+            )
+        changes = {**self._changes, **as_stored(fields)}
+        check_limits(merged(None, changes))
+        self._check_owners(merged(self._before, changes) if changes else self._before)
+        self._changes = changes
+
+    def _check_owners(self, after: Any) -> None:
+        """An early warning. The node checks the owners again when the act ends."""
+        for field, owner in self._owners.items():
+            stays = is_identical(_field_of(self._before, field), _field_of(after, field))
+            if owner != self._mesh.agent and not stays:
+                raise NotOwner(
+                    f"'{self.key}': {field or 'it'} belongs to {owner}",
+                    f"ask {owner} to change it",
+                    code="E333",
+                    agent=owner,
+                    rule=field,
+                )
 
     async def begin(self, block: asyncio.Task[Any] | None) -> None:
         """Waits for its turn and asks the rules; `block` is cancelled when the turn is lost."""
+        if self._is_over:  # under the old id the node would take this act for a repetition
+            self.id, self._changes, self._is_over = fresh_id(), {}, False
         await self._lease.begin(block)
         try:
             await self._tell("begin")
-            record = await self._mesh.get(self.key)
+            await self._read()
         except BaseException:
             await self._lease.end()
             raise
-        self.record = record.value
-        acts = record.document.get("acts", [])
-        self.unfinished = [act for act in acts if not act["runs"]]
+
+    async def _read(self) -> None:
+        try:
+            policy = await self._mesh.get("starling/policy")
+            record = await self._mesh.get(self.key)
+        except Error as error:
+            error.changed = "yes"  # the record shows that the act began
+            self._is_over = True
+            raise
+        self.record, self._before = record.value, copy.deepcopy(record.value)
+        self._owners = _owners_of(self.key, policy.value)
+        self.unfinished = [act for act in record.document.get("acts", []) if not act["runs"]]
 
     async def conclude(self, error: BaseException | None) -> None:
         """Tells the end; others have their turn once the lease ends."""
+        self._is_over = True
+        if self._lease.why is not None:
+            return  # the block ends with LeaseLost, which says that nothing was written
         if error is None:
+            self._lease.ignore_loss()  # only the node's response says whether the end was written
             await self._tell("end", value=self._changes or None)
-        elif self._lease.why is None:
+        else:
             with suppress(Error):  # then the next one is told of it
                 await self._tell("fail")
 

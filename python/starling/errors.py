@@ -38,6 +38,13 @@ class Error(Exception):
         self.current: dict[str, Any] = details.get("current") or {}
         self.document = details
 
+    def may_have_changed(self) -> None:
+        """Corrects the error of a retry whose earlier attempt got no response."""
+        if self.changed == "no":
+            self.changed = self.document["changed"] = "unknown"
+            self.message += " (an earlier attempt got no response and may have taken effect)"
+            self.args = (self.message,)
+
     def __getattr__(self, name: str) -> Any:
         for said in ("document", "current"):
             if name in self.__dict__.get(said, ()):
@@ -163,7 +170,8 @@ _BY_STATUS: dict[int, type[Error]] = {
 def error_of(status: int, document: Any) -> Error:
     """The exception for an answer of a node that is an error."""
     if not isinstance(document, dict) or not isinstance(document.get("name"), str):
-        document = {"name": "answer_malformed", "message": f"the node answered HTTP {status}"}
+        said = f"the node answered HTTP {status}"
+        document = {"name": "answer_malformed", "message": said, "changed": "unknown"}
     details = dict(document)
     message, hint = str(details.pop("message", "")), str(details.pop("hint", ""))
     known = Error._classes.get(details["name"]) or _BY_CODE.get(str(details.get("code")))

@@ -60,6 +60,7 @@ class Lease:
         self._keeping: asyncio.Task[None] | None = None
         self._block: asyncio.Task[Any] | None = None
         self._cancelled_before = 0
+        self._reports_loss = True
 
     @property
     def is_held(self) -> bool:
@@ -88,6 +89,7 @@ class Lease:
     async def begin(self, block: asyncio.Task[Any] | None) -> None:
         """Takes the lease and keeps it; `block` is cancelled when it is lost."""
         self.fence, self.why, self._block = 0, None, None
+        self._reports_loss = True
         self._until = _now() + self._within + self._node.timeout
         self._cancelled_before = block.cancelling() if block else 0
         self._granted = asyncio.get_running_loop().create_future()
@@ -100,6 +102,10 @@ class Lease:
         if self.why is not None:  # it was lost as soon as it was granted
             raise self.why
         self._block = block
+
+    def ignore_loss(self) -> None:
+        """From now on, losing the lease neither cancels the block nor raises LeaseLost."""
+        self._reports_loss = False
 
     async def end(self) -> None:
         """Lets others hold it."""
@@ -140,6 +146,8 @@ class Lease:
         if self._until == 0.0:
             return
         self._until = 0.0
+        if not self._reports_loss:
+            return
         text = f"lease {self.name} is lost: {cause.message}"
         self.why = LeaseLost(text, f"starling lease show {self.name}", code="E413")
         if self._block is not None:

@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import AsyncGenerator, Callable
 from typing import Any
 
-from .errors import Error
+from .errors import Error, Overloaded
 from .named_errors import (
     ConnectionLost,
     NodeUnreachable,
@@ -82,8 +82,24 @@ class LocalNode:
 
         `safe`: repeating the request does nothing twice. `waits`: for so many seconds the node may
         have no answer yet; such a request has a connection besides CONNECTIONS_MAX.
+        Once a response was lost, no error of the call says that nothing changed.
         """
         request = request_bytes(method, path, fields)
+        losses: list[ConnectionLost] = []
+        try:
+            return await self._repeat(request, safe or method == "GET", waits, losses)
+        except Error as error:
+            if not losses or method == "GET" or error.changed != "no":
+                raise
+            if isinstance(error, NodeUnreachable | Overloaded):
+                raise losses[-1] from error  # these classes mean that nothing happened
+            error.may_have_changed()
+            raise
+
+    async def _repeat(
+        self, request: bytes, safe: bool, waits: float, losses: list[ConnectionLost]
+    ) -> Any:
+        """Sends the request until it gets a response. Each lost response is added to `losses`."""
         began = self._loop.time()
         pause = FIRST_PAUSE
         while True:
@@ -91,9 +107,12 @@ class LocalNode:
                 reply = await (self._exchange(request, waits) if waits else self._ask(request))
                 return document_in(reply)
             except Broken as broken:
-                error: Error = self._lost(method, path)
-                if not (safe or method == "GET" or isinstance(broken, Unsent)):
-                    raise error from None
+                lost = self._lost(request)
+                error: Error = lost
+                if not isinstance(broken, Unsent):
+                    losses.append(lost)
+                    if not safe:
+                        raise lost from None
                 if self._loop.time() - began > self.timeout:
                     began, pause = self._loop.time(), FIRST_PAUSE  # it had been there for long
             except (NodeUnreachable, NotReady, TooManyConnections) as nothing_happened:
@@ -117,7 +136,8 @@ class LocalNode:
                     raise
                 self._unknown |= named
 
-    def _lost(self, method: str, path: str) -> ConnectionLost:
+    def _lost(self, request: bytes) -> ConnectionLost:
+        method, path = (word.decode() for word in request.split(b" ", 2)[:2])
         return ConnectionLost(
             f"the node at {self.path} ended the connection before it answered {method} {path}",
             "it may have happened: look before you repeat it",

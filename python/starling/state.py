@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import copy
 import secrets
 import time
 from collections.abc import AsyncGenerator, Callable, Iterable
+from contextlib import suppress
+from datetime import UTC, datetime
 from typing import Any
 
-from .errors import Conflict, Invalid, Refused
+from .errors import Conflict, Error, Invalid
 from .named_errors import IdDiffers, KeyMissing
 from .records import Record
 from .session import Session
+from .stored import as_stored, is_identical
+from .values import to_json
 from .wire import path_of, query_of
 
 LOSSES = 3  # then an update goes before those that began later
 
+_NEVER = ". and . == null"  # a condition that no value meets
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
 
@@ -33,7 +39,7 @@ def _contents(entry: dict[str, Any]) -> Any:
     """Equal for equal contents. A version alone says that only of an entry with a single value."""
     version = entry["version"]
     alone = entry.get("type") in ("lww", "strict")
-    return version if alone else (version, entry["value"], entry.get("siblings"))
+    return version if alone else to_json([version, entry["value"], entry.get("siblings")])
 
 
 class State(Session):
@@ -93,46 +99,73 @@ class State(Session):
         reason: str | None = None,
         **more: Any,
     ) -> Record:
-        """Writes what `change` makes of the value, None if there is none; returns the record.
+        """Writes what `change` makes of the value, None if there is none; returns that record.
 
+        `change` may return a new value, or modify its argument and return it. If the result is
+        identical to the stored value, nothing is written; 1, 1.0 and True are different values.
         No change by another agent of this node is lost: `change` is called again with its value.
-        If it returns an equal value, nothing is written. An update with an `id` happens once within
-        an hour, however often it is called. Two nodes can update a key at the same time; then
-        different fields are both kept, and of the same field one value wins. Of a strict key
-        `change` is called again instead, and whoever lost three times goes first.
+        Two nodes can update a shared key at the same time; then different fields are both kept,
+        and of the same field one value wins. For a strict key `change` is called again instead,
+        and an update that lost three times goes first.
+
+        An update with an `id` happens once within an hour. A repetition returns the record of the
+        first call, or the current record if the history no longer has that value.
         Where many agents change one key, `patch` is much quicker.
         """
+        id = id or secrets.token_hex(16)
         began = time.monotonic()
         losses = 0
-        while not await self._try_update(key, change, id, reason, more):
+        while (record := await self._try_update(key, change, id, reason, more)) is None:
             losses += 1
             if losses >= LOSSES:
                 more["waited_ms"] = int((time.monotonic() - began) * 1000)
-        return await self.get(key)
+        return record
 
     async def _try_update(
         self,
         key: str,
         change: Callable[[Any], Any],
-        id: str | None,
+        id: str,
         reason: str | None,
         more: dict[str, Any],
-    ) -> bool:
-        """False: another agent wrote the key meanwhile."""
+    ) -> Record | None:
+        """None: another agent wrote the key meanwhile."""
         record = await self.get(key)
-        value = change(record.value)
-        if record and value == record.value:
-            return True
-        expected = {"id": id or secrets.token_hex(16), "if_version": record.version or ""}
+        value = as_stored(change(copy.deepcopy(record.value)))
+        if record and is_identical(value, record.value):
+            if record.document.get("type") != "strict":
+                return record
+            # This replica may be stale, and then the update is not a no-op.
+            latest = await self.get(key, latest=True)
+            return latest if latest.version == record.version else None
         try:
-            await self.set(key, value, reason=reason, **more, **expected)
-        except IdDiffers:
-            pass  # it happened before, and made another value of what was there then
-        except Refused:
-            raise
-        except Conflict:
-            return False
-        return True
+            version = await self.set(
+                key, value, reason=reason, id=id, if_version=record.version or "", **more
+            )
+        except IdDiffers:  # it happened before, and made another value of what was there then
+            return await self._first_update(key, id)
+        except Conflict as refusal:
+            if refusal.name != "conflict":
+                raise  # trying again would get the same refusal
+            return None
+        with suppress(Error):  # the write succeeded, whatever happens to this read
+            record = await self.get(key)
+            if record.version == version:
+                return record
+        known = {"key": key, "value": value, "version": version, "age_ms": 0}
+        known["written_at"] = datetime.now(UTC).isoformat(timespec="milliseconds")
+        return Record.of(self._signed(reason, known))
+
+    async def _first_update(self, key: str, id: str) -> Record:
+        """The record that an earlier update wrote under this id, else the current one."""
+        with suppress(Conflict, Invalid):
+            # A patch under a known id returns the version of the first write and changes nothing.
+            version = await self.patch(key, {}, when=_NEVER, id=id)
+            async for page in self._pages(path_of("history", key), "last"):
+                for item in page["items"]:
+                    if item["version"] == version and not item.get("value_gone"):
+                        return Record.of({**item, "key": key})
+        return await self.get(key)
 
     async def delete(self, /, key: str, *, reason: str | None = None, **more: Any) -> str:
         """Removes a key. Raises KeyMissing when there is none."""
@@ -165,7 +198,7 @@ class State(Session):
         return await self._write("POST", "/v1/state", fields)
 
     async def _write(self, method: str, path: str, fields: dict[str, Any]) -> str:
-        answer = await self._node.call(method, path, fields, safe="id" in fields)
+        answer = await self._node.call(method, path, fields, safe=bool(fields.get("id")))
         return str(answer["version"])
 
     async def ls(self, prefix: str = "") -> list[Record]:

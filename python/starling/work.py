@@ -118,8 +118,12 @@ class Work(Session):
         while task.state not in ("done", "dead", "cancelled"):
             await asyncio.sleep(pause)
             pause = min(2 * pause, LOOK_LAST)
-            with suppress(NoQuorum, Overloaded, Unknown):  # the mesh keeps the task meanwhile
-                task = await self.task(task.id)
+            try:
+                with suppress(NoQuorum, Overloaded, Unknown):  # the mesh keeps the task meanwhile
+                    task = await self.task(task.id)
+            except Error as error:
+                error.changed = "yes"  # the task was submitted
+                raise
         return task
 
     async def task(self, id: str) -> TaskInfo:

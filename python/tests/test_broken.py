@@ -238,3 +238,72 @@ async def test_such_a_lease_is_refused_or_lost(
         with pytest.raises(error, match=words):
             async with mesh.lease("nightly"):
                 await asyncio.Event().wait()
+
+
+@pytest.mark.parametrize(
+    ("second", "error"),
+    [
+        ((503, {"name": "not_ready", "changed": "no"}), starling.ConnectionLost),
+        ((503, {"name": "overloaded", "changed": "no"}), starling.ConnectionLost),
+        ((503, {"name": "no_quorum", "changed": "no"}), starling.NoQuorum),
+        ((404, {"name": "key_missing", "changed": "no"}), starling.KeyMissing),
+    ],
+)
+async def test_an_error_after_a_lost_response_says_that_the_outcome_is_unknown(
+    second: Any, error: type[starling.Error]
+) -> None:
+    async with (
+        fake_node(drops_once(second)) as (_, where),
+        starling.connect(node=where, timeout=0.5) as mesh,
+    ):
+        with pytest.raises(error) as failed:
+            await mesh.delete("a", id="order-17")
+    assert failed.value.changed == "unknown"
+
+
+async def test_a_node_that_dies_during_a_write_leaves_the_outcome_unknown() -> None:
+    def die(*_: Any) -> Any:
+        Path(where.removeprefix("unix:")).unlink()
+        return DROP
+
+    async with fake_node(die) as (_, where), starling.connect(node=where, timeout=0.5) as mesh:
+        with pytest.raises(starling.ConnectionLost) as lost:
+            await mesh.add("a", 1, id="order-17")
+        assert lost.value.changed == "unknown"
+        with pytest.raises(starling.NodeUnreachable) as unsent:
+            await mesh.add("a", 1, id="order-18")
+        assert unsent.value.changed == "no"
+
+
+@pytest.mark.parametrize("id", [None, ""])
+async def test_a_write_with_an_empty_id_is_not_repeated(id: str | None) -> None:
+    async with (
+        fake_node(drops_once({"version": "v"})) as (node, where),
+        starling.connect(node=where) as mesh,
+    ):
+        with pytest.raises(starling.ConnectionLost):
+            await mesh.add("a", 1, id=id)
+    assert len(node.asked) == 1
+
+
+async def test_an_act_whose_end_is_written_does_not_raise_lease_lost() -> None:
+    """The lease expires while the first response to the end is lost and the second is awaited."""
+    until: list[float] = []
+
+    def answer(method: str, path: str, fields: Any) -> Any:
+        if path.startswith("/v1/holds"):
+            name, lease = held(2.0)
+            until.append(lease["until_boot_ms"] / 1000 + 0.1)
+            return [(name, lease)]
+        if method == "GET":
+            return {"items": [{"key": "a", "value": {}, "version": "1"}]}
+        is_end = fields["steps"][0]["action"] == "end"
+        is_early = time.clock_gettime(time.CLOCK_BOOTTIME) < until[0]
+        return DROP if is_end and is_early else {"version": "2"}
+
+    async with (
+        fake_node(answer) as (_, where),
+        starling.connect(node=where, timeout=30) as mesh,
+        mesh.act("a", "call") as act,
+    ):
+        act.set(called=True)
