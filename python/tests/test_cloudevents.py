@@ -1,19 +1,21 @@
-"""Events of the official SDK of CloudEvents, there and back. Without the SDK they are skipped:
+"""Events of the official SDK of CloudEvents, there and back.
 
-build/python/bin/pip install cloudevents
+scripts/python installs the SDK. Without it these tests are skipped, or fail when CI=true.
 """
 
 from __future__ import annotations
 
 import http.client
 import json
+import os
 import socket
 from typing import Any
 
 import pytest
 from dev_mesh import DevMesh
 
-pytest.importorskip("cloudevents.core.bindings.http")
+if os.environ.get("CI") != "true":
+    pytest.importorskip("cloudevents.core.bindings.http")
 
 from cloudevents.core.bindings.http import (
     HTTPMessage,

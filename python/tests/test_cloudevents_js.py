@@ -1,9 +1,12 @@
-"""Events of the official SDK for JavaScript. Without it this is skipped: npm install cloudevents,
-and NODE_PATH names its node_modules.
+"""Events of the official SDK for JavaScript.
+
+scripts/python installs the SDK and sets NODE_PATH. Without it this test is skipped, or fails when
+CI=true.
 """
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,8 +22,10 @@ def has_sdk() -> bool:
     return asked.returncode == 0
 
 
-@pytest.mark.skipif(not has_sdk(), reason="npm install cloudevents")
 def test_an_event_of_the_sdk_for_javascript_comes_back(dev: DevMesh) -> None:
+    if not has_sdk():
+        give_up = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
+        give_up("node or its package cloudevents is missing; scripts/python installs them")
     program = Path(__file__).with_name("cloudevents_sdk.js")
     socket = dev.nodes()[0]["socket"]
     done = subprocess.run(["node", program, socket], capture_output=True, text=True, timeout=60)
