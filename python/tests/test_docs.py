@@ -1,74 +1,109 @@
-"""Every code block of these pages runs, and prints what stands behind `# ->`."""
+"""Runs the examples of the README, the tutorial and the guides.
+
+Each page gets a new three-node mesh, an empty directory and one shell. Its blocks run in order:
+
+- A `sh` block runs in that shell, so variables and background jobs carry over.
+- A `python` block whose first line is `# ./NAME.py` is saved as that file for later blocks.
+- Any other `python` block runs as a program. One without imports is a fragment, which runs inside
+  `async with starling.connect("ann") as mesh:`.
+- Blocks in other languages, such as `console` and `cpp`, are not run.
+
+The text after each `# ->` must occur in the block's standard output. A final `..` means "and more".
+"""
 
 from __future__ import annotations
 
-import ast
-import asyncio
 import os
 import re
+import select
+import signal
 import subprocess
 import sys
+import textwrap
+from collections.abc import Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 from dev_mesh import PATIENCE, DevMesh
 
-import starling
-
 ROOT = Path(__file__).parents[2]
-PAGES = ("docs/PYTHON.md", "docs/HTTP.md", "docs/MCP.md", "docs/POLICY.md", "python/README.md")
-BLOCKS = [
-    pytest.param(kind, text, id=f"{page}:{kind}{number}")
-    for page in PAGES
-    for number, (kind, text) in enumerate(
-        re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S), 1
-    )
-]
-
-
-@pytest.mark.parametrize(("kind", "text"), BLOCKS)
-def test_a_block_runs(
-    dev: DevMesh, tmp_path: Path, capsys: pytest.CaptureFixture[str], kind: str, text: str
-) -> None:
-    if kind == "sh":
-        shown = run_shell(text, tmp_path)
-    elif "starling.connect" in text:
-        exec(compile(text, "block", "exec"), {"__name__": "__main__"})
-        shown = capsys.readouterr().out
-    else:
-        assert kind == "python"
-        asyncio.run(run_inside(text))
-        shown = capsys.readouterr().out
-    for promised in re.findall(r"# -> (.+)", text):
-        assert promised.removesuffix("..") in shown
-
-
-async def run_inside(text: str) -> None:
-    """With `mesh`, as the page says."""
+GUIDES = sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/guides/*.md"))
+PAGES = ["README.md", "python/README.md", "docs/start.md", "docs/reference/policy.md", *GUIDES]
+FRAGMENT = """import asyncio, starling
+async def main():
     async with starling.connect("ann") as mesh:
-        names = {"mesh": mesh, "starling": starling}
-        code = compile(text, "block", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-        if coroutine := eval(code, names):
-            await coroutine
+{}
+asyncio.run(main())
+"""
 
 
-def run_shell(text: str, folder: Path) -> str:
-    """In a folder that looks like a checkout, without an index of packages."""
-    (folder / "python").symlink_to(ROOT / "python")
-    (folder / "starling").symlink_to(os.environ["STARLING_PROGRAM"])
-    environment = {
-        **os.environ,
-        "PATH": f"{Path(sys.executable).parent}:{folder}:{os.environ['PATH']}",
-        "PIP_NO_INDEX": "1",
-        "PIP_NO_BUILD_ISOLATION": "0",  # pip reads it as "no isolation"
-    }
-    done = subprocess.run(
-        ["bash", "-euo", "pipefail", "-c", text],
-        cwd=folder,
-        env=environment,
-        capture_output=True,
-        text=True,
-        timeout=PATIENCE,
-    )
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+def blocks_of(page: str) -> list[tuple[int, str, str]]:
+    """The line, language and text of each block that is run."""
+    text = (ROOT / page).read_text()
+    return [
+        (text.count("\n", 0, block.start()) + 1, block[1], block[2])
+        for block in re.finditer(r"^```(sh|python)\n(.*?)^```$", text, re.M | re.S)
+    ]
+
+
+class Shell:
+    """A reader's terminal, with `starling` and `python` on the path."""
+
+    def __init__(self, folder: Path, mesh: DevMesh) -> None:
+        self.folder = folder
+        (folder / "bin").mkdir()
+        (folder / "bin" / "starling").symlink_to(mesh.program)
+        path = f"{folder / 'bin'}:{Path(sys.executable).parent}:{os.environ['PATH']}"
+        self._bash = subprocess.Popen(
+            ["bash", "-euo", "pipefail"],
+            cwd=folder,
+            env={**mesh.environment, "PATH": path},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            bufsize=0,
+            start_new_session=True,
+        )
+
+    def run(self, name: str, script: str) -> str:
+        """Returns the standard output of a script; fails if the script fails or hangs."""
+        (self.folder / f"{name}.sh").write_text(script)
+        command = f"source ./{name}.sh < /dev/null > {name}.out 2> {name}.err; echo\n"
+        self._bash.stdin.write(command.encode())
+        ended, _, _ = select.select([self._bash.stdout], [], [], PATIENCE)
+        out, err = ((self.folder / f"{name}.{end}").read_text() for end in ("out", "err"))
+        assert ended, f"{name} timed out:\n{out}{err}"
+        assert self._bash.stdout.read(1), f"{name} failed:\n{out}{err}"
+        return out
+
+    def close(self) -> None:
+        """Ends the shell and its background jobs."""
+        with suppress(ProcessLookupError):
+            os.killpg(self._bash.pid, signal.SIGKILL)
+        self._bash.communicate()
+
+
+@pytest.fixture
+def shell(tmp_path: Path) -> Iterator[Shell]:
+    with closing(DevMesh()) as mesh, closing(Shell(tmp_path, mesh)) as shell:
+        yield shell
+
+
+def run_block(shell: Shell, name: str, language: str, text: str) -> str:
+    if language == "sh":
+        return shell.run(name, text)
+    if saved := re.match(r"# \./(\w+\.py)\n", text):
+        (shell.folder / saved[1]).write_text(text)
+        return ""
+    if not re.search(r"^import ", text, re.M):
+        text = FRAGMENT.format(textwrap.indent(text, " " * 8))
+    (shell.folder / f"{name}.py").write_text(text)
+    return shell.run(name, f"python {name}.py")
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if blocks_of(page)])
+def test_examples_run_and_print_the_documented_output(shell: Shell, page: str) -> None:
+    for line, language, text in blocks_of(page):
+        output = run_block(shell, f"line{line}", language, text)
+        for expected in re.findall(r"# -> (.+)", text):
+            assert expected.removesuffix("..") in output, f"{page}:{line}"

@@ -1,7 +1,4 @@
-"""The package installs from a wheel and a repository, and runs outside the checkout.
-
-The pages show how to install it from its folder, and test_docs.py does what they show.
-"""
+"""The package installs from its folder, a wheel or a repository, and runs outside the checkout."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ import pytest
 from dev_mesh import DevMesh
 
 ROOT = Path(__file__).parents[2]
-FIRST = (ROOT / "docs" / "PYTHON.md").read_text().split("```python\n")[1].split("```")[0]
+FIRST = (ROOT / "docs/guides/python.md").read_text().split("```python\n")[1].split("```")[0]
 PIP = (sys.executable, "-m", "pip", "--quiet")
 LOCAL = ("--no-index", "--no-deps", "--no-build-isolation")
 
@@ -28,11 +25,13 @@ def run(*words: str | Path, folder: Path, **environment: str) -> str:
     return done.stdout
 
 
-@pytest.mark.parametrize("source", ["wheel", "repository"])
+@pytest.mark.parametrize("source", ["folder", "wheel", "repository"])
 def test_the_first_example_runs_where_it_is_installed(
     dev: DevMesh, tmp_path: Path, source: str
 ) -> None:
-    if source == "wheel":
+    if source == "folder":
+        what = str(ROOT / "python")
+    elif source == "wheel":
         build = f"from flit_core import buildapi; print(buildapi.build_wheel({str(tmp_path)!r}))"
         what = run(sys.executable, "-c", build, folder=ROOT / "python").strip()
         assert what.endswith("-py3-none-any.whl")
