@@ -55,12 +55,23 @@ class Session:
         return more
 
     async def _pages(self, path: str, next_of: str, **query: Any) -> AsyncIterator[dict[str, Any]]:
-        """Every page of a listing. `next_of`: the field of a page or its last item to go on at."""
+        """Every page of a listing. A page may be empty; its cursor `last` leads to the next one.
+
+        `next_of` is the field of the last item that serves as the cursor with nodes of earlier
+        releases, which send none with keys and members.
+        """
         after = ""
         while True:
             page = await self._node.call("GET", path + query_of({**query, "after": after}))
+            if page.get("partial"):
+                log.warning("the listing of %s may be incomplete: a node did not respond", path)
             yield page
-            last = page.get(next_of) or (page["items"][-1][next_of] if page["items"] else None)
-            if not page.get("more") or not last:
+            if not page.get("more"):
                 return
-            after = last
+            after = page.get("last") or (page["items"][-1].get(next_of) if page["items"] else "")
+            if not after:
+                raise Failed(
+                    f"the listing of {path} is incomplete: the node sent an empty page without a "
+                    "cursor",
+                    "upgrade the node, or list a longer prefix",
+                )
