@@ -1,4 +1,4 @@
-// Completions, man pages, docs/CLI.md and the OpenAPI document have all that there is.
+// Completions, man pages, the command reference and the OpenAPI document have all that there is.
 #include "cli/help/help.hpp"
 
 #include "cli/commands.hpp"
@@ -32,10 +32,10 @@ bool has(const std::string& text, std::string_view part) {
 }
 
 TEST_CASE("the page about the command line has each exit code and each variable", "[cli][help]") {
-    const std::string page = source("docs/CLI.md");
+    const std::string page = source("docs/reference/cli.md");
     std::size_t lines = 0;
     const auto check = [&](const std::string& line) {
-        INFO("docs/CLI.md needs this line:\n" << line);
+        INFO("docs/reference/cli.md needs this line:\n" << line);
         CHECK(has(page, "\n" + line + "\n"));
         ++lines;
     };

@@ -241,7 +241,7 @@ TEST_CASE("the page about plans shows one that runs and names all that a plan ca
           "[cli][simulate]") {
     const auto root = environment_value("STARLING_SOURCE_DIR");
     REQUIRE(root);
-    const auto page = read_text(*root + "/docs/SIMULATION.md");
+    const auto page = read_text(*root + "/docs/reference/scenario-files.md");
     REQUIRE(page);
     const std::size_t begin = page->find("```\n") + 4;
     const auto plan = sim::plan_from(page->substr(begin, page->find("```", begin) - begin));

@@ -1,0 +1,80 @@
+# scripts/site builds the manual with this configuration.
+site_name: Starling
+site_dir: build/site
+use_directory_urls: false
+theme:
+  name: readthedocs
+  highlightjs: false
+  navigation_depth: 3
+hooks:
+  - scripts/manual/site_hooks.py
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+nav:
+  - README.md
+  - start.md
+  - Concepts:
+      - concepts/overview.md
+      - concepts/choosing.md
+      - concepts/consistency.md
+      - concepts/failures.md
+      - concepts/comparison.md
+      - concepts/glossary.md
+  - Guides:
+      - guides/state.md
+      - guides/tasks.md
+      - guides/events.md
+      - guides/messages.md
+      - guides/locks.md
+      - guides/policy.md
+      - guides/contracts.md
+      - guides/patterns.md
+      - guides/python.md
+      - guides/http.md
+      - guides/mcp.md
+      - guides/embedding.md
+      - guides/simulation.md
+  - Operations:
+      - operations/deploy.md
+      - operations/nodes.md
+      - operations/security.md
+      - operations/monitoring.md
+      - operations/backup.md
+      - operations/upgrade.md
+      - operations/troubleshooting.md
+  - Reference:
+      - reference/guarantees.md
+      - reference/limits.md
+      - reference/cli.md
+      - reference/configuration.md
+      - reference/python.md
+      - reference/cpp.md
+      - reference/http.md
+      - reference/http-responses.md
+      - reference/policy.md
+      - reference/values.md
+      - reference/errors.md
+      - reference/metrics.md
+      - reference/scenario-files.md
+      - benchmarks.md
+  - Internals:
+      - internals/architecture.md
+      - internals/protocol.md
+      - internals/testing.md
+      - Design:
+          - internals/design/node.md
+          - internals/design/membership.md
+          - internals/design/state.md
+          - internals/design/agreement.md
+          - internals/design/tasks.md
+          - internals/design/events.md
+          - internals/design/contracts.md
+          - internals/design/disks.md
+          - internals/design/simulator.md
+  - Project:
+      - CONTRIBUTING.md
+      - SECURITY.md
+      - CHANGELOG.md

@@ -1,0 +1,1 @@
+"""The tools behind scripts/docs and scripts/site."""

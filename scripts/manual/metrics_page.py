@@ -1,0 +1,34 @@
+"""The metrics reference, from what a running node exports."""
+
+import re
+
+from . import markdown as md
+from .sources import TIMEOUT, Program, python_package
+
+INTRODUCTION = """A node exports these metrics in the Prometheus text format, through
+`starling metrics` and `GET /metrics`. The `starling_group_` metrics appear once a consumer group
+exists. For compatibility, `GET /metrics` also exports some durations under their earlier names in
+nanoseconds, unless the query has `old=false`. [Monitoring](../operations/monitoring.md) explains
+how to collect metrics and which ones to alert on."""
+
+
+def scrape(program: Program) -> str:
+    """The metrics of a node on which a consumer group has handled an event."""
+    with (
+        program.node() as node,
+        python_package().connect_sync("docs", node=node, timeout=TIMEOUT) as mesh,
+    ):
+        mesh.on("sample", group="sample")(lambda event: None)
+        mesh.ready()
+        mesh.publish("sample", seen_by=["sample"], within=TIMEOUT)
+        return program.text("metrics", "--node", node, "--timeout", f"{TIMEOUT}s")
+
+
+def render(program: Program) -> str:
+    text = scrape(program)
+    rows = []
+    for name, meaning, kind in sorted(re.findall(r"# HELP (\S+) (.*)\n# TYPE \S+ (\w+)", text)):
+        label = re.search(rf"^{name}(?:_count)?\{{(\w+)=", text, re.M)
+        rows.append((f"`{name}`", kind, f"`{label[1]}`" if label else "", md.escape(meaning)))
+    table = md.table(("Metric", "Type", "Label", "Description"), rows)
+    return md.page("Metrics", "`starling metrics`", [md.wrap(INTRODUCTION), table])

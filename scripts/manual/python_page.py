@@ -1,0 +1,120 @@
+"""The Python reference, from the names that the package exports and their source."""
+
+import ast
+import inspect
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from . import markdown as md
+from .sources import Program, python_package
+
+Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+# Methods that only the package itself calls, although their names have no underscore.
+INTERNAL = {"of", "begin", "end", "conclude"}
+
+INTRODUCTION = """This page lists the public names of the `starling` package. Durations are in
+seconds. `SyncMesh` has the methods of `Mesh` without `await`. For examples, start with the
+[tutorial](../start.md) and the [guides](../README.md#guides)."""
+
+
+def definition(thing: Any) -> tuple[Any, list[str]]:
+    """The syntax tree of a top-level class or function, and its source lines."""
+    source = inspect.getsource(thing)
+    return ast.parse(source).body[0], source.splitlines()
+
+
+def signature(function: Function) -> str:
+    parameters = re.sub(r"^self(, /)?(, )?", "", ast.unparse(function.args))
+    parameters = re.sub(r"(?<=\S)=(?=\S)", " = ", parameters)
+    start = f"{'async ' * isinstance(function, ast.AsyncFunctionDef)}def {function.name}("
+    end = f") -> {ast.unparse(function.returns)}" if function.returns else ")"
+    if len(start + parameters + end) <= md.WIDTH:
+        return start + parameters + end
+    each = re.split(r", (?=\*|\w+:)", parameters)
+    return "\n".join([start, *(f"    {parameter}," for parameter in each), end])
+
+
+def function_blocks(function: Function, heading: str) -> Iterator[str]:
+    yield heading
+    yield md.code("text", signature(function))
+    yield md.prose(ast.get_docstring(function) or "")
+
+
+def decorators(function: Function) -> set[str]:
+    return {ast.unparse(each) for each in function.decorator_list}
+
+
+def public_functions(tree: ast.ClassDef) -> list[Function]:
+    return [
+        each
+        for each in tree.body
+        if isinstance(each, Function)
+        and not each.name.startswith("_")
+        and each.name not in INTERNAL
+        and "overload" not in decorators(each)
+    ]
+
+
+def attribute_rows(tree: ast.ClassDef, lines: list[str]) -> Iterator[tuple[str, str, str]]:
+    """Fields, attributes that the constructor sets, and properties, with their comments."""
+    statements = list(tree.body)
+    for each in tree.body:
+        if isinstance(each, Function) and each.name == "__init__":
+            statements += each.body
+    for statement in statements:
+        if isinstance(statement, ast.AnnAssign):
+            target, kind = ast.unparse(statement.target), f"`{ast.unparse(statement.annotation)}`"
+        elif isinstance(statement, ast.Assign):
+            target, kind = ast.unparse(statement.targets[0]), ""
+        else:
+            continue
+        if (target.startswith("self.") or (kind and statement in tree.body)) and re.fullmatch(
+            r"[a-z]\w*", name := target.removeprefix("self.")
+        ):
+            yield f"`{name}`", kind, md.escape(lines[statement.lineno - 1].partition("  # ")[2])
+    for function in public_functions(tree):
+        if "property" in decorators(function):
+            kind = f"`{ast.unparse(function.returns)}`" if function.returns else ""
+            yield f"`{function.name}`", kind, md.escape(ast.get_docstring(function) or "")
+
+
+def class_blocks(cls: type) -> Iterator[str]:
+    owners = [definition(each) for each in cls.__mro__ if each.__module__.startswith("starling")]
+    yield f"## {cls.__name__}"
+    yield md.prose(ast.get_docstring(owners[0][0]) or "")
+    rows = [row for tree, lines in owners for row in attribute_rows(tree, lines)]
+    yield md.table(("Attribute", "Type", "Description"), rows)
+    for tree, _ in owners:
+        for function in public_functions(tree):
+            # A method without a docstring in a blocking class only repeats the asynchronous one.
+            repeats = cls.__name__.startswith("Sync") and not ast.get_docstring(function)
+            if "property" not in decorators(function) and not repeats:
+                yield from function_blocks(function, f"### {cls.__name__}.{function.name}")
+
+
+def exception_blocks(exceptions: list[type]) -> Iterator[str]:
+    yield "## Exceptions"
+    yield "A class such as `KeyMissing` stands for the [error](errors.md) `key_missing`."
+    for each in exceptions:
+        yield f"### {each.__name__}"
+        yield f"Subclass of {', '.join(f'`{base.__name__}`' for base in each.__bases__)}."
+        yield md.prose(inspect.cleandoc(each.__doc__ or ""))
+
+
+def render(_: Program) -> str:
+    public = [
+        thing
+        for name, thing in sorted(vars(python_package()).items())
+        if not name.startswith("_") and getattr(thing, "__module__", "").startswith("starling")
+    ]
+    classes = [each for each in public if inspect.isclass(each)]
+    exceptions: list[type] = [each for each in classes if issubclass(each, Exception)]
+    blocks = [md.wrap(INTRODUCTION), "## Functions"]
+    for function in filter(inspect.isfunction, public):
+        blocks += function_blocks(definition(function)[0], f"### starling.{function.__name__}")
+    for cls in sorted(classes, key=lambda each: each.__name__ != "Mesh"):
+        if cls not in exceptions:
+            blocks += class_blocks(cls)
+    return md.page("Python API", "the Python package", [*blocks, *exception_blocks(exceptions)])
