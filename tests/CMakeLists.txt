@@ -18,6 +18,12 @@ starling_script_test(tidy_self_test
 starling_script_test(mutants_table
   COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/mutants --check)
 starling_script_test(format COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
+starling_script_test(manual_checks
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
+if(TARGET starling_program)
+  starling_script_test(manual LABELS cluster
+    COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/docs --check)
+endif()
 
 # A stranger's project builds against the installed tree.
 if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.hpp)
