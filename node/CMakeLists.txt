@@ -12,6 +12,7 @@ target_sources(starling_node PRIVATE
   core_tick.cpp
   envelope.cpp
   event_exchange.cpp
+  event_identity.cpp
   event_keeper.cpp
   event_service.cpp
   event_sweeper.cpp

@@ -54,9 +54,13 @@ CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTi
     shown.subject = take_text(map, "subject");
     shown.id = take_text(map, "id");
     if (shown.id.empty()) shown.id = version_text(event.dot);
-    if (const auto data = map.find("data"); data != map.end()) {
+    if (const auto data = map.find("data"); data != map.end() && !data->second.is_null()) {
         shown.data = std::move(data->second);
         map.erase(data);
+    }
+    // Subscribers skip an event with this attribute, so only this node may set it.
+    if (auto foreign = map.extract("brokencontract")) {
+        map["origbrokencontract"] = std::move(foreign.mapped());
     }
     shown.attributes = std::move(map);
     shown.node = event.dot.origin.node.hex();

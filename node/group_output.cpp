@@ -18,6 +18,10 @@ GroupOutput output_of(const Value& data, const HandledEvents& handled, const Gro
     for (const auto& event : handled.events) {
         if (!event) continue;
         id.add(std::string_view(event->type)).add(std::string_view(event->id));
+        // Two producers may use the same id. The ids of outputs are unique already.
+        const auto* source = event->attributes["source"].as<std::string>();
+        if (source != nullptr && !source->starts_with("/groups/"))
+            id.add(std::string_view(*source));
         const bool is_same = subject.value_or(event->subject) == event->subject;
         subject = is_same ? event->subject : "";
         if (trace.empty()) trace = event->trace;

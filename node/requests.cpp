@@ -1,6 +1,8 @@
 #include "node/requests.hpp"
 
 #include "node/calls/state.hpp"
+#include "node/event_identity.hpp"
+#include "node/public_values.hpp"
 
 #include <algorithm>
 #include <array>
@@ -90,6 +92,26 @@ void on(const Request& request, const DecideProposeAsk& ask) {
         }
     }
     request.parts.the<AgreementService>().on(request.call, named, request.turn);
+}
+
+void on(const Request& request, const WriteAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (!is_sourced_event(ask)) return parts.the<StateService>().on(call, ask, turn);
+    auto id = sourced_id(ask, parts.store, turn.now);
+    if (!id) return turn.out.answer(call, Failed{id.error()});
+    WriteAsk sourced = ask;
+    sourced.options.id = std::move(*id);
+    parts.the<StateService>().on(call, sourced, turn);
+}
+
+// An output or a reply is stored inside an event, which takes one more level than the value has.
+void on(const Request& request, const GroupReportAsk& ask) {
+    const auto fault = detail::fault_in(Value::List{ask.report.output.value_or(Value())});
+    if (fault && fault->name == "value_too_deep") {
+        return refuse(request, fault->name, "the output has more than 14 levels of lists and maps",
+                      fault->hint);
+    }
+    request.parts.the<GroupService>().on(request.call, ask, request.turn);
 }
 
 // A register under a strict prefix is the record itself.

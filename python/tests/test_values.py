@@ -179,7 +179,8 @@ async def test_a_result_that_would_change_fails_the_task_with_the_cause(dev: Dev
 
 
 async def test_an_output_that_would_change_is_dead_lettered(dev: DevMesh) -> None:
-    outputs = [value for value, _, _ in REFUSED] + ["x" * 2**21]
+    # The event around an output takes one of the 15 levels.
+    outputs = [value for value, _, _ in REFUSED] + [nested(15), "x" * 2**21]
     async with starling.connect("ann") as mesh:
         name = next(NAMES)
         mesh.on(name, group=name, out=name + ".out")(
@@ -220,6 +221,8 @@ async def test_a_refused_reply_leaves_the_message_unconfirmed(dev: DevMesh) -> N
         question = await anext(inbox)
         with pytest.raises(TypeError):
             await question.reply({17: "open"})
+        with pytest.raises(starling.ValueTooDeep):
+            await question.reply(nested(15))
         await question.reply("answer")
         assert (await anext(inbox)).data == "answer"
         await inbox.aclose()
