@@ -7,6 +7,7 @@ starling_test(node_test
     contracts_test.cpp
     core_test.cpp
     envelope_test.cpp
+    event_identity_test.cpp
     event_keeper_test.cpp
     event_rules_test.cpp
     events_test.cpp
