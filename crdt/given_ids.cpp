@@ -22,18 +22,21 @@ Bytes record_key(std::uint64_t since_ms, std::uint64_t name) {
 struct GivenRecord {
     std::uint64_t imprint = 0;
     Dot version;
+    std::uint64_t agreed = 0;
 
     void encode(Writer& out) const {
-        out.list(4);
+        out.list(agreed == 0 ? 4 : 5);
         out.uint(imprint);
         write_origin(out, version.origin);
         out.uint(version.counter);
+        if (agreed != 0) out.uint(agreed);
     }
 
     static bool decode(Reader& in, GivenRecord& out) {
         out.imprint = in.uint();
         out.version.origin = read_origin(in);
         out.version.counter = in.uint(counter_max);
+        if (in.remaining() > 0) out.agreed = in.uint();
         return in.ok();
     }
 };
@@ -71,7 +74,7 @@ GivenIds::GivenIds(const RecordSource& records) {
         if (!record || key.size() != record_bytes) return;
         const std::uint64_t since = load_u64(key.first(8));
         const std::uint64_t name = load_u64(key.last(8));
-        given_[name] = {record->imprint, record->version, since};
+        given_[name] = {record->imprint, record->version, since, record->agreed};
         times_.emplace(since, name);
     });
 }
@@ -86,11 +89,16 @@ void GivenIds::note(const Section& section, const Dot& version, WallTime now, Ef
     const auto write = IdentifiedWrite::of(section.idempotency_key, section.operations);
     const std::uint64_t since = wall_ms(now);
     expire(since, out);
+    const bool is_strict =
+        !section.operations.empty() && section.operations.back().type == Type::agreed;
+    const auto agreed =
+        is_strict ? static_cast<std::uint64_t>(section.operations.back().amount) : 0;
+    const Given given{write.imprint, version, since, agreed};
     // The first that this node heard of stays.
-    if (!given_.try_emplace(write.name, Given{write.imprint, version, since}).second) return;
+    if (!given_.try_emplace(write.name, given).second) return;
     times_.emplace(since, write.name);
     out.persist(Table::write_ids, record_key(since, write.name),
-                GivenRecord{write.imprint, version});
+                GivenRecord{write.imprint, version, agreed});
 }
 
 void GivenIds::expire(std::uint64_t now_ms, Effects& out) {

@@ -45,6 +45,7 @@ public:
         std::uint64_t imprint = 0;
         Dot version;
         std::uint64_t since_ms = 0;  // by this node's wall clock
+        std::uint64_t agreed = 0;    // of a strict key: the version that the write made; 0: unknown
     };
 
     explicit GivenIds(const RecordSource& records);

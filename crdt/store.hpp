@@ -157,6 +157,12 @@ public:
         return first == nullptr ? std::nullopt : std::optional(first->version);
     }
 
+    // The version of a strict key that this first write made; 0: unknown.
+    [[nodiscard]] std::uint64_t first_agreed(std::string_view id, const Operation& copy) const {
+        const GivenIds::Given* first = given_ids_.find(IdentifiedWrite::of(id, {copy}));
+        return first == nullptr ? 0 : first->agreed;
+    }
+
     // Checks a write without making it.  Gives the first write under its id, nothing if it is new.
     [[nodiscard]] Result<std::optional<Dot>> known_write(const std::vector<Operation>& operations,
                                                          const WriteInfo& info, Moment now);

@@ -47,6 +47,7 @@ target_sources(starling_node PRIVATE
   state_rules.cpp
   state_service.cpp
   state_values.cpp
+  strict_errors.cpp
   strict_keys.cpp
   survey_service.cpp
   task_contracts.cpp

@@ -135,7 +135,11 @@ void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation
     const auto written =
         store_.write(std::move(operations), info, turn.neighbours, turn.now, turn.out);
     if (!call) return;
-    if (!written) return turn.out.answer(*call, Failed{written.error()});
+    if (!written) {
+        Error error = written.error();
+        if (!agreed.empty()) error.changed = Changed::yes;  // the voters have committed it
+        return turn.out.answer(*call, Failed{std::move(error)});
+    }
     Waiting writer{*call, agreed.empty() ? version_text(*written) : agreed, info.copies,
                    turn.now.boot_time + options.within, std::move(seen)};
     // A write that was repeated here, but made on another node, is on two.
@@ -176,7 +180,7 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
         return;
     }
     operations->push_back(crdt::Operation::agree(copy.key, copy.version, std::move(copy.record)));
-    write(copy.program, std::move(*operations), copy.options, std::to_string(copy.version), turn);
+    write(copy.program, std::move(*operations), copy.options, std::to_string(copy.made), turn);
 }
 
 std::optional<Error> StateService::changed_meanwhile(const std::vector<WriteStep>& steps,

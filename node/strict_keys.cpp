@@ -1,12 +1,12 @@
 #include "node/strict_keys.hpp"
 
+#include "base/condition.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "base/value_codec.hpp"
 #include "node/agreement_service.hpp"
 #include "node/public_values.hpp"
-#include "node/state_values.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -19,7 +19,6 @@ namespace {
 using namespace std::chrono_literals;
 using quorum::Outcome;
 using quorum::Question;
-using quorum::Reason;
 
 constexpr std::uint64_t own_calls = 1ULL << 62U;  // apart from those of programs and of holds
 constexpr Duration copy_awaited = 100ms;          // it is on its way here
@@ -65,29 +64,36 @@ const Bytes* record_in(const quorum::Snapshot& snapshot) {
     return std::get_if<Bytes>(&snapshot.contents);
 }
 
-}  // namespace
-
-Error conflict_about(const std::string& key, const std::vector<crdt::View>& views, WallTime now) {
-    const auto newest =
-        std::ranges::max_element(views, {}, [](const crdt::View& view) { return view.time; });
-    std::string what = "'" + key + "' has no value here";
-    if (newest != views.end()) {
-        const auto& [agent, reason, trace] = newest->author;
-        const auto age =
-            std::chrono::duration_cast<std::chrono::milliseconds>(age_of(newest->time, now));
-        what = "'" + key + "' was written" + (agent.empty() ? "" : " by " + agent) + " " +
-               std::to_string(age.count()) + " ms ago" +
-               (reason.empty() ? "" : " (" + reason + ")") + ": " + version_text(*newest);
+// What is wrong with a write, whatever its key holds.
+std::optional<Failed> fault_in(const WriteAsk& ask) {
+    const WriteStep& step = ask.steps.front();
+    const bool acts = act_step_of(step.action) != quorum::ActStep::none;
+    const bool is_plain = step.action == WriteAction::put || step.action == WriteAction::patch ||
+                          step.action == WriteAction::erase;
+    if (ask.steps.size() > 1 || (!acts && !is_plain)) {
+        return refused("strict_key",
+                       "'" + step.key +
+                           "' is strict: it holds one value, which is set, patched or removed by "
+                           "itself",
+                       "make one write for each strict key");
     }
-    return {ErrorCode::conflict, "conflict", what, "read it again, then decide", Changed::no};
+    if (acts && (step.act.empty() || step.act.size() > act_id_max)) {
+        return refused("act_malformed",
+                       "invalid act id: " + std::to_string(step.act.size()) +
+                           " bytes, expected 1 to " + std::to_string(act_id_max),
+                       "pass the same id to begin and end");
+    }
+    if (step.if_version && !version_in(*step.if_version)) {
+        return refused("version_malformed",
+                       "'" + *step.if_version + "' is no version of a strict key",
+                       "give the version that get shows");
+    }
+    if (!step.condition) return std::nullopt;
+    const auto condition = Condition::parse(*step.condition);
+    return condition ? std::nullopt : std::optional(Failed{condition.error()});
 }
 
-Error condition_false(const std::string& key, const std::vector<crdt::View>& views, WallTime now) {
-    Error error = conflict_about(key, views, now);
-    error.name = "condition_false";
-    error.message = "the condition does not hold; " + error.message;
-    return error;
-}
+}  // namespace
 
 StrictKeys::StrictKeys(quorum::Quorum& quorum, crdt::Store& store, const StandingRules& rules)
     : quorum_(quorum), store_(store), rules_(rules) {
@@ -102,6 +108,7 @@ quorum::Caller StrictKeys::caller(Asked asked, Duration within, BootTime now) {
 }
 
 void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in(ask)) return turn.out.answer(program, *fault);
     const WriteStep& step = ask.steps.front();
     const quorum::ActStep act = act_step_of(step.action);
     const bool acts = act != quorum::ActStep::none;
@@ -109,17 +116,6 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     const bool merges = step.action == WriteAction::patch || acts;
     WriteOptions options = ask.options;
     if (acts && options.id.empty()) options.id = step.act + '/' + std::string(name_of(act));
-    if (ask.steps.size() > 1 || (!removes && !merges && step.action != WriteAction::put)) {
-        return turn.out.answer(program, refused("strict_key",
-                                                "'" + step.key +
-                                                    "' is strict: it holds one value, which "
-                                                    "is set, patched or removed by itself",
-                                                "make one write for each strict key"));
-    }
-    if (acts && (step.act.empty() || step.act.size() > act_id_max)) {
-        return turn.out.answer(program, refused("act_malformed", "this names no act",
-                                                "its program gives it an id of 1 to 200 bytes"));
-    }
     quorum::Edit edit{.condition = step.condition.value_or(""),
                       .merges = merges,
                       .step = act,
@@ -130,15 +126,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
                       .waited = std::max<Duration>(options.waited, Duration{}),
                       .node = store_.origin().node,
                       .rules = &rules_};
-    if (step.if_version) {
-        edit.expected = version_in(*step.if_version);
-        if (!edit.expected) {
-            return turn.out.answer(
-                program, refused("version_malformed",
-                                 "'" + *step.if_version + "' is no version of a strict key",
-                                 "give the version that get shows"));
-        }
-    }
+    if (step.if_version) edit.expected = version_in(*step.if_version);
     if (!removes)
         edit.next = {step.value, options.agent, options.reason, options.trace, options.id};
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
@@ -146,13 +134,13 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     const auto first = merges ? store_.first_write(options.id, {copy}) : std::nullopt;
     const auto known = first ? first : store_.known_write({copy}, info, turn.now);
     if (!known) return turn.out.answer(program, Failed{known.error()});
-    if (*known) {
-        const std::uint64_t version = store_.agreed_version(step.key, turn.out);
-        return turn.out.answer(program, Ok{Written{std::to_string(version), 1}});
-    }
     const std::uint64_t here = store_.agreed_version(step.key, turn.out);
+    if (*known) {  // I5; 6ab1d7b stored no version with an id
+        const std::uint64_t made = store_.first_agreed(options.id, copy);
+        return turn.out.answer(program, Ok{Written{std::to_string(made == 0 ? here : made), 1}});
+    }
     Asked asked{step.key, program, options, here, removes};
-    if (rules_.guard(step.key)) asked.edit = edit;
+    if (acts || rules_.guard(step.key)) asked.edit = edit;
     if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
     if (!options.id.empty() && !merges && !removes) asked.sets = step.value;
     const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
@@ -221,7 +209,7 @@ bool StrictKeys::is_of_another(const quorum::CallEnded& ended, const Asked& aske
     const Bytes* bytes = asked.sets ? record_in(ended.snapshot) : nullptr;
     const auto record = bytes == nullptr ? std::nullopt : quorum::Record::from(*bytes);
     return record && ended.version == ended.snapshot.version && record->id == asked.options.id &&
-           record->value != *asked.sets;
+           value_bytes(record->value) != value_bytes(*asked.sets);
 }
 
 void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const Turn& turn) {
@@ -229,9 +217,14 @@ void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const
         turn.out.answer(*asked.program, Failed{crdt::id_differs(asked.options.id, asked.key)});
         asked.program.reset();
     }
+    asked.made = ended.version;
+    // A removal leaves no record to carry its id, so only this node's copy can make the id known.
+    const bool names_removal = asked.removes && !asked.options.id.empty() &&
+                               ended.version == ended.snapshot.version &&
+                               ended.version > asked.here;
     const bool is_new = !store_.has_agreed(asked.key, ended.version, turn.out);
     const bool comes = ended.is_elsewhere && asked.options.copies <= 1;
-    if (is_new && ended.version != 0 && !comes) {  // I1
+    if (names_removal || (is_new && ended.version != 0 && !comes)) {  // I1
         held_.push_back({ended.snapshot, std::move(asked), {}, {}, turn.now.boot_time});
         return;
     }
@@ -260,7 +253,7 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
     if (reader) readers_.emplace_back(*reader, asked.key);
     const std::uint64_t here = store_.agreed_version(asked.key, turn.out);
     const std::uint64_t agreed = ended.snapshot.version;
-    if (agreed > here) return spread(ended.snapshot, std::move(asked));
+    if (agreed > here) return spread(ended.snapshot, std::move(asked), turn);
     if (agreed != 0 || here != asked.here || here == 0) return;
     STARLING_PROBE(stale_copy_ended);  // it came after the removal had been forgotten
     copies_.push_back({asked.key, 0, {}, true, std::nullopt, {}});
@@ -291,16 +284,19 @@ void StrictKeys::release_held(const Turn& turn) {
         if (waiting.contains(key)) {
             held_.push_back(std::move(held));
         } else if (held.asked.program || !store_.has_agreed(key, held.snapshot.version, turn.out)) {
-            spread(held.snapshot, std::move(held.asked));
+            spread(held.snapshot, std::move(held.asked), turn);
         }
     }
 }
 
 // I2: what the register showed right after this version was made.
-void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked) {
+void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked, const Turn& turn) {
     const Bytes* record = record_in(snapshot);
-    AgreedCopy copy{asked.key, snapshot.version, {},
-                    false,     asked.program,    std::move(asked.options)};
+    AgreedCopy copy{asked.key,     snapshot.version,         {},        false,
+                    asked.program, std::move(asked.options), asked.made};
+    // I5: a repeated edit is answered with the register's newest record, which may be another's.
+    const bool is_own = asked.made == snapshot.version;
+    if (!is_own) copy.options = {.copies = copy.options.copies, .within = copy.options.within};
     if (record != nullptr) {
         copy.record = *record;
         if (const auto author = quorum::Record::without_value(*record)) {
@@ -310,10 +306,20 @@ void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked) {
             copy.options.agent = author->agent;
             copy.options.reason = author->reason;
             copy.options.trace = author->trace;
-            copy.options.id = author->id;
+            if (!is_own || !asked.removes) copy.options.id = author->id;
         }
     }
+    drop_spent_id(copy, turn);
     copies_.push_back(std::move(copy));
+}
+
+// The store skips or refuses a write under an id that it knows, but an agreed version is final.
+void StrictKeys::drop_spent_id(AgreedCopy& copy, const Turn& turn) {
+    if (copy.options.id.empty()) return;
+    const auto operation = crdt::Operation::agree(copy.key, copy.version, copy.record);
+    const auto known = store_.known_write({operation}, {{}, {}, {}, copy.options.id, 1}, turn.now);
+    const bool is_missing = copy.version > store_.agreed_version(copy.key, turn.out);
+    if (!known || (*known && is_missing)) copy.options.id.clear();
 }
 
 // I1
@@ -324,7 +330,7 @@ void StrictKeys::tell(const Turn& turn) {
         if (!is_here && now < told.until) return false;
         if (!is_here && !told.is_spread) {
             STARLING_PROBE(agreed_copy_missed);
-            spread(told.ended.snapshot, {told.key, std::nullopt, {}});
+            spread(told.ended.snapshot, {told.key, std::nullopt, {}}, turn);
             told.is_spread = true;  // it is here in the next turn, which comes at once
             return false;
         }
@@ -335,66 +341,6 @@ void StrictKeys::tell(const Turn& turn) {
         }
         return true;
     });
-}
-
-// What the rules say, from what stood there when they were asked.
-Error StrictKeys::refusal_by_rules(const Told& told) const {
-    if (auto fault = rules_.foreign_agent(told.agent, store_.origin().node)) return *fault;
-    const std::string key = "'" + told.key + "'";
-    const Bytes* stands = record_in(told.ended.snapshot);
-    const auto record = stands == nullptr ? std::nullopt : quorum::Record::from(*stands);
-    const Value value = record ? record->value : Value();
-    Error error{ErrorCode::conflict, std::string(quorum::name_of(told.ended.reason)),
-                key + ": the rules of the mesh refuse it", "starling policy show", Changed::no};
-    if (told.ended.reason == Reason::deferred) {
-        const auto* rule = rules_.policy().deferral(told.key, told.agent, value);
-        if (rule == nullptr) return error;  // they changed meanwhile
-        error.message = key + ": it is the turn of " + rule->to + " while " + rule->text;
-        error.hint = "try again when that has ended: starling watch " + told.key;
-        error.agent = rule->to;
-        error.rule = rule->text;
-    } else if (told.ended.reason == Reason::broken_contract) {
-        const auto after = told.edit ? quorum::value_after(value, *told.edit) : Value();
-        error.message = key + ": who had to judge it has no copy of its contract yet";
-        error.hint = "try again";
-        return rules_.fault_in(Governed::records, told.key, after).value_or(error);
-    } else if (told.edit) {
-        const auto foreign = rules_.policy().foreign_change(told.key, told.agent, value,
-                                                            quorum::value_after(value, *told.edit));
-        if (!foreign) return error;
-        const auto& [field, owner] = *foreign;
-        error.message = key + ": " + (field.empty() ? "it" : field) + " belongs to " + owner;
-        error.hint = "ask " + owner + " to change it";
-        error.agent = owner;
-        error.rule = field;
-    }
-    return error;
-}
-
-Error StrictKeys::error_of(const Told& told, const Turn& turn) {
-    const Reason reason = told.ended.reason;
-    if (reason == Reason::deferred || reason == Reason::not_owner ||
-        reason == Reason::broken_contract) {
-        return refusal_by_rules(told);
-    }
-    if (reason == Reason::act_over) {
-        return {ErrorCode::conflict, "act_over",
-                "'" + told.key + "': the act is over: its agent was cut off for too long",
-                "read the record, then begin again", Changed::no};
-    }
-    if (told.ended.outcome == Outcome::unknown && reason != Reason::no_quorum) {
-        return {ErrorCode::unknown, "unknown",
-                "it is not known whether '" + told.key + "' was changed",
-                "repeat the write under the same id, or read the key", Changed::unknown};
-    }
-    const bool conflicts = reason == Reason::version_mismatch ||
-                           reason == Reason::condition_false || reason == Reason::cancelled;
-    if (!conflicts) {
-        return node::error_of(reason, told.ended.outcome, told.key, quorum_.registers());
-    }
-    const auto views = store_.read(told.key, turn.out);
-    return reason == Reason::condition_false ? condition_false(told.key, views, turn.now.wall)
-                                             : conflict_about(told.key, views, turn.now.wall);
 }
 
 void StrictKeys::on_copy(const std::string& key, BootTime now) {

@@ -16,6 +16,8 @@
 //       its program is gone.
 //   I4  A copy follows all that its writer's node had seen, or keeps that position, by which
 //       readers tell that they are behind.  A home waits for it, a second at most (position.hpp).
+//   I5  A write is answered with the version that it made, also when it is repeated.  A copy
+//       carries the id of the write that made it, or none.
 //
 // Not thread safe.
 #pragma once
@@ -44,6 +46,7 @@ struct AgreedCopy {
     bool is_last = false;           // nothing is agreed under this key: all copies go
     std::optional<CallId> program;  // who is told
     WriteOptions options;           // of the copy
+    std::uint64_t made = 0;  // the version that the program's write made: this or an older one
 };
 
 class StrictKeys {
@@ -80,6 +83,7 @@ private:
         bool removes = false;
         std::optional<quorum::Edit> edit{};  // of a program
         std::optional<Value> sets{};         // under an id, which stands for this value
+        std::uint64_t made = 0;              // the version that the write made, once it is agreed
     };
 
     // Who is told how it ended once the store has this version.
@@ -113,7 +117,8 @@ private:
     void look_after_copies(const Turn& turn);
     void end_removed(const Turn& turn);
     void release_held(const Turn& turn);
-    void spread(const quorum::Snapshot& snapshot, Asked asked);
+    void spread(const quorum::Snapshot& snapshot, Asked asked, const Turn& turn);
+    void drop_spent_id(AgreedCopy& copy, const Turn& turn);
     [[nodiscard]] bool is_live(const std::string& key, Effects& out);
     [[nodiscard]] Error error_of(const Told& told, const Turn& turn);
     [[nodiscard]] Error refusal_by_rules(const Told& told) const;

@@ -15,12 +15,16 @@ namespace {
 constexpr std::size_t acts_kept = 8;  // of those that ended without a word the last
 
 void encode_act(Writer& out, const RecordedAct& act) {
-    out.list(5);
+    out.list(act.runs ? 7 : 5);
     out.text(act.id);
     out.text(act.agent);
     out.text(act.what);
     out.uint(act.began_ms);
     out.boolean(act.runs);
+    if (!act.runs) return;
+    out.boolean(act.foreign.everything);
+    out.list(act.foreign.fields.size());
+    for (const std::string& field : act.foreign.fields) out.text(field);
 }
 
 RecordedAct decode_act(Reader in) {
@@ -30,6 +34,11 @@ RecordedAct decode_act(Reader in) {
     act.what = in.text(limits::name_bytes);
     act.began_ms = in.uint();
     act.runs = in.boolean();
+    if (act.runs && in.remaining() > 0) {  // absent in records of 6ab1d7b
+        act.foreign.everything = in.boolean();
+        Reader fields = in.list(limits::encoded_value_bytes);
+        while (fields.remaining() > 0) act.foreign.fields.emplace(fields.text());
+    }
     if (in.remaining() > 0) in.fail();
     return act;
 }
@@ -66,11 +75,63 @@ std::vector<RecordedAct> acts_after(std::vector<RecordedAct> acts, const Edit& e
         acts.clear();  // who began it was told of the others
     } else if (edit.step == ActStep::begin && !is_running(acts, edit.act)) {
         if (STARLING_MUTANT(155, false, true)) acts.clear();
-        for (RecordedAct& act : acts) act.runs = false;
+        for (RecordedAct& act : acts) {
+            act.runs = false;
+            act.foreign = {};
+        }
         if (acts.size() > acts_kept) acts.erase(acts.begin());
         acts.push_back({edit.act, edit.agent, edit.next->reason, edit.began_ms, true});
     }
     return acts;
+}
+
+// Unlike operator==, this tells 0.0 from -0.0 and finds a NaN equal to itself.
+bool is_identical(const Value& a, const Value& b) {
+    return value_bytes(a) == value_bytes(b);
+}
+
+void note_changes(ForeignChanges& foreign, const Value& before, const Value& after) {
+    if (foreign.everything || is_identical(before, after)) return;
+    const auto* fields = after.as<Value::Map>();
+    if (fields == nullptr) {
+        foreign = {.everything = true};
+        return;
+    }
+    const Value::Map none;
+    const Value::Map& old = before.as<Value::Map>() == nullptr ? none : *before.as<Value::Map>();
+    for (const auto& [name, value] : *fields) {
+        const auto found = old.find(name);
+        if (found == old.end() || !is_identical(found->second, value)) foreign.fields.insert(name);
+    }
+    for (const auto& [name, value] : old) {
+        if (!fields->contains(name)) foreign.fields.insert(name);
+    }
+}
+
+// Null when no act runs, or when the edit is by the agent of that act.
+ForeignChanges* changes_to_note(std::vector<RecordedAct>& acts, const Edit& edit) {
+    const auto running = std::ranges::find(acts, true, &RecordedAct::runs);
+    if (running == acts.end()) return nullptr;
+    const bool is_own = !edit.agent.empty() && edit.agent == running->agent;
+    return is_own ? nullptr : &running->foreign;
+}
+
+// The names of changed fields never take room from a value: without room, they become `everything`.
+Bytes bytes_within_limit(Record& record) {
+    Bytes bytes = record.bytes();
+    if (bytes.size() <= limits::encoded_value_bytes) return bytes;
+    for (RecordedAct& act : record.acts) {
+        if (!act.foreign.fields.empty()) act.foreign = {.everything = true};
+    }
+    return record.bytes();
+}
+
+EditVerdict judged(const Edit& edit, const Value& before, const Value& after) {
+    const EditVerdict verdict = edit.rules->judge(edit, before, after);
+    if (verdict != EditVerdict::changed || edit.step != ActStep::begin) return verdict;
+    // A contract is checked only at the end: other writes may complete the value until then.
+    const EditVerdict later = edit.rules->judge(edit, before, value_intended(before, edit));
+    return later == EditVerdict::not_owner ? later : verdict;
 }
 
 }  // namespace
@@ -152,6 +213,23 @@ Value value_after(const Value& before, const Edit& edit) {
     return edit.merges ? merged(before, next) : next;
 }
 
+Value value_intended(const Value& before, const Edit& edit) {
+    const bool announces = edit.step == ActStep::begin && edit.next && !edit.next->value.is_null();
+    return announces ? merged(before, edit.next->value) : value_after(before, edit);
+}
+
+std::optional<std::string> overwritten_field(const Record& record, const Edit& edit) {
+    if (edit.step != ActStep::end || !edit.next || edit.next->value.is_null()) return std::nullopt;
+    const auto act = std::ranges::find(record.acts, true, &RecordedAct::runs);
+    if (act == record.acts.end() || act->id != edit.act) return std::nullopt;
+    if (act->foreign.everything) return "";
+    const auto* changes = edit.next->value.as<Value::Map>();
+    for (const std::string& field : act->foreign.fields) {
+        if (changes == nullptr || changes->contains(field)) return field;
+    }
+    return std::nullopt;
+}
+
 EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
     auto stands = contents ? Record::from(*contents) : std::nullopt;
     if (contents && !stands) return EditVerdict::malformed;
@@ -170,19 +248,25 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
     next.acts = acts_after(before.acts, edit);
     next.step = edit.step;
     if (edit.rules != nullptr) {
-        const EditVerdict verdict = edit.rules->judge(edit, before.value, next.value);
+        const EditVerdict verdict = judged(edit, before.value, next.value);
         if (verdict != EditVerdict::changed) return verdict;
         next.rules = edit.rules->version();
     }
-    const bool stays = next.value == before.value && next.acts == before.acts;
-    if (edit.merges && stands && stays) return EditVerdict::same;
+    if (overwritten_field(before, edit)) return EditVerdict::act_conflict;
+    if (ForeignChanges* foreign = changes_to_note(next.acts, edit)) {
+        note_changes(*foreign, before.value, next.value);
+    }
+    if (edit.merges && stands && next.acts == before.acts &&
+        is_identical(next.value, before.value)) {
+        return EditVerdict::same;
+    }
     const bool removes = !edit.next || edit.step != ActStep::none;
     if (removes && next.value.is_null() && next.acts.empty()) {
         if (!contents) return EditVerdict::same;
         contents.reset();
         return EditVerdict::changed;
     }
-    Bytes bytes = next.bytes();
+    Bytes bytes = bytes_within_limit(next);
     if (bytes.size() > limits::encoded_value_bytes) return EditVerdict::too_large;
     contents = std::move(bytes);
     return EditVerdict::changed;

@@ -7,7 +7,7 @@
 //                           └──another begins: the first one ended without a word──> unfinished
 //
 // Only one agent at a time may begin an act: a lease sees to that.  Others write the value
-// meanwhile.
+// meanwhile.  The record notes which fields they change, and refuses an end that names one of them.
 //
 // The bytes are a list whose first element is the value, so that a plain register reads as a record
 // without an author, and a record as a plain register.
@@ -22,6 +22,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,16 @@ enum class ActStep : std::uint8_t { none, begin, end, fail };
 
 [[nodiscard]] std::string_view name_of(ActStep step);
 
+// What other agents changed since an act began.  Two agents without a name count as different.
+struct ForeignChanges {
+    std::set<std::string> fields{};  // top-level fields of the value
+    // The value was removed or replaced by something that has no fields, or the names of the fields
+    // do not fit into the record.
+    bool everything = false;
+
+    friend bool operator==(const ForeignChanges&, const ForeignChanges&) = default;
+};
+
 // Of one agent, on one record.
 struct RecordedAct {
     std::string id;  // of its program's choice
@@ -42,6 +53,7 @@ struct RecordedAct {
     std::string what;
     std::uint64_t began_ms = 0;  // by the wall clock of its node
     bool runs = false;           // false: nobody told how it ended
+    ForeignChanges foreign{};    // empty unless it runs
 
     friend bool operator==(const RecordedAct&, const RecordedAct&) = default;
 };
@@ -83,6 +95,7 @@ enum class EditVerdict : std::uint8_t {
     deferred,         // a rule lets another agent go first
     not_owner,        // of what it changes
     act_over,         // it ended, or others took it for dead
+    act_conflict,     // the end of an act names a field that another agent changed
     broken_contract,  // the value would not look as the rules say
 };
 
@@ -108,6 +121,7 @@ struct Edit {
     std::optional<Record> next{};  // nothing: remove
 
     // Of an agent that acts: `next` has what it says of itself, and at the end its changes.
+    // A beginning may announce the changes, so that their owners are checked before the act runs.
     ActStep step{};
     std::string act{};           // its id
     std::uint64_t began_ms = 0;  // of a beginning
@@ -121,6 +135,13 @@ struct Edit {
 
 // What the value of a record becomes, if nothing refuses the edit.
 [[nodiscard]] Value value_after(const Value& before, const Edit& edit);
+
+// The same, with the changes that a beginning announces. The rules check its owners.
+[[nodiscard]] Value value_intended(const Value& before, const Edit& edit);
+
+// The field that this end of an act would overwrite after another agent changed it.  An empty name
+// stands for the whole value.
+[[nodiscard]] std::optional<std::string> overwritten_field(const Record& record, const Edit& edit);
 
 // Makes the edit of what stands, if anything does; nothing remains of what was removed.
 [[nodiscard]] EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit);

@@ -74,6 +74,8 @@ public:
                 return refused(Reason::not_owner);
             case EditVerdict::act_over:
                 return refused(Reason::act_over);
+            case EditVerdict::act_conflict:
+                return refused(Reason::version_mismatch);
             case EditVerdict::broken_contract:
                 return refused(Reason::broken_contract);
         }

@@ -1,0 +1,140 @@
+"""update(): every change is stored, and each call returns the record that it wrote."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from typing import Any
+
+import pytest
+from dev_mesh import DevMesh
+from fake_node import fake_node
+
+import starling
+
+# Keys under starling/ are strict in every mesh.
+PREFIXES = pytest.mark.parametrize("prefix", ["update/", "starling/update/"])
+
+
+def append_one(plan: Any) -> Any:
+    plan["steps"].append(1)
+    return plan
+
+
+def increment(number: int | None) -> int:
+    return (number or 0) + 1
+
+
+@PREFIXES
+async def test_a_value_modified_in_place_is_stored(dev: DevMesh, prefix: str) -> None:
+    async with starling.connect("ann") as mesh:
+        await mesh.set(prefix + "plan", {"steps": []})
+        for _ in range(3):
+            record = await mesh.update(prefix + "plan", append_one)
+        assert record.value == (await mesh.get(prefix + "plan")).value == {"steps": [1, 1, 1]}
+
+
+@PREFIXES
+def test_a_blocking_update_stores_a_value_modified_in_place(dev: DevMesh, prefix: str) -> None:
+    with starling.connect_sync("ann") as mesh:
+        mesh.set(prefix + "blocking", {"steps": []})
+        assert mesh.update(prefix + "blocking", append_one).value == {"steps": [1]}
+        assert mesh.get(prefix + "blocking").value == {"steps": [1]}
+
+
+@PREFIXES
+async def test_values_that_python_calls_equal_are_stored(dev: DevMesh, prefix: str) -> None:
+    key = prefix + "equal"
+    async with starling.connect("ann") as mesh:
+        for scalar in (1, 1.0, True, 0, False, 0.0, -0.0, math.nan):
+            await mesh.update(key, lambda _, new=scalar: new)
+            await mesh.update(key + "/nested", lambda _, new=scalar: {"a": [{"b": new}]})
+            await mesh.patch(key + "/patched", {"a": scalar})
+            assert repr((await mesh.get(key)).value) == repr(scalar)
+            assert repr((await mesh.get(key + "/nested")).value) == repr({"a": [{"b": scalar}]})
+            assert repr((await mesh.get(key + "/patched")).value) == repr({"a": scalar})
+
+
+@PREFIXES
+async def test_an_identical_value_is_not_written(dev: DevMesh, prefix: str) -> None:
+    key = prefix + "identical"
+    async with starling.connect("ann") as mesh:
+        version = await mesh.set(key, {"a": [1, math.nan], "b": b"x"})
+        record = await mesh.update(key, lambda _: {"b": bytearray(b"x"), "a": (1, math.nan)})
+        assert record.version == (await mesh.get(key)).version == version
+
+
+@PREFIXES
+async def test_concurrent_updates_return_distinct_tickets(dev: DevMesh, prefix: str) -> None:
+    async def draw(name: str) -> list[starling.Record]:
+        async with starling.connect(name) as mesh:
+            records = [await mesh.update(prefix + "ticket", increment) for _ in range(15)]
+        assert {record.agent for record in records} == {name}
+        return records
+
+    desks = await asyncio.gather(*(draw(f"desk-{number}") for number in range(4)))
+    records = [record for desk in desks for record in desk]
+    assert sorted(record.value for record in records) == list(range(1, 61))
+    assert len({record.version for record in records}) == 60
+
+
+@PREFIXES
+async def test_a_repeated_write_returns_its_first_result(dev: DevMesh, prefix: str) -> None:
+    key = prefix + "repeated"
+    async with starling.connect("ann") as ann, starling.connect("bob") as bob:
+        version = await ann.set(key, 10, id="set")
+        first = await ann.update(key, increment, id="update")
+        await bob.set(key, 50)
+        assert await ann.set(key, 10, id="set") == version
+        again = await ann.update(key, increment, id="update")
+        assert (again.value, again.version, again.agent) == (11, first.version, "ann")
+        assert (await ann.get(key)).value == 50
+
+
+def entry(value: Any, version: str) -> Any:
+    return {"items": [{"key": "a", "type": "strict", "value": value, "version": version}]}
+
+
+async def test_a_stale_replica_does_not_turn_an_update_into_a_no_op() -> None:
+    held = [entry(5, "1")]
+
+    def answer(method: str, path: str, fields: Any) -> Any:
+        if "latest" in path:
+            held.append(entry(7, "2"))
+        return held[-1] if method == "GET" else {"version": "3"}
+
+    async with fake_node(answer) as (node, where), starling.connect(node=where) as mesh:
+        record = await mesh.update("a", lambda _: 5)
+    assert (record.value, record.version) == (5, "3")
+    assert [fields["if_version"] for method, _, fields in node.asked if method == "PUT"] == ["2"]
+
+
+async def test_an_update_succeeds_when_only_the_read_after_it_fails() -> None:
+    answers = [entry(5, "1"), {"version": "2"}, (503, {"name": "overloaded"})]
+    async with (
+        fake_node(lambda *_: answers.pop(0)) as (_, where),
+        starling.connect("ann", node=where) as mesh,
+    ):
+        record = await mesh.update("a", increment, reason="count")
+    assert (record.value, record.version, record.agent, record.reason) == (6, "2", "ann", "count")
+
+
+async def test_an_update_does_not_retry_a_permanent_refusal() -> None:
+    answers = [entry(5, "1"), (412, {"name": "prefix_in_use"})]
+    async with (
+        fake_node(lambda *_: answers.pop(0)) as (_, where),
+        starling.connect(node=where) as mesh,
+    ):
+        with pytest.raises(starling.PrefixInUse):
+            await mesh.update("a", increment)
+
+
+@PREFIXES
+@pytest.mark.parametrize(("condition", "byte"), [(".a = 1", 4), ("a == 1", 1), ("", 1)])
+async def test_a_malformed_condition_is_reported_with_its_position(
+    dev: DevMesh, prefix: str, condition: str, byte: int
+) -> None:
+    async with starling.connect() as mesh:
+        with pytest.raises(starling.ConditionMalformed, match=f"byte {byte} "):
+            await mesh.patch(prefix + "condition", {"a": 1}, when=condition)
+        assert not await mesh.get(prefix + "condition")
