@@ -60,15 +60,21 @@ private:
     }
 
     // All of them; if one is not there any more, each by itself.
-    [[nodiscard]] Result<void> send(const Value::List& steps) const {
-        const auto answer =
-            client_.post("/v1/state", Value::Map{{"steps", steps},
-                                                 {"agent", call_.text("as")},
-                                                 {"reason", call_.text("reason")},
-                                                 {"trace", call_.text("trace")},
-                                                 {"copies", call_.text("copies")},
-                                                 {"timeout_ms", timeout_value(call_)}});
-        if (answer) return {};
+    [[nodiscard]] Result<void> send(const Value::List& steps) {
+        auto answer = client_.post("/v1/state", Value::Map{{"steps", steps},
+                                                           {"agent", call_.text("as")},
+                                                           {"reason", call_.text("reason")},
+                                                           {"trace", call_.text("trace")},
+                                                           {"copies", call_.text("copies")},
+                                                           {"timeout_ms", timeout_value(call_)}});
+        if (answer) {
+            removed_ += steps.size();
+            return {};
+        }
+        if (removed_ > 0) {
+            answer.error().changed = Changed::yes;
+            answer.error().message += "; " + keys_text(removed_) + " removed before this error";
+        }
         if (answer.error().name != "key_missing") return tl::unexpected(answer.error());
         if (steps.size() == 1) return {};  // somebody else removed it
         for (const Value& step : steps) {
@@ -81,6 +87,7 @@ private:
     const Invocation& call_;
     const HttpClient& client_;
     Value::List steps_;
+    std::size_t removed_ = 0;
 };
 
 }  // namespace

@@ -186,6 +186,11 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
         held.unlock();
         report.body["epoch"] = epoch;
         Result<Value> answer = post(run.id, report);
+        if (!answer && answer.error().name == "value_too_deep") {  // no attempt would fare better
+            const std::string reason = "the result is unfit: " + answer.error().message;
+            report = {"fail", {{"reason", reason}, {"retry", false}}, reason};
+            continue;
+        }
         if (answer && !flag_at(*answer, "counts") && unsure && was_accepted(run, epoch)) {
             answer = Value(Value::Map{{"counts", true}});
         }
@@ -195,6 +200,7 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
         const bool goes_on = !answer && passes(answer.error());
         if (forgotten || goes_on) keep(run, report);
         if (answer && !forgotten) results_.forget(run.id);
+        if (!answer && unsure) answer.error().changed = Changed::unknown;
         if (!goes_on) return answer;
         unsure = unsure || answer.error().changed == Changed::unknown;
         if (leaving_ && !until) until = ReportClock::now() + reported_within;

@@ -48,7 +48,7 @@ Result<Value> document_of(const Result<HttpReply>& reply) {
     auto document = json_value(reply->body);
     if (document) return document;
     return failure(ErrorCode::failed, "answer_malformed",
-                   "the answer is no JSON: " + document.error().message);
+                   "the answer is no JSON: " + document.error().message, {}, Changed::unknown);
 }
 
 void poll_once(const std::vector<Pollable*>& all, std::chrono::milliseconds timeout) {

@@ -151,14 +151,19 @@ class _Inbox:
 
     async def _ask(self, method: str, path: str, fields: Document | None = None) -> Any:
         """Until the node answers, however long it is away."""
+        is_unsure = False
         while True:
             try:
                 return await self._node.call(
                     method, path, fields, safe=True, waits=MAJORITY_AWAITED
                 )
-            except (NodeUnreachable, ConnectionLost, NotReady):
-                if self._node.is_closed:
+            except Error as error:
+                if is_unsure:
+                    error.may_have_changed()
+                is_away = isinstance(error, NodeUnreachable | ConnectionLost | NotReady)
+                if self._node.is_closed or not is_away:
                     raise
+                is_unsure = error.changed != "no"
                 await asyncio.sleep(LAST_PAUSE)
 
     async def close(self) -> None:

@@ -160,6 +160,7 @@ def _result_of(task: TaskInfo) -> Any:
             f"task {task.id} ({task.skill}) was given up: {task.why}",
             f"await mesh.dead_letter({task.id!r}) has its history",
             code="E509",
+            changed="yes",
             current=task.document,
         )
     if task.state == "cancelled":
@@ -167,6 +168,7 @@ def _result_of(task: TaskInfo) -> Any:
             f"task {task.id} ({task.skill}) was cancelled",
             f"await mesh.task({task.id!r}) has the reason",
             code="E510",
+            changed="yes",
             current=task.document,
         )
     return task.result
