@@ -43,12 +43,15 @@ class Session:
             await events.aclose()
 
     def _signed(self, reason: str | None, more: dict[str, Any]) -> dict[str, Any]:
-        """The fields of a write that say who makes it, why, and what it belongs to."""
-        if self.agent:
+        """The fields of a write that say who makes it, why, and what it belongs to.
+
+        An `agent` or `trace` that the caller passed takes precedence.
+        """
+        if self.agent and not more.get("agent"):
             more["agent"] = self.agent
         trace = current_trace()
         if trace is not None:
-            more["trace"] = trace.id
+            more["trace"] = more.get("trace") or trace.id
             reason = reason or trace.reason
         if reason:
             more["reason"] = reason

@@ -7,7 +7,7 @@ import math
 from contextlib import suppress
 from typing import Any, Literal, overload
 
-from .errors import Error, NoQuorum, Overloaded, Unknown
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown
 from .local_node import log
 from .named_errors import DeadLettered, TaskCancelled, TooManyConnections
 from .records import TaskInfo
@@ -69,6 +69,16 @@ class Work(Session):
         day, whoever offers it again. Further fields go to the node as they are: priority=9,
         attempts=3. Raises DeadLettered or TaskCancelled when the task ended without a result.
         """
+        if more.get("reason"):
+            raise Invalid(
+                f"offer({skill!r}): reason= is not supported, because a task stores no reason",
+                "put it in the task's data",
+            )
+        if (id and "key" in more) or (data is not None and "payload" in more):
+            raise Invalid(
+                f"offer({skill!r}): key= is the same as id=, and payload= the same as data",
+                "pass only one of each",
+            )
         fresh = fresh_id()
         fields = {"skill": skill, "payload": data, "key": id or fresh, **more}
         if within is not None:

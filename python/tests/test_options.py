@@ -91,3 +91,18 @@ async def test_seen_by_accepts_one_group_name(dev: DevMesh) -> None:
     async with starling.connect("ann") as mesh:
         with pytest.raises(starling.NotSeen, match="opt-nobody"):
             await mesh.publish("opt.seen", 1, seen_by="opt-nobody", within=0.01)
+
+
+async def test_explicit_agent_and_trace_take_precedence(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        with mesh.trace():
+            await mesh.set("opt/signed", 1, agent="bob", trace="a" * 32)
+        record = await mesh.get("opt/signed")
+        assert (record.agent, record.trace) == ("bob", "a" * 32)
+
+
+@pytest.mark.parametrize("more", [{"reason": "why"}, {"key": "k", "id": "i"}, {"payload": 2}])
+def test_offer_rejects_keywords_that_it_would_drop(dev: DevMesh, more) -> None:
+    words = f"{next(iter(more))}="
+    with starling.connect_sync("ann") as mesh, pytest.raises(starling.Invalid, match=words):
+        mesh.offer("opt-none", 1, wait=False, **more)
