@@ -3,6 +3,7 @@
 #include "cli/ask/child_end.hpp"
 
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,38 +15,18 @@
 #include <utility>
 
 namespace starling::cli {
+namespace {
+
+// Works on either end of a pipe, also after the other end was closed.
+std::size_t bytes_in_pipe(const Descriptor& pipe) {
+    int count = 0;
+    return ::ioctl(pipe.get(), FIONREAD, &count) == 0 ? static_cast<std::size_t>(count) : 0;
+}
+
+}  // namespace
 
 KeptProgram::~KeptProgram() {
-    stop();
-    {
-        const std::scoped_lock held(lock_);
-        ending_ = true;
-    }
-    changed_.notify_all();
-    thread_.join();
-}
-
-void KeptProgram::serve() {
-    std::unique_lock held(lock_);
-    while (true) {
-        changed_.wait(held, [this] { return ending_ || line_; });
-        if (ending_) break;
-        const std::string line = *std::exchange(line_, std::nullopt);
-        held.unlock();
-        ProgramEnd answer = hear(line);
-        held.lock();
-        answer_ = std::move(answer);
-        changed_.notify_all();
-    }
     if (pid_ > 0) static_cast<void>(reap());
-}
-
-ProgramEnd KeptProgram::ask(const std::string& line) {
-    std::unique_lock held(lock_);
-    line_ = line;
-    changed_.notify_all();
-    changed_.wait(held, [this] { return answer_.has_value(); });
-    return *std::exchange(answer_, std::nullopt);
 }
 
 bool KeptProgram::start() {
@@ -61,7 +42,10 @@ bool KeptProgram::start() {
         become_program(arguments.data(), variables.data(), in->out.get(), out->in.get(),
                        STDERR_FILENO);
     }
-    if (pid_ < 0) return false;
+    if (pid_ < 0) {
+        pid_ = 0;
+        return false;
+    }
     ::setpgid(pid_, pid_);
     to_ = std::move(in->in);
     from_ = std::move(out->out);
@@ -69,30 +53,42 @@ bool KeptProgram::start() {
     return true;
 }
 
-bool KeptProgram::write(std::string_view bytes) {
-    while (!bytes.empty()) {
-        std::array<pollfd, 2> polled{{{to_.get(), POLLOUT, 0}, {halt_.fd(), POLLIN, 0}}};
-        if (::poll(polled.data(), polled.size(), -1) < 0 && errno != EINTR) return false;
-        if (polled[1].revents != 0) return false;
-        if (polled[0].revents == 0) continue;
-        // No more than fits, so that stop() is heard.
-        const auto count = ::write(to_.get(), bytes.data(), std::min(bytes.size(), PIPE_BUF * 1UL));
-        if (count < 0 && errno != EINTR) return false;
-        if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
-    }
-    return true;
-}
-
 bool KeptProgram::read() {
-    std::array<pollfd, 2> polled{{{from_.get(), POLLIN, 0}, {halt_.fd(), POLLIN, 0}}};
-    while (::poll(polled.data(), polled.size(), -1) < 0) {
-        if (errno != EINTR) return false;
-    }
-    if (polled[1].revents != 0) return false;
     std::array<char, 4096> buffer{};
     const auto count = ::read(from_.get(), buffer.data(), buffer.size());
     if (count > 0) came_.append(buffer.data(), static_cast<std::size_t>(count));
-    return count > 0;
+    return count > 0 || (count < 0 && errno == EINTR);
+}
+
+std::size_t KeptProgram::discard_output() {
+    if (pid_ == 0) return 0;
+    const std::size_t pending = came_.size() + bytes_in_pipe(from_);
+    while (came_.size() < pending && read()) {
+    }
+    return std::exchange(came_, {}).size();
+}
+
+std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view& input,
+                                                     Clock::time_point deadline) {
+    constexpr std::int64_t poll_max_ms = 3'600'000;
+    while (!input.empty() || came_.find('\n') == std::string::npos) {
+        if (came_.size() > line_max_) return ProgramEnd::How::output_too_long;
+        const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
+        if (left.count() <= 0) return ProgramEnd::How::over_limit;
+        std::array<pollfd, 3> polled{{{halt_.fd(), POLLIN, 0},
+                                      {from_.get(), POLLIN, 0},
+                                      {input.empty() ? -1 : to_.get(), POLLOUT, 0}}};
+        ::poll(polled.data(), polled.size(),
+               static_cast<int>(std::min<std::int64_t>(left.count(), poll_max_ms)));
+        if (polled[0].revents != 0) return ProgramEnd::How::halted;
+        if (polled[1].revents != 0 && !read()) return ProgramEnd::How::exited;
+        if (polled[2].revents == 0) continue;
+        // At most PIPE_BUF bytes, so that the write does not block.
+        const auto count = ::write(to_.get(), input.data(), std::min(input.size(), PIPE_BUF * 1UL));
+        if (count < 0 && errno != EINTR) return ProgramEnd::How::exited;
+        if (count > 0) input.remove_prefix(static_cast<std::size_t>(count));
+    }
+    return std::nullopt;
 }
 
 ProgramEnd KeptProgram::reap() {
@@ -114,22 +110,24 @@ ProgramEnd KeptProgram::reap() {
     return {ProgramEnd::How::exited, WEXITSTATUS(status)};
 }
 
-ProgramEnd KeptProgram::hear(const std::string& line) {
-    if (pid_ == 0 && !start()) return {ProgramEnd::How::not_started, errno};
-    bool goes_on = write(line) && write("\n");
-    std::size_t end = came_.find('\n');
-    while (goes_on && end == std::string::npos && came_.size() <= line_max_) {
-        goes_on = read();
-        end = came_.find('\n');
-    }
-    if (end != std::string::npos) {
+ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds limit) {
+    const bool was_running = pid_ > 0;
+    if (!was_running && !start()) return {ProgramEnd::How::not_started, errno};
+    const std::string whole = line + '\n';
+    std::string_view input = whole;
+    const auto stopped =
+        exchange(input, limit.count() > 0 ? Clock::now() + limit : Clock::time_point::max());
+    if (!stopped) {
+        const std::size_t end = came_.find('\n');
         ProgramEnd answer{ProgramEnd::How::exited, 0, came_.substr(0, end)};
         came_.erase(0, end + 1);
         return answer;
     }
-    const bool is_too_long = came_.size() > line_max_;
+    const bool is_unread = input.size() + bytes_in_pipe(to_) >= whole.size();
     ProgramEnd ended = reap();
-    if (is_too_long) ended.how = ProgramEnd::How::output_too_long;
+    if (*stopped != ProgramEnd::How::exited) return {*stopped};
+    // It exited after its previous answer, so its exit code says nothing about this line.
+    if (was_running && is_unread) return ask(line, limit);
     // It ended before it answered, whatever it says.
     if (ended.how == ProgramEnd::How::exited && ended.number == 0) {
         ended.how = ProgramEnd::How::halted;
