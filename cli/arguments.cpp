@@ -1,6 +1,7 @@
 #include "cli/arguments.hpp"
 
 #include "cli/config_file.hpp"
+#include "cli/option_rules.hpp"
 #include "cli/words.hpp"
 
 #include <boost/program_options.hpp>
@@ -178,14 +179,17 @@ Result<Parsed> parse_options(const Command& command, std::span<const Option> opt
     }
 }
 
+bool is_on_command_line(const Option& option, const po::variables_map& flags) {
+    const auto given = flags.find(std::string(option.name));
+    return given != flags.end() && !given->second.defaulted();
+}
+
 // What was given to an option, before its default: a flag, else the environment.
 std::vector<std::string> given_to(const Option& option, const po::variables_map& flags,
                                   const Environment& environment) {
-    const std::string name(option.name);
-    const auto given = flags.find(name);
-    if (given != flags.end() && !given->second.defaulted()) {
+    if (is_on_command_line(option, flags)) {
         if (option.value.empty()) return {"1"};
-        return given->second.as<std::vector<std::string>>();
+        return flags[std::string(option.name)].as<std::vector<std::string>>();
     }
     if (option.only_flag) return {};
     if (const auto variable = environment(variable_of(option.name));
@@ -214,6 +218,15 @@ std::vector<std::string> values_of(const Option& option, const po::variables_map
     if (filed != config.end()) return filed->second;
     if (option.fallback.empty()) return {};
     return {std::string(option.fallback)};
+}
+
+// For a switch that comes from the environment or a config file: STARLING_YES=0, trials = false.
+bool turns_switch_off(std::string value) {
+    constexpr std::array<std::string_view, 5> words{"0", "false", "no", "off", ""};
+    for (char& letter : value) {
+        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    }
+    return std::ranges::find(words, value) != words.end();
 }
 
 Result<Format> format_of(const Invocation& call) {
@@ -274,15 +287,19 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
     call.own_words = call.words.size() - std::min(others, call.words.size());
     const auto config = config_of(command, parsed->flags, environment);
     if (!config) return tl::unexpected(config.error());
+    std::vector<std::string_view> flags;
     for (const Option& option : options) {
+        if (is_on_command_line(option, parsed->flags)) flags.push_back(option.name);
         auto values = values_of(option, parsed->flags, environment, *config);
         if (values.size() > 1 && !option.repeats) {
             return tl::unexpected(bad_option(command, option.name, "is given more than once"));
         }
-        if (!values.empty()) call.options.emplace(option.name, std::move(values));
+        if (values.empty() || (option.value.empty() && turns_switch_off(values.back()))) continue;
+        call.options.emplace(option.name, std::move(values));
     }
     if (auto error = read_common(call)) return tl::unexpected(*error);
     if (auto error = wrong_count(call)) return tl::unexpected(*error);
+    if (auto error = ineffective_option(call, flags)) return tl::unexpected(*error);
     return call;
 }
 

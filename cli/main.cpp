@@ -1,6 +1,7 @@
 #include "cli/arguments.hpp"
 #include "cli/places.hpp"
 #include "cli/terminal.hpp"
+#include "cli/words.hpp"
 
 #include <poll.h>
 #include <unistd.h>
@@ -31,6 +32,15 @@ bool has_reader_left() {
     return ::poll(&output, 1, 0) == 1 && (output.revents & (POLLERR | POLLHUP)) != 0;
 }
 
+// For --verbose: the options in effect, whether from flags, the environment, a file or defaults.
+void note_options(const Invocation& call, Terminal& terminal) {
+    for (const auto& [name, values] : call.options) {
+        for (const std::string& value : values) {
+            terminal.note("option " + name + " = " + printable(value));
+        }
+    }
+}
+
 int run(const std::vector<std::string>& arguments) {
     const Sink sink = ::isatty(STDOUT_FILENO) == 1 ? Sink::screen : Sink::pipe;
     Terminal terminal(std::cout, std::cerr, sink);
@@ -38,6 +48,7 @@ int run(const std::vector<std::string>& arguments) {
     const auto call = parse(arguments, environment_value);
     if (!call) return failed(call.error(), terminal);
     terminal.set_format(call->format, call->quiet);
+    if (call->verbose) note_options(*call, terminal);
     const auto exit = carry_out(*call, terminal);
     if (!exit) return failed(exit.error(), terminal);
     if (std::cout.good() || has_reader_left()) return static_cast<int>(*exit);

@@ -1,6 +1,7 @@
 #include "node/event_service.hpp"
 
 #include "base/limits.hpp"
+#include "node/event_patterns.hpp"
 #include "node/event_values.hpp"
 
 #include <algorithm>
@@ -50,6 +51,9 @@ std::uint64_t EventService::beginning_of(const EventQuery& query) const {
 }
 
 void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_pattern(ask.query.type)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
     if (ask.query.by_time) return times_.begin(call, ask.query, turn);
     Reader reader{.call = call, .query = ask.query};
     reader.query.max = std::clamp<std::uint32_t>(ask.query.max, 1, limits::page_items);

@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "node/agreed_records.hpp"
+#include "node/event_patterns.hpp"
 #include "node/event_values.hpp"
 #include "node/latency.hpp"
 #include "node/mail.hpp"
@@ -27,6 +28,12 @@ std::uint64_t event_number_of(const FetchedRecord& record) {
 
 std::optional<Error> fault_in(const GroupOptions& options) {
     const std::string_view type = options.type;
+    if (auto fault = fault_in_pattern(type)) return fault;
+    if (options.out.find('*') != std::string::npos) {
+        return Error{ErrorCode::invalid, "group_malformed",
+                     "out is the pattern '" + options.out + "', not an event type",
+                     "name one type, without *", Changed::no};
+    }
     const bool is_pattern = type == "*" || (type.ends_with('*') && type.size() > 1);
     const bool fine = is_group_name(options.group) && (is_pattern || crdt::is_key(type)) &&
                       options.batch >= 1 && options.batch <= batch_max && options.slots >= 1 &&

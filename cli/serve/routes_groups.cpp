@@ -42,6 +42,14 @@ void report_work(Node& node, const HttpRequest& request, const Exchange& exchang
     Fields in = Fields::of_body(request);
     WorkReport report;
     read_into(in, report, {{.field = "id", .is_required = true}, {.field = "end"}});
+    const auto only_with = [&](WorkEnd end, const std::string& field, bool is_given) {
+        if (!is_given || report.end == end) return;
+        in.fault(field + " has no effect unless end is " + std::string(name_of(end)));
+    };
+    only_with(WorkEnd::done, "output", report.output.has_value());
+    only_with(WorkEnd::done, "set", !report.set.is_null());
+    only_with(WorkEnd::reject, "reason", !report.reason.empty());
+    only_with(WorkEnd::retry, "after_ms", report.after.count() != 0);
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.report(report), exchange, shown_document);
 }

@@ -191,6 +191,7 @@ void finish_mail(Node& node, const HttpRequest& request, const Exchange& exchang
     WorkReport report{.id = in.required("work"), .agreed = true};
     if (in.has("reply")) report.output = in.value("reply");
     if (in.has("again_ms")) {
+        if (report.output) in.fault("reply has no effect with again_ms");
         report.end = WorkEnd::retry;
         report.after = in.duration("again_ms", {});
     }

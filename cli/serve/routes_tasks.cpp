@@ -30,6 +30,7 @@ void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange
     const TaskOffer task = offer_in(in);
     const bool wait = in.flag("wait");
     const auto wait_for = in.duration("timeout_ms", {});
+    if (!wait && in.has("timeout_ms")) in.fault("timeout_ms has no effect without wait");
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!wait) return answer_with(node.offer(task), exchange, shown_document);
     if (!exchange.be_patient()) return;
@@ -73,6 +74,7 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
     const bool retry = action == "fail" && in.flag("retry", true);
     std::optional<std::chrono::nanoseconds> later;
     if (action == "fail" && in.has("retry_after_ms")) later = in.duration("retry_after_ms", {});
+    if (later && !retry) in.fault("retry_after_ms contradicts retry: false");
     const std::string note = action == "progress" ? in.text("note") : "";
     if (const auto error = in.error()) return exchange.fail(*error);
     if (action == "finish")

@@ -1,6 +1,7 @@
 // Events for the program that embeds a node.
 #include "node/calls/events.hpp"
 #include "node/calls/state.hpp"
+#include "node/event_patterns.hpp"
 #include "node/io/node_inside.hpp"
 
 #include <atomic>
@@ -89,6 +90,7 @@ Pending<EventPage> Node::events(const EventQuery& query) const {
 }
 
 Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
+    if (auto fault = node::fault_in_pattern(query.type)) return tl::unexpected(std::move(*fault));
     const auto& inbox = inside_->shared_inbox();
     const std::weak_ptr<Inside> weak = inside_;
     const auto read = [weak, inbox](const EventQuery& asked) {

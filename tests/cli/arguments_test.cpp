@@ -1,6 +1,7 @@
 #include "cli/arguments.hpp"
 
 #include "cli/commands.hpp"
+#include "cli/option_rules.hpp"
 #include "cli/words.hpp"
 #include "tests/cli/command_run.hpp"
 #include "tests/cli/test_place.hpp"
@@ -251,6 +252,24 @@ TEST_CASE("the parser takes every option that a command lists, with a value if i
             if (!option.value.empty() && option.name != "config") {  // that names a file
                 REQUIRE(valued);
                 CHECK(valued->text(option.name) == "1");
+            }
+        }
+    }
+}
+
+TEST_CASE("option rules name only existing commands and options", "[cli][table]") {
+    for (const OptionRule& rule : option_rules()) {
+        for (const std::string_view name : rule.commands) {
+            INFO(name);
+            const auto command = std::ranges::find(commands(), name, &Command::name);
+            REQUIRE(command != commands().end());
+            for (const auto* options : {&rule.options, &rule.others}) {
+                for (const std::string_view option : *options) {
+                    INFO(option);
+                    CHECK(std::ranges::count(command->options, option, &Option::name) +
+                              std::ranges::count(common_options(), option, &Option::name) ==
+                          1);
+                }
             }
         }
     }

@@ -1,0 +1,154 @@
+#include "cli/option_rules.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace starling::cli {
+namespace {
+
+std::vector<OptionRule> command_rules() {
+    return {
+        {{"run"},
+         {"skill"},
+         OptionRule::excludes,
+         {"on", "on-mail"},
+         "start one starling run for each"},
+        {{"run"}, {"on"}, OptionRule::excludes, {"on-mail"}, "start one starling run for each"},
+        {{"run"}, {"group", "out"}, OptionRule::needs, {"on"}},
+        {{"run"}, {"keep", "limit"}, OptionRule::needs, {"on", "on-mail"}},
+        {{"run"},
+         {"slots"},
+         OptionRule::excludes,
+         {"on-mail"},
+         "messages are handled one at a time"},
+        {{"run"}, {"acp"}, OptionRule::excludes, {"on", "on-mail"}, "use it with --skill"},
+        {{"run"}, {"allow-tools"}, OptionRule::needs, {"acp"}},
+        {{"get", "register get"}, {"json-value"}, OptionRule::excludes, {"raw", "json"}},
+        {{"get", "register get", "task offer"}, {"raw"}, OptionRule::excludes, {"json"}},
+        {{"task offer"}, {"raw"}, OptionRule::needs, {"wait"}, "it formats the result"},
+        {{"register cas"},
+         {"text", "json-value", "bytes", "raw"},
+         OptionRule::excludes,
+         {"remove"}},
+        {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
+        {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
+        {{"members"}, {"once"}, OptionRule::needs, {"watch"}},
+        {{"bench registers"}, {"restart-after"}, OptionRule::needs, {"kill-every"}},
+        {{"join"},
+         {"name", "http", "tcp", "trials", "history-size", "history-age", "events-age", "drain",
+          "log", "log-file"},
+         OptionRule::excludes,
+         {"no-run"},
+         "pass it to starling node instead"},
+    };
+}
+
+std::vector<OptionRule> common_rules() {
+    return {
+        {{"node", "join"},
+         {"node"},
+         OptionRule::unused,
+         {},
+         "--name names the node that it starts"},
+        {{"dev", "sim run", "sim sweep", "sim scale"},
+         {"node"},
+         OptionRule::unused,
+         {},
+         "--nodes sets the number of nodes"},
+        {{"dev nodes", "dev restart", "dev cut", "dev slow", "dev heal"},
+         {"node"},
+         OptionRule::unused,
+         {},
+         "it always uses the running dev mesh"},
+        {{"id new", "id show", "mesh init", "journal check", "bench check", "new", "sim check",
+          "sim replay", "sim diff", "sim shrink", "sim report", "sim bench", "hook claude-code"},
+         {"node", "timeout"},
+         OptionRule::unused,
+         {},
+         "it sends no request to a node"},
+        {{"dev", "sim run", "sim sweep", "sim scale", "mcp config"},
+         {"timeout"},
+         OptionRule::unused,
+         {},
+         "it is the timeout of a request to a node"},
+    };
+}
+
+bool is_listed_in(std::span<const std::string_view> names, std::string_view name) {
+    return std::ranges::find(names, name) != names.end();
+}
+
+// Spelling out a default changes nothing, so it is always allowed.
+bool has_default_value(const Invocation& call, std::string_view name) {
+    const auto& options = call.command->options;
+    const auto option = std::ranges::find(options, name, &Option::name);
+    return option != options.end() && !option->fallback.empty() &&
+           option->fallback == call.text(name);
+}
+
+// How `other` is written in a message; empty if the call does not have it.
+std::string written_as(const Invocation& call, std::string_view other) {
+    if (other == "json" && !call.has(other) && call.format != Format::text) {
+        return "--output " + call.text("output");
+    }
+    return call.has(other) ? fmt::format("--{}", other) : std::string();
+}
+
+// Completes "--option has no effect ..."; empty if the rule is satisfied.
+std::string violation_of(const OptionRule& rule, const Invocation& call) {
+    if (rule.kind == OptionRule::unused) return fmt::format("on starling {}", call.command->name);
+    std::string missing;
+    for (const std::string_view other : rule.others) {
+        const std::string written = written_as(call, other);
+        if (!written.empty()) return rule.kind == OptionRule::excludes ? "with " + written : "";
+        missing += fmt::format("{} --{}", missing.empty() ? "without" : " or", other);
+    }
+    return rule.kind == OptionRule::needs ? missing : "";
+}
+
+Error no_effect(const Invocation& call, std::string_view option, std::string_view where,
+                std::string_view why = {}) {
+    return {ErrorCode::invalid, "bad_option",
+            fmt::format("--{} has no effect {}{}{}", option, where, why.empty() ? "" : "; ", why),
+            fmt::format("starling help {}", call.command->name), Changed::no};
+}
+
+}  // namespace
+
+std::span<const OptionRule> option_rules() {
+    static const std::vector<OptionRule> all = [] {
+        std::vector<OptionRule> rules = command_rules();
+        std::ranges::move(common_rules(), std::back_inserter(rules));
+        return rules;
+    }();
+    return all;
+}
+
+std::optional<Error> ineffective_option(const Invocation& call,
+                                        std::span<const std::string_view> flags) {
+    if (call.help) return std::nullopt;
+    if (is_listed_in(flags, "output") && is_listed_in(flags, "json") &&
+        call.text("output") != "json") {
+        return no_effect(call, "output", "with --json");
+    }
+    if (is_listed_in(flags, "verbose") && is_listed_in(flags, "quiet")) {
+        return no_effect(call, "verbose", "with --quiet");
+    }
+    if (call.command->name == "man" && is_listed_in(flags, "out") && !call.words.empty()) {
+        return Error{ErrorCode::invalid, "bad_option",
+                     "--out writes all pages and takes no command name", "starling help man",
+                     Changed::no};
+    }
+    for (const OptionRule& rule : option_rules()) {
+        if (!is_listed_in(rule.commands, call.command->name)) continue;
+        for (const std::string_view option : rule.options) {
+            if (!is_listed_in(flags, option) || has_default_value(call, option)) continue;
+            const std::string where = violation_of(rule, call);
+            if (!where.empty()) return no_effect(call, option, where, rule.why);
+        }
+    }
+    return std::nullopt;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""Options and request fields either take effect or are rejected by name. Uses a one-node mesh."""
+
+import json
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.dirname(__file__))
+from everyday_test import PROGRAM, Place  # noqa: E402
+
+# The option that has no effect, and a command line that contains it.
+REJECTED_FLAGS = [
+    ("--skill", "run --skill s --on a --group g -- true"),
+    ("--skill", "run --skill s --on-mail --as ann -- true"),
+    ("--on", "run --on a --on-mail --as ann -- true"),
+    ("--group", "run --skill s --group g -- true"),
+    ("--group", "run --on-mail --as ann --group g -- true"),
+    ("--out", "run --skill s --out b -- true"),
+    ("--out", "run --on-mail --as ann --out b -- true"),
+    ("--keep", "run --skill s --keep -- true"),
+    ("--limit", "run --skill s --limit 1s -- true"),
+    ("--slots", "run --on-mail --as ann --slots 2 -- true"),
+    ("--acp", "run --on a --group g --acp -- true"),
+    ("--allow-tools", "run --skill s --allow-tools -- true"),
+    ("--raw", "get k --raw -o jsonl"),
+    ("--json-value", "get k --raw --json-value"),
+    ("--json-value", "register get k --json-value -o name"),
+    ("--raw", "task offer s 1 --raw"),
+    ("--text", "register cas k --remove --text --if-version 0"),
+    ("--within", "event publish a 1 --within 2s"),
+    ("--since", "wait --event a --since 3"),
+    ("--once", "members --once"),
+    ("--restart-after", "bench registers --restart-after 1s"),
+    ("--tcp", "join slj1_x --no-run --tcp 127.0.0.1:0"),
+    ("--node", "sim run --node 9"),
+    ("--node", "dev --node 5"),
+    ("--node", "node --node ann"),
+    ("--timeout", "sim sweep --timeout 1s"),
+    ("--output", "ls --json -o name"),
+    ("--verbose", "ls -q -v"),
+    ("--out", "man get --out pages"),
+]
+
+REJECTED_FIELDS = [
+    ("timeout_ms", "POST", "/v1/tasks", {"skill": "s", "timeout_ms": 5}),
+    ("retry_after_ms", "POST", "/v1/tasks/00/fail",
+     {"epoch": "1", "retry": False, "retry_after_ms": 5}),
+    ("output", "POST", "/v1/groups/g/report", {"id": "1", "end": "retry", "output": 1}),
+    ("set", "POST", "/v1/groups/g/report", {"id": "1", "end": "reject", "set": {"a": 1}}),
+    ("reason", "POST", "/v1/groups/g/report", {"id": "1", "reason": "bad"}),
+    ("after_ms", "POST", "/v1/groups/g/report", {"id": "1", "after_ms": 5}),
+    ("reply", "POST", "/v1/inbox/done", {"work": "1", "reply": 1, "again_ms": 5}),
+]
+
+
+def run(place, line, **variables):
+    environment = {**place.env, "XDG_STATE_HOME": place.path, **variables}
+    return subprocess.run([PROGRAM, *line.split()], env=environment, cwd=place.path, text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True, timeout=15, check=False)
+
+
+def flags_without_effect_are_rejected(place):
+    for option, line in REJECTED_FLAGS:
+        done = run(place, line, STARLING_NODE="unix:" + place.socket)
+        assert done.returncode == 2 and option + " " in done.stderr, (line, done)
+        assert "has no option" not in done.stderr, (line, done)
+
+
+def environment_may_set_options_that_are_not_used(place):
+    done = run(place, "members", STARLING_NODE="unix:" + place.socket, STARLING_ONCE="1")
+    assert done.returncode == 0, done
+    assert run(place, "sim run --print-plan", STARLING_NODE="dev-1").returncode == 0
+
+
+def switches_can_be_turned_off(place):
+    node = "unix:" + place.socket
+    place.json("set", "kept/a", "1")
+    for value in ("0", "false", "No", "OFF"):
+        done = run(place, "del --prefix kept/", STARLING_NODE=node, STARLING_YES=value)
+        assert done.returncode == 2 and "--yes" in done.stderr, done
+    assert run(place, "del --prefix kept/", STARLING_NODE=node, STARLING_YES="1").returncode == 0
+
+
+def verbose_shows_the_options_in_effect(place):
+    done = run(place, "ls -v", STARLING_NODE="unix:" + place.socket, STARLING_LIMIT="3")
+    assert "option limit = 3\n" in done.stderr, done
+
+
+def fields_without_effect_are_rejected(place):
+    for field, method, path, body in REJECTED_FIELDS:
+        status, error = place.http(method, path, body)
+        assert status == 400 and error["message"].startswith(field), (path, status, error)
+
+
+
+def patterns_that_match_no_event_are_rejected(place):
+    for pattern in ("*.paid", "a.*.b", "a.**"):
+        for words in (["event", "tail", pattern, "--once"], ["wait", "--event", pattern],
+                      ["run", "--on", pattern, "--group", "g", "--", "true"]):
+            done = place.run(*words)
+            assert done.returncode == 2 and pattern in done.stderr, (words, done)
+    done = place.run("run", "--on", "a", "--group", "g", "--out", "b.*", "--", "true")
+    assert done.returncode == 2 and "b.*" in done.stderr, done
+
+
+PARTS = (flags_without_effect_are_rejected, environment_may_set_options_that_are_not_used,
+         switches_can_be_turned_off, verbose_shows_the_options_in_effect,
+         fields_without_effect_are_rejected,
+         patterns_that_match_no_event_are_rejected)
+
+if __name__ == "__main__":
+    with Place() as one:
+        for part in PARTS:
+            part(one)
+    print("options: all parts passed")
