@@ -97,8 +97,8 @@ async def test_explicit_agent_and_trace_take_precedence(dev: DevMesh) -> None:
     async with starling.connect("ann") as mesh:
         with mesh.trace():
             await mesh.set("opt/signed", 1, agent="bob", trace="a" * 32)
-        record = await mesh.get("opt/signed")
-        assert (record.agent, record.trace) == ("bob", "a" * 32)
+        entry = (await mesh.get("opt/signed")).document
+        assert (entry["agent"], entry["trace"]) == ("bob", "a" * 32)
 
 
 @pytest.mark.parametrize("more", [{"reason": "why"}, {"key": "k", "id": "i"}, {"payload": 2}])
