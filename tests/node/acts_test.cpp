@@ -56,6 +56,95 @@ TEST_CASE("an act writes its fields as it ends, and others write meanwhile", "[n
     }
 }
 
+TEST_CASE("an act that names a field another agent changed ends with a conflict", "[node][acts]") {
+    const Value address = Map{{"city", "Bonn"}, {"zip", 1}};
+    const Value before = Map{{"credit", 0.0}, {"address", address}};
+    const auto [other, changes] = GENERATE_COPY(table<WriteStep, Value>({
+        {WriteStep::patch(acme, Map{{"credit", 500}}), Map{{"credit", 90}, {"spent", true}}},
+        {WriteStep::patch(acme, Map{{"credit", 90}}), Map{{"credit", 90}}},
+        {WriteStep::patch(acme, Map{{"credit", -0.0}}), Map{{"credit", 90}}},
+        {WriteStep::patch(acme, Map{{"credit", Value()}}), Map{{"credit", 90}}},
+        {WriteStep::patch(acme, Map{{"credit", 500}}), Map{{"credit", Value()}}},
+        {WriteStep::patch(acme, Map{{"absent", 1}}), Map{{"absent", 2}}},
+        {WriteStep::patch(acme, Map{{"address", Map{{"zip", 2}}}}), Map{{"address", address}}},
+        {WriteStep::patch(acme, Map{{"note", 1}}), "replaces the record"},
+        {WriteStep::set(acme, Map{{"address", address}}), Map{{"credit", 90}}},
+        {WriteStep::set(acme, "no fields"), Map{{"absent", 1}}},
+        {WriteStep::del(acme), Map{{"absent", 1}}},
+    }));
+    Mesh mesh;
+    REQUIRE(mesh.write(0, "sales", WriteStep::set(acme, before)));
+    REQUIRE(mesh.write(0, "sales", WriteStep::begin(acme, "a"), "spend"));
+    REQUIRE(mesh.write(1, "billing", other));
+    const Entry written = mesh.entry(2);
+    for (const std::size_t node : {0U, 0U, 2U}) {  // a retry gets the same response
+        const auto ended = mesh.write(node, "sales", WriteStep::end(acme, "a", changes));
+        REQUIRE_FALSE(ended);
+        CHECK(ended.error().name == "conflict");
+        CHECK(ended.error().changed == Changed::no);
+        CHECK_THAT(ended.error().message, Catch::Contains("during the act"));
+    }
+    CHECK(mesh.entry(2).version == written.version);
+    REQUIRE(mesh.write(2, "sales", WriteStep::begin(acme, "b"), "spend again"));
+    const Entry next = mesh.entry(2);
+    REQUIRE(next.acts.size() == 2);
+    CHECK((next.acts.front().id == "a" && !next.acts.front().runs));
+    CHECK(mesh.write(2, "sales", WriteStep::end(acme, "b", changes)));
+}
+
+TEST_CASE("other fields, identical values and the agent's own writes do not conflict with an act",
+          "[node][acts]") {
+    Mesh mesh;
+    REQUIRE(mesh.write(0, "sales", WriteStep::set(acme, Map{{"credit", 100}})));
+    REQUIRE(mesh.write(0, "sales", WriteStep::begin(acme, "a"), "spend"));
+    REQUIRE(mesh.write(1, "billing", WriteStep::set(acme, Map{{"credit", 100}, {"note", 1}})));
+    REQUIRE(mesh.write(2, "sales", WriteStep::patch(acme, Map{{"credit", 0}})));
+    const WriteStep end = WriteStep::end(acme, "a", Map{{"credit", 90}});
+    const auto ended = mesh.write(0, "sales", end);
+    REQUIRE(ended);
+    CHECK(mesh.value(1) == Value(Map{{"credit", 90}, {"note", 1}}));
+    REQUIRE(mesh.write(1, "billing", WriteStep::patch(acme, Map{{"credit", 500}})));
+    mesh.run(10ms);
+    CHECK(mesh.write(2, "sales", end).value().version == ended->version);
+    CHECK(mesh.value(1) == Value(Map{{"credit", 500}, {"note", 1}}));
+}
+
+TEST_CASE("an act detects a change by an unnamed agent, also after a restart", "[node][acts]") {
+    Mesh mesh;
+    REQUIRE(mesh.write(0, "", WriteStep::begin(acme, "a"), "spend"));
+    REQUIRE(mesh.write(1, "", WriteStep::patch(acme, Map{{"credit", 500}})));
+    for (std::size_t node = 0; node < 3; ++node) mesh.kill(node);
+    for (std::size_t node = 0; node < 3; ++node) mesh.start(node);
+    mesh.run(5s);
+    const auto ended = mesh.write(0, "", WriteStep::end(acme, "a", Map{{"credit", 90}}));
+    REQUIRE_FALSE(ended);
+    CHECK(ended.error().name == "conflict");
+    CHECK(mesh.write(0, "", WriteStep::end(acme, "a")));  // it names no field
+}
+
+TEST_CASE("tracking changed fields never makes a write too large", "[node][acts]") {
+    Mesh mesh;
+    const std::string name(40'000, 'n');
+    REQUIRE(mesh.write(0, "sales", WriteStep::begin(acme, "a"), "spend"));
+    REQUIRE(mesh.write(1, "billing", WriteStep::patch(acme, Map{{name, 1}})));
+    const auto ended = mesh.write(0, "sales", WriteStep::end(acme, "a", Map{{name, 2}}));
+    REQUIRE_FALSE(ended);
+    CHECK(ended.error().name == "conflict");
+}
+
+TEST_CASE("an act that announces a change of another agent's field does not begin",
+          "[node][acts]") {
+    Mesh mesh;
+    WriteStep begin = WriteStep::begin(acme, "a");
+    begin.value = Map{{"ticket", 1}};
+    const auto refused = mesh.write(0, "sales", begin);
+    REQUIRE_FALSE(refused);
+    CHECK((refused.error().name == "not_owner" && refused.error().rule == "ticket"));
+    begin.value = Map{{"deal_stage", "won"}};
+    REQUIRE(mesh.write(0, "sales", begin));
+    CHECK(mesh.value(1).is_null());
+}
+
 TEST_CASE("an act that fails leaves nothing behind", "[node][acts]") {
     Mesh mesh;
     REQUIRE(mesh.write(0, "sales", WriteStep::begin(acme, "a"), "upsell"));

@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
@@ -129,8 +130,13 @@ TEST_CASE("a patch whose condition does not hold changes nothing", "[node][stric
         step.condition = ".left == 6";
         CHECK(mesh.write(1, step));
         CHECK(mesh.value(1, key) == Value(Map{{"left", 5}}));
-        step.condition = "left";
-        CHECK(mesh.write(1, step).error().code == ErrorCode::invalid);
+        for (const char* malformed : {"left", ".left = 5", ""}) {
+            step.condition = malformed;
+            const auto refused = mesh.write(1, step);
+            REQUIRE_FALSE(refused);
+            CHECK(refused.error().code == ErrorCode::invalid);
+            CHECK(refused.error().name == "condition_malformed");
+        }
     }
 }
 
@@ -143,6 +149,57 @@ TEST_CASE("a write under an id happens once, and stands for one content", "[node
     CHECK(mesh.value(0, "stock/a") == Value(7));
     CHECK(mesh.write(1, WriteStep::set("stock/a", 6), "one").error().name == "id_differs");
     CHECK(mesh.write(1, WriteStep::set("stock/b", 6), "one"));
+}
+
+TEST_CASE("a repeated write returns the version that it made, also after a restart",
+          "[node][strict]") {
+    Mesh mesh;
+    const WriteStep step =
+        GENERATE(WriteStep::set("stock/a", 5), WriteStep::del("stock/a"),
+                 WriteStep::patch("stock/a", Map{{"left", 1}}),
+                 WriteStep::set("stock/a", std::numeric_limits<double>::quiet_NaN()));
+    REQUIRE(mesh.write(0, WriteStep::set("stock/a", 1)));
+    const auto first = mesh.write(0, step, "one");
+    REQUIRE(first);
+    REQUIRE(mesh.write(1, WriteStep::set("stock/a", 7)));
+    mesh.run(10ms);
+    mesh.kill(2);
+    mesh.start(2);
+    mesh.run(1s);
+    for (std::size_t node = 0; node < 3; ++node) {
+        CHECK(mesh.write(node, step, "one").value().version == first->version);
+    }
+    CHECK(mesh.value(0, "stock/a") == Value(7));
+}
+
+// The voters remember the id and respond with their newest record; this node has no copy yet.
+TEST_CASE("a retry that finds a later write returns its own version", "[node][strict]") {
+    Mesh mesh;
+    const WriteStep later = GENERATE(WriteStep::del("stock/a"), WriteStep::set("stock/a", 7));
+    const WriteStep step = WriteStep::set("stock/a", 5);
+    mesh.starved = {2};
+    const auto first = mesh.write(0, step, "one");
+    REQUIRE(first);
+    REQUIRE(mesh.write(1, later));
+    for (int retry = 0; retry < 2; ++retry) {
+        const auto again = mesh.write(2, step, "one");
+        REQUIRE(again);
+        CHECK(again->version == first->version);
+    }
+    CHECK(mesh.value(2, "stock/a") == later.value);
+}
+
+TEST_CASE("an id that two nodes used for different versions hides neither", "[node][strict]") {
+    Mesh mesh;
+    mesh.starved = {2};
+    const auto first = mesh.write(0, WriteStep::set("stock/a", 5), "one");
+    REQUIRE(first);
+    WriteStep step = WriteStep::set("stock/a", 6);
+    step.if_version = first->version;
+    mesh.starved = {0, 2};
+    REQUIRE(mesh.write(2, step, "one"));
+    CHECK(mesh.ask<EntryPage>(0, LatestAsk{"stock/a", 1s}).value().entries.at(0).value() ==
+          Value(6));
 }
 
 TEST_CASE("of two writes of one id that meet at the voters one counts", "[node][strict]") {
