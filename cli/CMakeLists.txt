@@ -25,10 +25,13 @@ target_sources(starling_cli PRIVATE
   dev/dev.cpp
   dev/files.cpp
   dev/links.cpp
+  serve/cloud_events.cpp
   serve/fields.cpp
+  serve/request_headers.cpp
   http/channel.cpp
   http/client.cpp
   http/exchange.cpp
+  http/headers.cpp
   http/lasting.cpp
   http/message.cpp
   http/pool.cpp

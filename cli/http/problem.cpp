@@ -10,6 +10,7 @@ unsigned status_of(const Error& error) {
     if (error.name == "route_unknown") return 404;
     if (error.name == "method_not_allowed") return 405;
     if (error.name == "body_too_large") return 413;
+    if (error.name == "media_type_unsupported") return 415;
     if (error.name == "token_refused") return 401;
     if (error.name == "origin_refused") return 403;
     if (error.name == "timed_out") return 504;

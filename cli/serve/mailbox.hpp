@@ -6,6 +6,7 @@
 // Not thread safe: as Node::poll().
 #pragma once
 
+#include "node/calls/groups.hpp"
 #include <starling/error.hpp>
 #include <starling/mail.hpp>
 #include <starling/node.hpp>

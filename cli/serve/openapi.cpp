@@ -3,6 +3,8 @@
 
 #include "cli/commands.hpp"
 #include "cli/json.hpp"
+#include "cli/serve/cloud_events.hpp"
+#include "cli/serve/request_headers.hpp"
 #include "cli/serve/routes.hpp"
 #include "cli/terminal.hpp"
 #include "cli/words.hpp"
@@ -67,12 +69,37 @@ Value::List parameters_of(const Route& route) {
         parameters.emplace_back(parameter(name, "path", true, "percent-encoded, a slash as %2F",
                                           schema_of(Field::text)));
     }
+    for (const HeaderUse& header : headers_of(route)) {
+        std::string help(header.help);
+        if (!header.field.empty()) help += fmt::format("; stands for the field {}", header.field);
+        parameters.emplace_back(
+            parameter(header.name, "header", false, help, schema_of(Field::text)));
+    }
     if (route.method != "GET" && route.method != "DELETE") return parameters;
     for (const Field& field : route.fields) {
         parameters.emplace_back(parameter(field.name, "query", field.need == Field::required,
                                           field.help, schema_of(field.kind)));
     }
     return parameters;
+}
+
+// By media type: the bodies that a route accepts besides its fields in JSON.
+Value::Map other_bodies_of(const Route& route) {
+    Value::Map content;
+    const auto add = [&](std::string_view type, Value::Map schema, const char* help) {
+        schema["description"] = help;
+        content[std::string(type)] = Value::Map{{"schema", std::move(schema)}};
+    };
+    if (takes_merge_patch(route)) {
+        add(merge_patch_type, {}, "the patch itself (RFC 7396); other fields go into the query");
+    }
+    if (takes_cloud_events(route)) {
+        add(cloud_event_type, {{"type", "object"}}, "a CloudEvent in the JSON format");
+        add(cloud_event_batch_type, schema_of(Field::maps),
+            "up to 256 CloudEvents; the response has an item for each");
+        add("*/*", {}, "the data of a CloudEvent whose attributes are in ce- headers");
+    }
+    return content;
 }
 
 Value::Map body_of(const Route& route) {
@@ -88,9 +115,9 @@ Value::Map body_of(const Route& route) {
         {"type", "object"}, {"properties", std::move(properties)}, {"additionalProperties", false}};
     const bool is_required = !required.empty();
     if (is_required) schema["required"] = std::move(required);
-    return {
-        {"required", is_required},
-        {"content", Value::Map{{"application/json", Value::Map{{"schema", std::move(schema)}}}}}};
+    Value::Map content = other_bodies_of(route);
+    content["application/json"] = Value::Map{{"schema", std::move(schema)}};
+    return {{"required", is_required}, {"content", std::move(content)}};
 }
 
 Value::Map answers_of(const Route& route) {
@@ -100,10 +127,17 @@ Value::Map answers_of(const Route& route) {
                                                               : "text/plain";
     const Value::Map schema{{"type", is_document ? "object" : "string"}};
     const Value::Map refusal{{"$ref", "#/components/responses/Refusal"}};
-    return {{"200", Value::Map{{"description", std::string(route.summary)},
-                               {"content", Value::Map{{type, Value::Map{{"schema", schema}}}}}}},
-            {"4XX", refusal},
-            {"5XX", refusal}};
+    Value::Map success{{"description", std::string(route.summary)},
+                       {"content", Value::Map{{type, Value::Map{{"schema", schema}}}}}};
+    Value::Map answers{{"4XX", refusal}, {"5XX", refusal}};
+    if (has_etag(route)) {
+        const Value::Map etag{{"description", "the version, if the key holds one plain value"},
+                              {"schema", schema_of(Field::text)}};
+        success["headers"] = Value::Map{{"ETag", etag}};
+        answers["304"] = Value::Map{{"description", "the key matches If-None-Match"}};
+    }
+    answers["200"] = std::move(success);
+    return answers;
 }
 
 // "GET /v1/tasks/{task}" is get_tasks_task.

@@ -3,6 +3,7 @@
 #include "cli/moments.hpp"
 #include "cli/serve/fields.hpp"
 #include "cli/serve/handlers.hpp"
+#include "cli/serve/request_headers.hpp"
 #include "cli/words.hpp"
 
 #include <fmt/format.h>
@@ -176,7 +177,10 @@ void dispatch(std::span<const Route> rows, const Served& served, const HttpReque
               const Exchange& exchange) {
     const Route* route = route_of(rows, request);
     if (route == nullptr) return exchange.reply(refusal(rows, request));
-    if (const auto error = stray_field(*route, request)) return exchange.fail(*error);
+    const auto rewritten = translated(*route, request);
+    if (!rewritten) return exchange.fail(rewritten.error());
+    const HttpRequest& whole = *rewritten ? **rewritten : request;
+    if (const auto error = stray_field(*route, whole)) return exchange.fail(*error);
     if (request.method == "HEAD" && route->answer == Answer::events) {
         if (const auto error = missing_field(*route, request)) return exchange.fail(*error);
         return exchange.reply_stream_head();
@@ -185,7 +189,7 @@ void dispatch(std::span<const Route> rows, const Served& served, const HttpReque
         exchange.remark_when_empty("a + in a query is a space: write %2B for a plus");
     }
     if (route->answer == Answer::late && !exchange.be_patient()) return;
-    route->handler(served, request, exchange);
+    route->handler(served, whole, exchange);
 }
 
 }  // namespace starling::cli

@@ -1,4 +1,7 @@
+#include "base/limits.hpp"
+#include "cli/http/headers.hpp"
 #include "cli/json.hpp"
+#include "cli/serve/cloud_events.hpp"
 #include "cli/serve/fields.hpp"
 #include "cli/serve/handlers.hpp"
 #include "cli/serve/read_into.hpp"
@@ -7,9 +10,12 @@
 #include "cli/words.hpp"
 #include "node/calls/groups.hpp"
 
+#include <fmt/format.h>
+
 #include <chrono>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <utility>
 
 namespace starling::cli {
@@ -19,14 +25,63 @@ constexpr std::uint64_t events_page_max = 1000;
 constexpr std::uint32_t stream_page = 64;
 constexpr auto stream_wait = std::chrono::seconds{20};  // then the client may be gone
 
+Pending<Published> publish_traced(Node& node, const Publication& event) {
+    WriteOptions options;
+    options.trace = text_at(event.attributes, "traceparent");
+    if (options.trace.size() > limits::name_bytes) options.trace.clear();  // it stays an attribute
+    return node.publish(event, options);
+}
+
+// The events of a batch succeed or fail one by one. The response has the first failure.
+void answer_batch(const std::vector<Result<Published>>& results, const Exchange& exchange) {
+    Value::List items;
+    std::optional<Error> first;
+    Changed changed = Changed::no;
+    for (const Result<Published>& result : results) {
+        const Changed own = result ? Changed::yes : result.error().changed;
+        if (changed != Changed::yes && own != Changed::no) changed = own;
+        if (result) {
+            items.emplace_back(document_of(*result));
+        } else if (!first) {
+            first = result.error();
+            first->message =
+                fmt::format("event {} of the batch: {}", items.size() + 1, result.error().message);
+        }
+    }
+    if (!first) return exchange.reply(Value(Value::Map{{"items", std::move(items)}}));
+    first->message += fmt::format("; {} of {} events were published, and resending them is safe",
+                                  items.size(), results.size());
+    first->changed = changed;
+    exchange.fail(*first);
+}
+
+void publish_batch(Node& node, const std::vector<Publication>& events, const Exchange& exchange) {
+    if (events.empty()) return answer_batch({}, exchange);
+    const auto results = std::make_shared<std::vector<Result<Published>>>(events.size());
+    const auto left = std::make_shared<std::size_t>(events.size());
+    for (std::size_t index = 0; index < events.size(); ++index) {
+        publish_traced(node, events[index])
+            .then([results, left, index, exchange](const Result<Published>& result) {
+                (*results)[index] = result;
+                if (--*left == 0) answer_batch(*results, exchange);
+            });
+    }
+}
+
+void publish_cloud_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    auto events = publications_in(request);
+    if (!events) return exchange.fail(events.error());
+    if (content_mode(request) == ContentMode::batched) {
+        return publish_batch(node, *events, exchange);
+    }
+    Publication& event = events->front();
+    if (event.id.empty()) event.id = unquoted(header_in(request, "idempotency-key").value_or(""));
+    answer_with(publish_traced(node, event), exchange, shown_document);
+}
+
 void publish_event(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    if (is_cloud_event(request)) {
-        const auto event = publication_in(request);
-        if (!event) return exchange.fail(event.error());
-        WriteOptions options;
-        const Value& trace = at(event->attributes, "traceparent");
-        if (const auto* text = trace.as<std::string>()) options.trace = *text;
-        return answer_with(node.publish(*event, options), exchange, shown_document);
+    if (content_mode(request) != ContentMode::none) {
+        return publish_cloud_events(node, request, exchange);
     }
     Fields in = Fields::of_body(request);
     Publication event;

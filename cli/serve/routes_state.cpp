@@ -3,6 +3,7 @@
 #include "cli/serve/fields.hpp"
 #include "cli/serve/handlers.hpp"
 #include "cli/serve/read_into.hpp"
+#include "cli/serve/request_headers.hpp"
 #include "cli/show/documents.hpp"
 #include "cli/words.hpp"
 
@@ -58,7 +59,11 @@ WriteStep step_for(Fields& in, const std::string& key, const std::string& action
     if (action == "insert") return WriteStep::insert(key, in.required_value("value"));
     if (action == "remove") return WriteStep::remove(key, in.required_value("value"));
     if (action == "patch") return WriteStep::patch(key, in.required_value("value"));
-    if (action == "begin") return WriteStep::begin(key, in.required("act"));
+    if (action == "begin") {
+        WriteStep step = WriteStep::begin(key, in.required("act"));
+        step.value = in.value("value");
+        return step;
+    }
     if (action == "end") return WriteStep::end(key, in.required("act"), in.value("value"));
     if (action == "fail") return WriteStep::fail(key, in.required("act"));
     in.fault("action must be set, patch, del, add, insert, remove, begin, end or fail");
@@ -87,6 +92,13 @@ void write_entry(Node& node, const WriteStep& step, const WriteOptions& options,
     });
 }
 
+// Empty for counters, sets and concurrent values: their contents can change under one version.
+std::string etag_of(const EntryPage& page) {
+    const Entry& entry = page.entries.front();
+    const bool is_plain = entry.type == KeyType::last_writer || entry.type == KeyType::strict;
+    return is_plain && page.entries.size() == 1 && entry.values.size() <= 1 ? entry.version : "";
+}
+
 void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const auto type = named_in<KeyType>(in, "type");
@@ -95,9 +107,12 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string key = path_rest(request, state_path);
     auto asked = latest ? node.latest(key, timeout) : node.get(key, type);
-    asked.then([exchange, key](Result<EntryPage> page) {
+    asked.then([exchange, key, request](Result<EntryPage> page) {
         if (!page) return exchange.fail(page.error());
-        if (!page->entries.empty()) return exchange.reply(Value(document_of(*page)));
+        if (!page->entries.empty()) {
+            return exchange.reply(
+                conditional_response(request, etag_of(*page), json_text(document_of(*page))));
+        }
         exchange.fail({ErrorCode::not_found, "key_missing",
                        "there is no value under " + printable(key),
                        "starling ls shows keys; a write may not have arrived yet", Changed::no});

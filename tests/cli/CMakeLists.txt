@@ -27,6 +27,10 @@ starling_script_test(interface LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py)
 starling_script_test(events LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/events_test.py)
+starling_script_test(cloud_events LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/cloud_events_test.py)
+starling_script_test(http_semantics LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/http_semantics_test.py)
 starling_script_test(mail LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mail_test.py)
 starling_script_test(contract_commands LABELS cluster TIMEOUT 60
