@@ -72,7 +72,12 @@ Result<Exit> carry_out_act(const Invocation& call, const OwnAct& own, const Leas
                            const Signals& signals, Value changes) {
     const HttpClient& client = own.client();
     const auto page = client.get("/v1/state/" + percent_encoded(call.words[0]));
-    const Value record = page ? at(list_at(*page, "items").front(), "value") : Value();
+    if (!page) {
+        Error error = page.error();
+        if (!own.tell("fail")) error.changed = Changed::yes;  // the record still shows the act
+        return tl::unexpected(std::move(error));
+    }
+    const Value record = at(list_at(*page, "items").front(), "value");
     const std::vector<std::string> words(call.words.begin() + 2, call.words.end());
     const auto end =
         run_tenant(words,
@@ -106,7 +111,7 @@ Result<Exit> act(const Invocation& call, Terminal& /*terminal*/) {
     if (!granted) return tl::unexpected(granted.error());
     if (!*granted) return Exit::interrupted;
     const OwnAct own(call, *client);
-    const auto begun = own.tell("begin");
+    const auto begun = own.tell("begin", *changes);
     if (!begun) return tl::unexpected(begun.error());
     return carry_out_act(call, own, keeper, *signals, std::move(*changes));
 }
@@ -234,8 +239,10 @@ const std::vector<Command> act_table{
                  {"within", "TIME", "how long to wait for its turn", "30s"}},
      .examples = {"starling act customer/acme upsell --as sales --set last_upsell=2025-01-15 -- "
                   "sh send_mail.sh"},
-     .notes = "The rules of the mesh are asked first. Exit code 5: it is another agent's turn, the "
-              "program did not run. 1: it ran and failed, and nothing is written. The program sees "
+     .notes = "The rules of the mesh are asked first. Exit code 5: it is another agent's turn or "
+              "field, and the program did not run; or another agent changed a field of --set while "
+              "it ran (error conflict), nothing is written, and the act is shown as unfinished. 1: "
+              "it ran and failed, and nothing is written. The program sees "
               "STARLING_RECORD, the value as JSON, and STARLING_FENCE. If this machine is cut off "
               "for 6 s the program is told to end, and the act is shown as unfinished.",
      .run = act},

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from typing import Any
@@ -101,3 +103,109 @@ def test_a_blocking_act_and_claim(dev: DevMesh) -> None:
             pass
         mesh.delete("customer/c")
         mesh.set("starling/policy", before)
+
+
+async def test_an_act_does_not_overwrite_another_agents_change(dev: DevMesh) -> None:
+    async with two_agents() as (sales, support):
+        await sales.set("customer/d", {"credit": 100})
+        with pytest.raises(starling.Conflict, match="field 'credit'") as conflict:
+            async with sales.act("customer/d", "spend") as act:
+                await support.patch("customer/d", {"credit": 500})
+                act.set(credit=act.record["credit"] - 10, spent=True)
+        assert conflict.value.changed == "no"
+        async with sales.act("customer/d", "spend again") as act:
+            assert act.record == {"credit": 500}
+            assert [each["what"] for each in act.unfinished] == ["spend"]
+            await support.patch("customer/d", {"note": "kept"})
+            await sales.patch("customer/d", {"credit": 0})
+            act.set(credit=490)
+        assert (await sales.get("customer/d")).value == {"credit": 490, "note": "kept"}
+
+
+async def test_set_checks_owner_and_encoding_when_it_is_called(dev: DevMesh) -> None:
+    deep: Any = 1
+    for _ in range(14):
+        deep = [deep]
+    async with two_agents() as (sales, _):
+        async with sales.act("customer/e", "upsell") as act:
+            with pytest.raises(starling.NotOwner) as foreign:
+                act.set(ticket=1, mail="not kept")
+            assert (foreign.value.owner, foreign.value.rule) == ("support", "ticket")
+            for value, error in (
+                ({1, 2}, TypeError),
+                (2**64 + 1, starling.NumberInexact),
+                ("x" * 70_000, starling.ValueTooLong),
+                ([deep], starling.ValueTooDeep),
+            ):
+                with pytest.raises(error):
+                    act.set(unfit=value)
+            items = [1]
+            act.set(ticket=None, items=items, deep=deep)  # the ticket stays absent
+            items.append(2)
+        assert (await sales.get("customer/e")).value == {"items": [1], "deep": deep}
+        with pytest.raises(starling.ActOver):
+            act.set(late=True)
+
+
+async def test_an_act_object_writes_each_time_it_is_used(dev: DevMesh) -> None:
+    async with two_agents() as (sales, _):
+        act = sales.act("customer/f", "call")
+        for calls in (1, 2):
+            async with act:
+                act.set(calls=calls)
+            assert (await sales.get("customer/f")).value == {"calls": calls}
+
+
+def test_a_blocking_act_ends_with_a_conflict(dev: DevMesh) -> None:
+    key = "starling/acts/blocking"
+    with starling.connect_sync("sales") as sales, starling.connect_sync("billing") as billing:
+        with pytest.raises(starling.Conflict), sales.act(key, "spend") as act:
+            billing.patch(key, {"credit": 500})
+            act.set(credit=90)
+        assert sales.get(key).value == {"credit": 500}
+
+
+def test_the_act_command_ends_with_a_conflict(dev: DevMesh) -> None:
+    key = "starling/acts/command"
+    write = (dev.program, "update", key, '{"credit": 500}')
+    ended = dev.run("act", key, "spend", "--set", "credit=90", "--", *write)
+    assert ended.returncode == 5
+    assert "field 'credit'" in ended.stderr
+    assert json.loads(dev.run("get", key).stdout) == {"credit": 500}
+
+
+async def test_the_act_command_checks_owners_before_it_runs_the_program(dev: DevMesh) -> None:
+    async with two_agents():
+        words = ("act", "customer/g", "call", "--as", "sales", "--set", "ticket=1")
+        refused = dev.run(*words, "--", "echo", "it ran")
+        assert (refused.returncode, refused.stdout) == (5, "")
+        assert "ticket belongs to support" in refused.stderr
+
+
+async def test_the_act_tools_end_with_a_conflict(dev: DevMesh) -> None:
+    key = "starling/acts/tools"
+    async with starling.connect("model") as model, starling.connect("billing") as billing:
+        while "model" not in [each.agent for each in await model.agents()]:
+            await asyncio.sleep(0.01)
+
+        async def use(name: str, **arguments: Any) -> Any:
+            block = {"type": "tool_use", "id": "1", "name": name, "input": arguments}
+            return json.loads((await model.call_tool(block))["content"])
+
+        begun = await use("act_begin", key=key, action="spend")
+        await billing.patch(key, {"credit": 500})
+        ended = await use("act_end", handle=begun["handle"], set={"credit": 90})
+        assert ended["error"] == "conflict"
+        assert "field 'credit'" in ended["message"]
+        assert (await billing.get(key)).value == {"credit": 500}
+
+
+async def test_a_prefix_removal_that_fails_half_way_says_that_it_changed_keys(dev: DevMesh) -> None:
+    async with two_agents() as (sales, support):
+        await support.set("customer/i", {"ticket": 1})
+        await sales.set("customer/h", {})
+        await sales.get("customer/i", latest=True)
+        failed = dev.run("del", "--prefix", "customer/", "--yes", "--as", "sales", "--json")
+        await support.delete("customer/i")
+        error = json.loads(failed.stdout or failed.stderr)
+        assert (error["name"], error["changed"]) == ("not_owner", "yes")
