@@ -24,7 +24,8 @@ struct Publication {
     Value data{};           // with all below at most 64 KiB
     std::string subject{};  // what it is about
     // Publishing the same type and id again within an hour has no second effect, on every node that
-    // heard of the first.  Empty: the node gives it one.
+    // heard of the first.  Empty: the node gives it one.  An event with the attribute `source`
+    // repeats only events of that source.
     std::string id{};
     Value attributes{};  // a map of further ones: partitionkey, correlationid, datacontenttype, ..
 };

@@ -7,6 +7,7 @@ import itertools
 import math
 import random
 import struct
+import subprocess
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -259,3 +260,15 @@ def test_a_map_that_the_node_does_not_escape_stays_a_map() -> None:
 
 def test_a_tuple_is_sent_as_a_list() -> None:
     assert from_json(to_json({"value": (1, (b"a",))})) == {"value": [1, [b"a"]]}
+
+
+async def test_starling_run_fails_a_task_whose_result_is_too_deep(dev: DevMesh) -> None:
+    name = next(NAMES)
+    words = [dev.program, "run", "--skill", name, "--", "echo", str(nested(16))]
+    with subprocess.Popen(words, env=dev.environment, stdout=subprocess.DEVNULL) as worker:
+        try:
+            async with starling.connect("ann") as mesh:
+                with pytest.raises(starling.DeadLettered, match="more than 15"):
+                    await mesh.offer(name)
+        finally:
+            worker.terminate()
