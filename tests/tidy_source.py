@@ -14,6 +14,7 @@ LITERAL = re.compile(
     r"|(?<![0-9A-Za-z_])'(?:\\.|[^'\\\n])+'",          # a quote after a digit separates digits
     re.DOTALL)
 PREPROCESSOR = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.MULTILINE)
+FIELD_LIST = re.compile(r"^STARLING_DESCRIBE\([^()]*\)", re.M)  # ends without a semicolon
 ACCESS = re.compile(r"\b(?:public|private|protected)\s*:(?!:)")
 ATTRIBUTE = re.compile(r"\[\[[^\]]*\]\]")
 SYMBOL_OPERATOR = re.compile(r"\boperator\s*(?:\(\s*\)|\[\s*\]|[^\w\s(]+)")
@@ -148,6 +149,7 @@ def nesting_of(body):
 def functions(text):
     """Every function definition of a stripped text, in order."""
     text = PREPROCESSOR.sub(lambda m: blank(m[0]), text)
+    text = FIELD_LIST.sub(lambda m: blank(m[0]), text)
     found, head_start, position, parens = [], 0, 0, 0
     while position < len(text):
         letter = text[position]
