@@ -156,10 +156,29 @@ Result<void> write_new_text(const std::string& path, std::string_view text) {
     return refused("file_unwritable", cause, "another path");
 }
 
+Result<void> make_private_directories(const std::string& path) {
+    fs::path partial;
+    for (const fs::path& name : fs::path(path)) {
+        partial /= name;
+        if (::mkdir(partial.c_str(), 0700) == 0) continue;
+        const int cause = errno;
+        std::error_code ignored;
+        if (!fs::is_directory(partial, ignored)) {
+            return tl::unexpected(system_error("mkdir", partial, cause));
+        }
+    }
+    return {};
+}
+
+void create_private_file(const std::string& path) {
+    const Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+}
+
 Result<void> write_text(const std::string& path, std::string_view text) {
     const bool special = is_special(path);
     const std::string fresh = special ? path : path + ".new";
-    const int create = special ? 0 : O_CREAT | O_TRUNC;
+    if (!special) ::unlink(fresh.c_str());  // a leftover file would keep its mode
+    const int create = special ? 0 : O_CREAT | O_EXCL;
     const Descriptor fd(::open(fresh.c_str(), O_WRONLY | O_CLOEXEC | create, 0600));
     if (!fd.is_open()) return tl::unexpected(file_error("file_unwritable", path, errno));
     while (!text.empty()) {

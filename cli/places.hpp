@@ -42,8 +42,15 @@ inline constexpr std::size_t text_bytes = 16 * 1024 * 1024;
 // Writes a file that must not be there: file_exists, and it stays as it is.
 [[nodiscard]] Result<void> write_new_text(const std::string& path, std::string_view text);
 
+// Creates the directory and its missing parents with mode 0700. Existing ones keep their mode.
+[[nodiscard]] Result<void> make_private_directories(const std::string& path);
+
+// Creates an empty file with mode 0600 if there is none, for a stream that opens it next and
+// reports any failure.
+void create_private_file(const std::string& path);
+
 // Replaces a file at once: a reader sees the old text or the new one.  What is special is written
-// to.
+// to.  The new file has mode 0600.
 [[nodiscard]] Result<void> write_text(const std::string& path, std::string_view text);
 
 }  // namespace starling::cli

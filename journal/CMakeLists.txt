@@ -6,6 +6,7 @@ target_sources(starling_journal PRIVATE
   journal_records.cpp
   log_check.cpp
   mending.cpp
+  permissions.cpp
   recent.cpp
   vfs_shim.cpp
 )

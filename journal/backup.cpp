@@ -60,7 +60,8 @@ Result<void> Backup::connect(sqlite3* source) {
     constexpr int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     // Only its owner may read what a node knows.
-    const int made = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ::unlink(part_.c_str());  // a leftover file would keep its mode
+    const int made = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (made < 0) return unwritable(path_, std::generic_category().message(errno));
     ::close(made);
     if (sqlite3_open_v2(part_.c_str(), &copy_, flags, vfs_.name().c_str()) != SQLITE_OK) {

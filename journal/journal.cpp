@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 
+#include "journal/permissions.hpp"
 #include <sqlite3.h>
 #include <sys/statvfs.h>
 
@@ -107,10 +108,13 @@ Journal::~Journal() = default;
 Result<void> Journal::connect() {
     constexpr int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
+    const bool is_on_disk = options_.vfs.empty();
+    if (is_on_disk) create_private(options_.path);
     sqlite3* database = nullptr;
     const int code = sqlite3_open_v2(options_.path.c_str(), &database, flags, vfs_.name().c_str());
     database_.reset(database);
     if (code != SQLITE_OK) return broken("open");
+    if (is_on_disk) restrict_to_owner(database);
     int reserved = CheckedVfs::reserved_bytes;
     sqlite3_file_control(database, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
     return {};

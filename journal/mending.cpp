@@ -4,6 +4,7 @@
 
 #include "journal/checked_vfs.hpp"
 #include "journal/log_check.hpp"
+#include "journal/permissions.hpp"
 #include <sqlite3.h>
 #include <unistd.h>
 
@@ -88,6 +89,7 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     const int code = sqlite3_open_v2(path.c_str(), &opened, flags, vfs.name().c_str());
     const Database database(opened);
     if (code != SQLITE_OK) return broken(opened, path);
+    restrict_to_owner(opened);
     constexpr const char* setup_sql =
         "PRAGMA locking_mode = EXCLUSIVE;"
         "PRAGMA wal_autocheckpoint = 0;"

@@ -28,9 +28,8 @@ std::string Results::path_of(const std::string& task) const {
 }
 
 bool Results::keep(const Value& task, const Value& result) const {
+    if (!make_private_directories(directory_) || !is_id(text_at(task, "id"))) return false;
     std::error_code cause;
-    std::filesystem::create_directories(directory_, cause);
-    if (cause || !is_id(text_at(task, "id"))) return false;
     std::filesystem::permissions(directory_, std::filesystem::perms::owner_all, cause);
     const Value kept = Value::Map{{"id", text_at(task, "id")},
                                   {"skill", text_at(task, "skill")},

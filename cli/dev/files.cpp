@@ -111,9 +111,7 @@ Result<std::vector<std::uint16_t>> free_ports(std::size_t count) {
 }
 
 Result<DevFiles> prepare_dev(const std::string& directory, std::size_t count) {
-    std::error_code cause;
-    fs::create_directories(directory, cause);
-    if (cause) return tl::unexpected(system_error("mkdir", directory, cause.value()));
+    if (auto made = make_private_directories(directory); !made) return tl::unexpected(made.error());
     DevFiles files{directory, directory + "/mesh.json", {}};
     std::vector<Identity> identities;
     for (std::size_t i = 0; i < count; ++i) {

@@ -1,6 +1,7 @@
 #include "cli/load/bench_history.hpp"
 
 #include "cli/json.hpp"
+#include "cli/places.hpp"
 #include "cli/show/fields.hpp"
 #include "cli/words.hpp"
 #include "sim/checks/check_chain.hpp"
@@ -186,6 +187,7 @@ Result<sim::CallHistory> read_history(const std::string& path) {
 }
 
 Result<HistoryKeeper> HistoryKeeper::open(const std::string& path) {
+    if (!path.empty()) create_private_file(path);
     std::ofstream file;
     errno = 0;
     if (!path.empty()) file.open(path, std::ios::trunc);

@@ -1,6 +1,7 @@
 #include "cli/load/ledger.hpp"
 
 #include "cli/json.hpp"
+#include "cli/places.hpp"
 
 #include <cerrno>
 #include <system_error>
@@ -18,6 +19,7 @@ Error unwritable(const std::string& path, int number) {
 }  // namespace
 
 Result<Ledger> Ledger::open(const std::string& path) {
+    if (!path.empty()) create_private_file(path);
     std::ofstream file;
     errno = 0;
     if (!path.empty()) file.open(path, std::ios::trunc);

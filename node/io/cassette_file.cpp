@@ -21,7 +21,7 @@ Result<Cassette> Cassette::read(const std::string& path) {
 }
 
 Result<void> Cassette::write(const std::string& path) const {
-    return io::write_file(path, text_of(detail::cassette_bytes(*this)), io::Secrecy::open,
+    return io::write_file(path, text_of(detail::cassette_bytes(*this)), io::Secrecy::secret,
                           io::Existing::replace);
 }
 

@@ -25,7 +25,7 @@ Result<MeshFile> make_own_mesh(const std::string& directory, const Token& token)
     auto mesh = make_mesh("", SigningKey(*seed), std::span(&self, 1));
     if (!mesh) return tl::unexpected<Error>(std::move(mesh.error()));
     const auto kept =
-        write_file(directory + "/mesh.json", text_of(*mesh), Secrecy::open, Existing::replace);
+        write_file(directory + "/mesh.json", text_of(*mesh), Secrecy::secret, Existing::replace);
     if (!kept) return tl::unexpected<Error>(kept.error());
     return mesh;
 }

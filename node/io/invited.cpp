@@ -158,7 +158,7 @@ Result<Joined> accept_invitation(const std::string& text, const GuestOptions& op
         const auto mesh = mesh_given(*given, *line, token->node, message.addresses);
         if (!mesh) return tl::unexpected<Error>(mesh.error());
         const auto kept =
-            io::write_file(path, io::text_of(*mesh), io::Secrecy::open, io::Existing::replace);
+            io::write_file(path, io::text_of(*mesh), io::Secrecy::secret, io::Existing::replace);
         if (!kept) return tl::unexpected<Error>(kept.error());
     }
     thank(*line, message);

@@ -80,6 +80,19 @@ bool file_exists(const std::string& path) {
     return ::lstat(path.c_str(), &status) == 0;
 }
 
+int make_private_directories(const std::string& path) {
+    std::filesystem::path partial;
+    for (const auto& name : std::filesystem::path(path)) {
+        partial /= name;
+        if (::mkdir(partial.c_str(), 0700) == 0) continue;
+        const int error = errno;
+        std::error_code ignored;
+        if (!std::filesystem::is_directory(partial, ignored))
+            return error == EEXIST ? ENOTDIR : error;
+    }
+    return 0;
+}
+
 Result<void> write_file(const std::string& path, std::string_view text, Secrecy secrecy,
                         Existing existing) {
     std::string temporary = path + "." + std::string(6, 'X');
@@ -133,7 +146,7 @@ Result<std::string> read_file(const std::string& path, std::size_t bytes_max) {
 Result<void> prepare_directory(const std::string& path) {
     std::error_code code;
     const bool existed = std::filesystem::is_directory(path, code);
-    std::filesystem::create_directories(path, code);
+    code.assign(make_private_directories(path), std::generic_category());
 
     struct stat status {};
 

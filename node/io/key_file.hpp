@@ -17,6 +17,9 @@ enum class Existing { refuse, replace };
 
 [[nodiscard]] bool file_exists(const std::string& path);
 
+// Creates the directory and its missing parents with mode 0700. Returns 0 or an errno.
+int make_private_directories(const std::string& path);
+
 // Writes a temporary file beside it, syncs, and moves it into place.  On failure the file is as it
 // was. Error `file_exists` for Existing::refuse, else `file_unwritable`.
 [[nodiscard]] Result<void> write_file(const std::string& path, std::string_view text,

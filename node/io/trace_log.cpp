@@ -2,6 +2,7 @@
 
 #include "node/io/clocks.hpp"
 #include "node/io/descriptor.hpp"
+#include "node/io/key_file.hpp"
 #include "node/io/thread.hpp"
 
 #include <fcntl.h>
@@ -141,12 +142,10 @@ Result<std::unique_ptr<TraceLog>> TraceLog::open(const LogOptions& options) {
     Descriptor file;
     int fd = options.on && !options.handler ? STDERR_FILENO : -1;
     if (options.on && !options.file.empty()) {
-        std::error_code ignored;  // of a directory that cannot be made the file tells
-        std::filesystem::create_directories(std::filesystem::path(options.file).parent_path(),
-                                            ignored);
-        constexpr mode_t anybody = 0666;  // but for the umask
+        // If the directory cannot be created, opening the file reports it.
+        make_private_directories(std::filesystem::path(options.file).parent_path());
         file = Descriptor(
-            ::open(options.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, anybody));
+            ::open(options.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
         fd = file.get();
         if (!file.valid()) {
             return failure(ErrorCode::failed, "log_unwritable",
