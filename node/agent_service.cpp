@@ -119,7 +119,8 @@ AgentPage AgentService::page_of(const Survey& survey) {
     std::size_t size = 0;
     for (const auto& [node, told] : survey.told) {
         for (const AttachedAgent& agent : told.agents) size += size_of(agent);
-        if (size > limits::page_bytes) {
+        const std::size_t count = page.agents.size() + told.agents.size();
+        if (size > limits::page_bytes || count > limits::page_items) {
             page.more = true;
             return page;
         }

@@ -120,6 +120,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
 void MemberService::on(CallId call, const MembersAsk& ask, const Turn& turn) {
     const std::size_t max = std::clamp<std::size_t>(ask.max, 1, limits::page_items);
     MemberPage page;
+    page.last = ask.after;
     std::size_t bytes = 0;
     std::optional<NodeId> after;
     if (!ask.after.empty()) after = NodeId::from_hex(ask.after).value_or(NodeId{});
@@ -132,6 +133,7 @@ void MemberService::on(CallId call, const MembersAsk& ask, const Turn& turn) {
             page.more = true;
             break;
         }
+        page.last = record.id;
         page.members.push_back(std::move(record));
     }
     turn.out.answer(call, Ok{std::move(page)});

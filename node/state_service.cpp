@@ -28,10 +28,24 @@ bool is_shown(const Policy& policy, const Shown& shown) {
     return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
 }
 
-// Records of groups and contracts are listed only for who asks for keys like theirs.
+// The hidden prefix that `key` lies under; empty if a listing of `prefix` shows the key. Records of
+// groups and contracts appear only in listings under starling/.
+std::string_view hidden_range(std::string_view key, std::string_view prefix) {
+    if (prefix.starts_with("starling/")) return {};
+    for (const std::string_view range : {group_prefix, contract_prefix}) {
+        if (key.starts_with(range)) return range;
+    }
+    return {};
+}
+
 bool is_hidden(std::string_view key, std::string_view prefix) {
-    const bool is_own = key.starts_with(group_prefix) || key.starts_with(contract_prefix);
-    return is_own && !prefix.starts_with("starling/");
+    return !hidden_range(key, prefix).empty();
+}
+
+// Where a scan continues once it has read `key`: a hidden range is skipped in one step.
+std::string resume_after(const std::string& key, std::string_view prefix) {
+    const std::string_view range = hidden_range(key, prefix);
+    return range.empty() ? key : std::max(key, std::string(range) + '\xff');
 }
 
 std::vector<crdt::View> settled(std::vector<crdt::View> views, const Policy& policy) {
@@ -231,21 +245,24 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
     const std::size_t max = std::clamp<std::size_t>(ask.max, 1, limits::page_items - 4);
     EntryPage page;
     page.as_of = as_of(turn.now.boot_time);
+    page.last = ask.after;
     std::size_t bytes = 0;
     const Policy& rules = policy(turn);
-    const auto views = settled(store_.list(ask.prefix, ask.after, max + 1, turn.out), rules);
-    for (const crdt::View& view : views) {
-        if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) {
-            page.more = views.size() > max;  // those that are left out make room
-            continue;
+    // Scan until the page is full or the keys end. Older clients continue from the last entry, so
+    // only the final page may be empty.
+    for (std::string after = ask.after; !page.more;) {
+        const auto views = settled(store_.list(ask.prefix, after, max + 1, turn.out), rules);
+        for (const crdt::View& view : views) {
+            if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) continue;
+            const bool new_key = !page.entries.empty() && page.last != view.key;
+            bytes += size_of(view);
+            page.more = new_key && (page.entries.size() >= max || bytes > limits::page_bytes);
+            if (page.more) break;
+            page.entries.push_back(entry(view, turn));
+            page.last = view.key;
         }
-        const bool new_key = !page.entries.empty() && page.entries.back().key != view.key;
-        bytes += size_of(view);
-        if (new_key && (page.entries.size() >= max || bytes > limits::page_bytes)) {
-            page.more = true;
-            break;
-        }
-        page.entries.push_back(entry(view, turn));
+        if (views.size() <= max) break;
+        after = resume_after(views.back().key, ask.prefix);
     }
     turn.out.answer(call, Ok{std::move(page)});
 }
@@ -260,14 +277,17 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
     const auto& all = store_.values().contested();
     const std::string start = std::max(ask.prefix, ask.after);
     ContestPage page;
+    page.last = ask.after;
     std::size_t bytes = 0;
     for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
         const auto& [key, type] = *each;
         if (!key.starts_with(ask.prefix)) break;
         if (key == ask.after || rules.is_strict(key)) continue;
         if (rules.conflict_rule(key).merge == Merge::latest) continue;
-        page.more = page.contests.size() == max || bytes > limits::page_bytes;
+        const bool is_full = page.contests.size() >= max || bytes > limits::page_bytes;
+        page.more = is_full && key != page.last;  // the cursor cannot point between types of a key
         if (page.more) break;
+        page.last = key;
         for (const crdt::View& view : read(key, turn)) {
             if (view.type != type || !view.conflicted) continue;
             page.contests.push_back(contest_of(view));
@@ -383,7 +403,7 @@ void StateService::tell_current(const Turn& turn) {
             record.entry = entry(view, turn);
             turn.out.stream(call, Ok{std::move(record)});
         }
-        if (!views.empty()) watcher.passed = views.back().key;
+        if (!views.empty()) watcher.passed = resume_after(views.back().key, watcher.prefix);
         watcher.at_end = views.size() < current_per_turn;
         if (!watcher.at_end || !store_.has_caught_up()) continue;
         watcher.caught_up = true;

@@ -61,32 +61,43 @@ std::string query_of(const std::vector<std::pair<std::string_view, std::string>>
     return query;
 }
 
+Result<std::optional<std::string>> next_cursor(const Value& page) {
+    if (!flag_at(page, "more")) return std::nullopt;
+    std::string cursor = text_at(page, "last");
+    // Nodes of earlier releases send no cursor with keys, conflicts and members.
+    const auto& items = list_at(page, "items");
+    for (const std::string_view field : {"key", "id"}) {
+        if (cursor.empty() && !items.empty()) cursor = text_at(items.back(), field);
+    }
+    if (!cursor.empty()) return cursor;
+    return failure(ErrorCode::failed, "answer_malformed",
+                   "the listing is incomplete: the node sent an empty page without a cursor",
+                   "upgrade the node, or list a longer prefix");
+}
+
 Result<Value::List> all_pages(const HttpClient& client,
                               const std::function<std::string(const std::string& after)>& target,
-                              const std::function<std::string(const Value& page)>& next) {
+                              const std::function<void(const Value& page)>& on_page) {
     Value::List all;
     std::string after;
     while (true) {
         const auto page = client.get(target(after));
         if (!page) return tl::unexpected(page.error());
+        if (on_page) on_page(*page);
         const auto& items = list_at(*page, "items");
         all.insert(all.end(), items.begin(), items.end());
-        const auto* more = at(*page, "more").as<bool>();
-        after = next(*page);
-        if (more == nullptr || !*more || after.empty()) return all;
+        const auto next = next_cursor(*page);
+        if (!next) return tl::unexpected(next.error());
+        const std::optional<std::string>& cursor = *next;
+        if (!cursor) return all;
+        after = *cursor;
     }
 }
 
 Result<Value::List> all_members(const HttpClient& client) {
-    return all_pages(
-        client,
-        [](const std::string& after) {
-            return "/v1/members" + query_of({{"after", after}});
-        },
-        [](const Value& page) {
-            const auto& items = list_at(page, "items");
-            return items.empty() ? "" : text_at(items.back(), "id");
-        });
+    return all_pages(client, [](const std::string& after) {
+        return "/v1/members" + query_of({{"after", after}});
+    });
 }
 
 Result<EntriesFound> entries_under(const HttpClient& client, const std::string& prefix,
@@ -102,8 +113,10 @@ Result<EntriesFound> entries_under(const HttpClient& client, const std::string& 
         if (!page) return tl::unexpected(page.error());
         const auto& items = list_at(*page, "items");
         found.items.insert(found.items.end(), items.begin(), items.end());
-        found.more = flag_at(*page, "more") && !items.empty();
-        if (found.more) after = text_at(items.back(), "key");
+        const auto next = next_cursor(*page);
+        if (!next) return tl::unexpected(next.error());
+        found.more = next->has_value();
+        after = next->value_or("");
     } while (found.more && found.items.size() < most);
     return found;
 }

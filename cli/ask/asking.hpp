@@ -40,10 +40,14 @@ namespace starling::cli {
 [[nodiscard]] std::string query_of(
     const std::vector<std::pair<std::string_view, std::string>>& parameters);
 
-// Every item of a listing in pages; `next` names where the page after this one begins.
+// The `after` of the request for the next page; nothing if this page is the last.
+// Error: answer_malformed, if the page announces another one and has no cursor.
+[[nodiscard]] Result<std::optional<std::string>> next_cursor(const Value& page);
+
+// Every item of a paged listing. `on_page`, if given, sees each page.
 [[nodiscard]] Result<Value::List> all_pages(
     const HttpClient& client, const std::function<std::string(const std::string& after)>& target,
-    const std::function<std::string(const Value& page)>& next);
+    const std::function<void(const Value& page)>& on_page = {});
 
 [[nodiscard]] Result<Value::List> all_members(const HttpClient& client);
 

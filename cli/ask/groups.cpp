@@ -59,13 +59,10 @@ Result<std::size_t> events_since(const HttpClient& client, const std::string& gr
         return failure(ErrorCode::not_found, "group_missing",
                        "there is no group " + printable(group), "starling group ls shows them");
     }
-    const auto events = all_pages(
-        client,
-        [&](const std::string& after) {
-            return "/v1/events/list" +
-                   query_of({{"type", text_at(*known, "type")}, {"from", from}, {"after", after}});
-        },
-        [](const Value& page) { return text_at(page, "last"); });
+    const auto events = all_pages(client, [&](const std::string& after) {
+        return "/v1/events/list" +
+               query_of({{"type", text_at(*known, "type")}, {"from", from}, {"after", after}});
+    });
     if (!events) return tl::unexpected(events.error());
     return events->size();
 }

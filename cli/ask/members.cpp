@@ -101,10 +101,7 @@ Result<Exit> show_agents(const Invocation& call, Terminal& terminal) {
         [](const std::string& after) {
             return "/v1/agents" + query_of({{"after", after}});
         },
-        [&](const Value& page) {
-            partial = partial || flag_at(page, "partial");
-            return text_at(page, "last");
-        });
+        [&](const Value& page) { partial = partial || flag_at(page, "partial"); });
     if (!agents) return tl::unexpected(agents.error());
     const auto members = all_members(*client);
     if (!members) return tl::unexpected(members.error());

@@ -1,3 +1,4 @@
+#include "cli/ask/asking.hpp"
 #include "cli/json.hpp"
 #include "cli/load/run.hpp"
 #include "cli/show/fields.hpp"
@@ -24,11 +25,12 @@ Result<void> for_entries(const HttpClient& client, const std::string& prefix, Ta
         const auto page = client.get(fmt::format("/v1/state?prefix={}&after={}",
                                                  percent_encoded(prefix), percent_encoded(after)));
         if (!page) return tl::unexpected(page.error());
-        const auto& items = list_at(*page, "items");
-        for (const Value& each : items) take(each);
-        const auto* more = at(*page, "more").as<bool>();
-        if (items.empty() || more == nullptr || !*more) return {};
-        after = text_at(items.back(), "key");
+        for (const Value& each : list_at(*page, "items")) take(each);
+        const auto next = next_cursor(*page);
+        if (!next) return tl::unexpected(next.error());
+        const std::optional<std::string>& cursor = *next;
+        if (!cursor) return {};
+        after = *cursor;
     }
 }
 

@@ -50,7 +50,7 @@ void gather(Node& node, const std::string& prefix, const std::string& after,
     node.list(prefix, after, contracts_page).then([=, &node](const Result<EntryPage>& page) {
         if (!page) return take(tl::unexpected(page.error()));
         for (const Entry& entry : page->entries) all->push_back(kept_contract(entry));
-        if (page->more) return gather(node, prefix, page->entries.back().key, all, take);
+        if (page->more) return gather(node, prefix, page->last, all, take);
         std::ranges::sort(*all, [](const KeptContract& one, const KeptContract& other) {
             return std::tie(one.name, one.version) < std::tie(other.name, other.version);
         });

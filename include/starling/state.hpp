@@ -151,11 +151,13 @@ struct STARLING_EXPORT Entry {
 
 struct STARLING_EXPORT EntryPage {
     std::vector<Entry> entries;  // in the order of their keys, then types
-    bool more = false;           // ask again with the last key
+    bool more = false;           // another page follows: pass `last` as `after`
 
     // Time since all neighbours last held the same state as this node.  Nothing: they never did, or
     // this node is not ready.
     std::optional<std::chrono::nanoseconds> as_of;
+
+    std::string last{};  // the cursor of a listing; empty in the response to get() and latest()
 };
 
 // One of the values that stand under a key at once.
@@ -178,7 +180,8 @@ struct Contest {
 
 struct STARLING_EXPORT ContestPage {
     std::vector<Contest> contests;  // in the order of their keys
-    bool more = false;              // ask again with the last key
+    bool more = false;              // another page follows: pass `last` as `after`
+    std::string last{};             // the cursor
 };
 
 // One change of a key, as its writer made it.

@@ -55,7 +55,8 @@ struct STARLING_EXPORT Status {
 // One page of a listing, in the order of ids.
 struct STARLING_EXPORT MemberPage {
     std::vector<Member> members;
-    bool more = false;  // ask again with the last id
+    bool more = false;   // another page follows: pass `last` as `after`
+    std::string last{};  // the cursor
 };
 
 struct Metric {

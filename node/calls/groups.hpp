@@ -20,6 +20,11 @@ STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead, 
 STARLING_DESCRIBE(RejectedEvent, group, reason, event)
 STARLING_DESCRIBE(RejectedPage, events, last, more)
 STARLING_DESCRIBE(GroupList, groups)
+
+inline void read_struct(Reader& in, GroupList& list) {
+    read_with_long_list<GroupInfo>(in, list);
+}
+
 STARLING_DESCRIBE(GroupsUnseen, groups)
 STARLING_DESCRIBE(GroupChanged, events)
 

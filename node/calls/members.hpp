@@ -12,6 +12,21 @@
 
 namespace starling {
 
+// Reads a struct whose list of `Item` is not paged, and so may be longer than limits::page_items.
+// The size of the response still bounds it.
+template <class Item, Described T>
+void read_with_long_list(Reader& in, T& whole) {
+    each_field(whole, [&]<class Field>(std::string_view /*name*/, Field& field) {
+        if constexpr (std::same_as<Field, std::vector<Item>>) {
+            Reader items = in.list(limits::codec_items);
+            field.clear();
+            while (items.remaining() > 0) read_field(items, field.emplace_back());
+        } else {
+            read_field(in, field);
+        }
+    });
+}
+
 constexpr MemberState last_of(MemberState) {
     return MemberState::absent;
 }
@@ -26,7 +41,7 @@ constexpr Phase last_of(Phase) {
 
 STARLING_DESCRIBE(Member, id, name, state, mode, addresses, boot, incarnation, accusers, voter,
                   self, last_heard, vacant)
-STARLING_DESCRIBE(MemberPage, members, more)
+STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 
 STARLING_DESCRIBE(AttachedAgent, agent, node, skills, session)

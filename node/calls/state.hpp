@@ -24,10 +24,16 @@ STARLING_DESCRIBE(Written, version, copies)
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
 STARLING_DESCRIBE(Entry, key, type, values, sum, version, node, agent, reason, trace, written_ms,
                   age, conflicted, acts, behind)
-STARLING_DESCRIBE(EntryPage, entries, more, as_of)
+
+// The values of an entry are all elements of a set.
+inline void read_struct(Reader& in, Entry& entry) {
+    read_with_long_list<Value>(in, entry);
+}
+
+STARLING_DESCRIBE(EntryPage, entries, more, as_of, last)
 STARLING_DESCRIBE(Rival, value, version, node, agent, reason, written_ms)
 STARLING_DESCRIBE(Contest, key, type, values)
-STARLING_DESCRIBE(ContestPage, contests, more)
+STARLING_DESCRIBE(ContestPage, contests, more, last)
 STARLING_DESCRIBE(StateChange, phase, entry, removed, remote, lost, staleness)
 STARLING_DESCRIBE(PastChange, action, type, value, amount, version, node, agent, reason, trace,
                   written_ms, age, value_gone, act)

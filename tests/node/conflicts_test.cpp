@@ -174,5 +174,20 @@ TEST_CASE("a shared prefix takes writes of its owner, whom no former one outdoes
     CHECK_FALSE(mesh.write(0, "ann", WriteStep::set(key, "later")));
 }
 
+TEST_CASE("a listing continues after a key whose two types fill the page", "[node][conflicts]") {
+    Mesh mesh;
+    mesh.at_once(WriteStep::set(key, "text"), WriteStep::add(key, 1));
+    REQUIRE(mesh.write(0, "ann", WriteStep::set("note/b", 1)));
+    mesh.run(10ms);
+    const auto first = mesh.ask<EntryPage>(2, ListAsk{"note/", "", 1});
+    REQUIRE(first);
+    CHECK(first->entries.size() == 2);
+    CHECK(first->more);
+    const auto second = mesh.ask<EntryPage>(2, ListAsk{"note/", first->last, 1});
+    REQUIRE(second);
+    CHECK(second->entries.at(0).key == "note/b");
+    CHECK_FALSE(second->more);
+}
+
 }  // namespace
 }  // namespace starling::node::conflicts_test
