@@ -20,10 +20,25 @@ std::size_t width(std::string_view text) {
 }
 
 std::string name_in(const Value& item) {
+    // The events of a watch wrap the thing that they are about.
+    for (const char* field : {"entry", "member"}) {
+        if (at(item, field).as<Value::Map>() != nullptr) return name_in(at(item, field));
+    }
     for (const char* field : {"name", "id", "key"}) {
         if (std::string name = text_at(item, field); !name.empty()) return name;
     }
     return {};
+}
+
+// Never empty, so that `-o name` prints a line for every item of a listing.
+std::string listed_name(const Value& item) {
+    const std::string dead_event = text_at(at(item, "event"), "id");
+    if (!dead_event.empty()) return text_at(item, "group") + '/' + dead_event;
+    if (std::string name = name_in(item); !name.empty()) return name;
+    for (const char* field : {"contract", "group", "field", "version", "agent"}) {
+        if (std::string name = text_at(item, field); !name.empty()) return name;
+    }
+    return "-";
 }
 
 }  // namespace
@@ -45,12 +60,14 @@ void Terminal::result(Value::Map document, const std::function<std::string()>& t
     const Value::List* list = items == document.end() ? nullptr : items->second.as<Value::List>();
     if (format_ == Format::text) return line(out_, text());
     if (format_ == Format::name && list == nullptr) return line(out_, name_in(document));
-    if (format_ == Format::name) {
-        for (const Value& each : *list) line(out_, name_in(each));
-        return;
-    }
-    if (format_ == Format::jsonl && list != nullptr) {
-        for (const Value& each : *list) line(out_, json_text(each));
+    if (format_ != Format::json && list != nullptr) {
+        const auto print = [this](const Value& each) {
+            line(out_, format_ == Format::name ? listed_name(each) : json_text(each));
+        };
+        std::ranges::for_each(*list, print);
+        // `dead ls` lists dead events beside its items, which are tasks.
+        const auto* events = document["events"].as<Value::List>();
+        if (events != nullptr) std::ranges::for_each(*events, print);
         return;
     }
     document["apiVersion"] = std::string(api_version);

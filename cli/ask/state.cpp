@@ -193,7 +193,13 @@ Result<Exit> history(const Invocation& call, Terminal& terminal) {
     } while (flag_at(Value(whole), "more") && items.size() < *most);
     std::ranges::reverse(items);
     whole["items"] = std::move(items);
-    return print_named(*client, Value(std::move(whole)), terminal, history_text);
+    const Value document = std::move(whole);
+    auto exit = print_named(*client, document, terminal, history_text);
+    const bool only_items = terminal.format() == Format::jsonl || terminal.format() == Format::name;
+    if (only_items && flag_at(document, "more")) {
+        terminal.note("older changes are not shown: raise --max");
+    }
+    return exit;
 }
 
 Result<Exit> watch(const Invocation& call, Terminal& terminal) {

@@ -83,12 +83,12 @@ Result<Exit> ended(const HttpClient& client, const Value& task, ValueForm form,
         return failure(ErrorCode::failed, "dead_lettered",
                        fmt::format("task {} was given up: {}", text_at(task, "id"),
                                    printable(text_at(task, "why"))),
-                       "starling dead requeue " + text_at(task, "id"));
+                       "starling dead requeue " + text_at(task, "id"), Changed::yes);
     }
     if (state == "cancelled") {
         return failure(ErrorCode::failed, "task_cancelled",
                        fmt::format("task {} was cancelled", text_at(task, "id")),
-                       "starling task show " + text_at(task, "id"));
+                       "starling task show " + text_at(task, "id"), Changed::yes);
     }
     print_value(map_of(task), at(task, "result"), form, terminal);
     if (terminal.format() == Format::text && form != ValueForm::raw) {
@@ -130,10 +130,7 @@ Result<Value::List> all_tasks(const Invocation& call, const HttpClient& client,
         [&](const std::string& after) {
             return path + query_of({{"state", call.text("state")}, {"after", after}});
         },
-        [&](const Value& page) {
-            partial = partial || flag_at(page, "partial");
-            return text_at(page, "last");
-        });
+        [&](const Value& page) { partial = partial || flag_at(page, "partial"); });
 }
 
 std::uint64_t now_ms() {
@@ -142,12 +139,9 @@ std::uint64_t now_ms() {
 }
 
 Result<Value::List> all_dead_events(const HttpClient& client) {
-    return all_pages(
-        client,
-        [](const std::string& after) {
-            return "/v1/dead-events" + query_of({{"after", after}});
-        },
-        [](const Value& page) { return text_at(page, "last"); });
+    return all_pages(client, [](const std::string& after) {
+        return "/v1/dead-events" + query_of({{"after", after}});
+    });
 }
 
 // Tasks, and below them the events that groups rejected.
@@ -191,6 +185,12 @@ Result<std::string> task_named(const Invocation& call, const HttpClient& client,
                                const std::string& path) {
     constexpr std::size_t digits = 32;
     const std::string& word = call.words[0];
+    if (const std::size_t slash = word.find('/'); path == dead_path && slash != std::string::npos) {
+        return failure(ErrorCode::invalid, "task_malformed",
+                       printable(word) + " names a dead event, and this command takes a task id",
+                       "requeue the dead events of the group: starling dead requeue --all " +
+                           shell_word(printable(word.substr(0, slash))));
+    }
     const bool is_beginning =
         word.size() < digits && word.find_first_not_of("0123456789abcdef") == std::string::npos;
     if (!is_beginning) return word;
@@ -344,7 +344,8 @@ const std::vector<Command> task_table{
      .usage = "ID",
      .options = {{"all", "", "ID is a consumer group: all events that it rejected"}},
      .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse --all"},
-     .notes = "All of them: starling dead ls -o name | xargs -n1 starling dead requeue",
+     .notes = "To requeue all tasks: starling dead ls -o name | grep -v / | xargs -n1 starling "
+              "dead requeue. Dead events are listed as GROUP/ID; requeue them with --all.",
      .run = dead_requeue},
     {.name = "dead drop",
      .group = "work",
