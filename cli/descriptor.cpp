@@ -15,7 +15,9 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <optional>
+#include <sstream>
 #include <system_error>
 
 namespace starling::cli {
@@ -106,6 +108,54 @@ std::uint16_t port_of(const Loopback& where) {
     return ntohs(where.address.ss_family == AF_INET ? v4->sin_port : v6->sin6_port);
 }
 
+constexpr int table_reads_max = 3;  // a read can miss a row while other sockets come and go
+
+// One end of a connection as each table spells it: 32-bit words in host order, then the port.
+struct TableAddress {
+    std::string v4;  // empty for an IPv6 address
+    std::string v6;  // an IPv4 address is mapped, as for a client with a dual-stack socket
+};
+
+TableAddress table_address(const sockaddr_storage& address) {
+    std::array<std::uint32_t, 4> words{0, 0, htonl(0xffff), 0};
+    std::uint16_t port = 0;
+    TableAddress spelled;
+    if (address.ss_family == AF_INET) {
+        const auto* v4 = reinterpret_cast<const sockaddr_in*>(&address);
+        words[3] = v4->sin_addr.s_addr;
+        port = ntohs(v4->sin_port);
+        spelled.v4 = fmt::format("{:08X}:{:04X}", words[3], port);
+    } else {
+        const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&address);
+        std::memcpy(words.data(), &v6->sin6_addr, sizeof words);
+        port = ntohs(v6->sin6_port);
+    }
+    spelled.v6 = fmt::format("{:08X}{:08X}{:08X}{:08X}:{:04X}", words[0], words[1], words[2],
+                             words[3], port);
+    return spelled;
+}
+
+// Columns: slot, local address, remote address, state, queues, timer, retransmits, uid, timeout,
+// inode.
+std::optional<std::uint32_t> owner_in(const char* path, const std::string& local,
+                                      const std::string& remote) {
+    if (local.empty()) return std::nullopt;
+    const std::string ends = fmt::format(": {} {} ", local, remote);
+    std::ifstream table(path);
+    for (std::string row; std::getline(table, row);) {
+        const std::size_t found = row.find(ends);
+        if (found == std::string::npos) continue;
+        std::istringstream columns(row.substr(found + ends.size()));
+        std::string skipped;
+        std::uint32_t user = 0;
+        std::uint64_t inode = 0;
+        columns >> skipped >> skipped >> skipped >> skipped >> user >> skipped >> inode;
+        // A socket that its process has closed has no inode, and is listed as root's.
+        if (columns && inode != 0) return user;
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 Descriptor::~Descriptor() {
@@ -181,6 +231,26 @@ Result<LoopbackListener> listen_loopback(const std::string& address) {
     }
     ::getsockname(fd.get(), raw, &where->size);
     return LoopbackListener{std::move(fd), fmt::format("{}:{}", host, port_of(*where))};
+}
+
+// TCP has no SO_PEERCRED, so the peer is looked up in the socket tables of the kernel.
+std::optional<std::uint32_t> loopback_peer_user(int socket) {
+    sockaddr_storage own{};
+    sockaddr_storage peer{};
+    socklen_t own_size = sizeof own;
+    socklen_t peer_size = sizeof peer;
+    if (::getsockname(socket, reinterpret_cast<sockaddr*>(&own), &own_size) != 0 ||
+        ::getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &peer_size) != 0 ||
+        (own.ss_family != AF_INET && own.ss_family != AF_INET6)) {
+        return std::nullopt;
+    }
+    const TableAddress server = table_address(own);
+    const TableAddress client = table_address(peer);
+    for (int read = 0; read < table_reads_max; ++read) {
+        if (const auto user = owner_in("/proc/net/tcp", client.v4, server.v4)) return user;
+        if (const auto user = owner_in("/proc/net/tcp6", client.v6, server.v6)) return user;
+    }
+    return std::nullopt;
 }
 
 Result<Descriptor> connect_unix(const std::string& path) {

@@ -74,6 +74,10 @@ struct LoopbackListener {
 // address_not_local: others could reach it; bad_address, address_in_use: nothing changed.
 [[nodiscard]] Result<LoopbackListener> listen_loopback(const std::string& address);
 
+// The user id that owns the other end of a loopback TCP connection. Nothing if the peer has closed
+// its socket or /proc/net/tcp cannot be read: callers must treat that as another user.
+[[nodiscard]] std::optional<std::uint32_t> loopback_peer_user(int socket);
+
 // node_unreachable names the path and the cause.  The socket is non-blocking.
 [[nodiscard]] Result<Descriptor> connect_unix(const std::string& path);
 

@@ -102,6 +102,11 @@ bool Exchange::is_open() const {
     return server_->client(connection_, request_) != nullptr;
 }
 
+std::optional<std::uint32_t> Exchange::peer_user() const {
+    const auto* client = server_->client(connection_, request_);
+    return client == nullptr ? std::nullopt : loopback_peer_user(client->fd.get());
+}
+
 void Exchange::later(std::chrono::milliseconds delay, std::function<void()> then) const {
     server_->due_.emplace(HttpServer::Clock::now() + delay, std::move(then));
 }

@@ -86,6 +86,9 @@ public:
 
     [[nodiscard]] bool is_open() const;
 
+    // The Unix user id of a client on a loopback port; nothing if it cannot be determined.
+    [[nodiscard]] std::optional<std::uint32_t> peer_user() const;
+
     // Calls this once, in the server's thread, when the delay has passed; whether the client is
     // still there or not.  What is due after the server's end is dropped.
     void later(std::chrono::milliseconds delay, std::function<void()> then) const;

@@ -4,15 +4,19 @@
 #include "cli/mcp/protocol.hpp"
 #include "cli/mcp/random_name.hpp"
 #include "cli/mcp/serve.hpp"
+#include "cli/places.hpp"
+#include "cli/serve/port.hpp"
 #include "cli/signals.hpp"
 #include "cli/words.hpp"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <csignal>
 #include <deque>
+#include <filesystem>
 #include <utility>
 
 namespace starling::cli {
@@ -25,6 +29,7 @@ constexpr std::size_t sessions_max = 1024;
 constexpr unsigned no_content = 204;
 constexpr unsigned accepted = 202;
 constexpr unsigned bad_request = 400;
+constexpr unsigned unauthorized = 401;
 constexpr unsigned forbidden = 403;
 constexpr unsigned nothing_there = 404;
 constexpr unsigned not_allowed = 405;
@@ -43,6 +48,15 @@ HttpResponse response_of(unsigned status, const Value::Map& document) {
 HttpResponse web_refusal(unsigned status, const std::string& why,
                          RpcCode code = RpcCode::invalid_request, const Value& id = {}) {
     return response_of(status, rpc_error(id, code, why));
+}
+
+HttpResponse token_required() {
+    HttpResponse response = web_refusal(
+        unauthorized,
+        "missing or wrong token: a client that does not run as the server's Unix user must send "
+        "Authorization: Bearer TOKEN; the server prints the path of the token file when it starts");
+    response.headers.emplace_back("WWW-Authenticate", "Bearer");
+    return response;
 }
 
 // Whether HOST or HOST:PORT is a name of this machine that no server of names can point elsewhere.
@@ -111,9 +125,17 @@ private:
 class WebServer {
 public:
     explicit WebServer(const McpOptions& options)
-        : agent_(options.agent), calls_(options.find, options.patience) {}
+        : agent_(options.agent),
+          allow_policy_(options.allow_policy),
+          calls_(options.find, options.patience) {}
+
+    // Until this is called, only the owner's clients are served.
+    void accept_token(std::string token) { token_ = std::move(token); }
 
     void handle(const HttpRequest& request, const Exchange& exchange) {
+        const bool is_authorized =
+            has_bearer_token(request, token_) || exchange.peer_user() == ::geteuid();
+        if (!is_authorized) return exchange.reply(token_required());
         if (const auto refused = unfit(request)) return exchange.reply(*refused);
         if (request.method == "DELETE") {
             const bool ended = sessions_.end(header(request, "mcp-session-id"));
@@ -155,7 +177,7 @@ private:
         const std::string session =
             !stateless && message.method == "initialize" ? sessions_.begin(client) : "";
         const std::uint64_t call = server_.take(
-            message, {agent_.empty() ? client : agent_},
+            message, {agent_.empty() ? client : agent_, {}, allow_policy_},
             [exchange, session, stateless](const Value::Map& response) {
                 const auto code = error_code_of(response);
                 const bool unknown = code == static_cast<std::int64_t>(RpcCode::method_unknown);
@@ -245,13 +267,25 @@ private:
     }
 
     std::string agent_;
+    bool allow_policy_;
+    std::string token_;
     Sessions sessions_;
     NodeCalls calls_;
     McpServer server_{calls_};
     std::vector<std::pair<Exchange, std::uint64_t>> under_way_;
 };
 
+// Reads the token, or creates it on first use.
+Result<std::string> token_in(const std::string& file) {
+    const std::string directory = std::filesystem::path(file).parent_path();
+    return make_private_directories(directory).and_then([&] { return port_token(directory); });
+}
+
 }  // namespace
+
+Result<std::string> mcp_token_file() {
+    return state_dir("mcp").map([](const std::string& directory) { return token_path(directory); });
+}
 
 Result<Exit> serve_http(const McpOptions& options, const std::string& address, Terminal& terminal) {
     const auto signals = Signals::block({SIGINT, SIGTERM});
@@ -263,7 +297,14 @@ Result<Exit> serve_http(const McpOptions& options, const std::string& address, T
     bool stopping = false;
     server->watch(signals->fd(), [&] { stopping = stopping || signals->take().has_value(); });
     const std::string url = fmt::format("http://{}{}", server->path(), mcp_path);
-    terminal.result({{"url", url}}, [&] { return "tools for models at " + url; });
+    const auto file = mcp_token_file();
+    const auto token = file.and_then(token_in);
+    if (token) web.accept_token(*token);
+    terminal.result({{"url", url}, {"token_file", token ? Value(*file) : Value()}},
+                    [&] { return "tools for models at " + url; });
+    terminal.note(token ? "clients of other Unix users must send the bearer token in " + *file
+                        : "clients of other Unix users are refused, because there is no token: " +
+                              token.error().message);
     while (!stopping) web.turn(*server);
     return Exit::ok;
 }

@@ -15,7 +15,8 @@ namespace starling::cli {
 namespace {
 
 Result<Exit> serve_models(const Invocation& call, Terminal& terminal) {
-    const McpOptions options{call.text("as"), [&call] { return node_socket(call); }, call.timeout};
+    const McpOptions options{call.text("as"), [&call] { return node_socket(call); }, call.timeout,
+                             call.has("allow-policy")};
     if (call.has("http")) return serve_http(options, call.text("http"), terminal);
     return serve_stdio(options, terminal);
 }
@@ -35,6 +36,39 @@ constexpr auto clients = std::to_array<Client>({
     {"cursor", "mcpServers", ".cursor/mcp.json in your project, or ~/.cursor/mcp.json"},
 });
 
+// The arguments that start the server with the options of this call.
+std::vector<std::string> server_arguments(const Invocation& call) {
+    std::vector<std::string> arguments{"mcp"};
+    for (const std::string_view option : {"http", "as", "node"}) {
+        if (!call.has(option)) continue;
+        arguments.push_back("--" + std::string(option));
+        arguments.push_back(call.text(option));
+    }
+    if (call.has("allow-policy")) arguments.emplace_back("--allow-policy");
+    return arguments;
+}
+
+// How the client reaches a server that runs with --http.
+Result<Value::Map> http_entry(const std::string& address) {
+    const auto port = parse_number(address.substr(address.rfind(':') + 1));
+    if (address.find(':') == std::string::npos || !port || *port == 0 || *port > UINT16_MAX) {
+        return failure(ErrorCode::invalid, "bad_address",
+                       "--http: expected HOST:PORT with a fixed port, got " + printable(address),
+                       "--http 127.0.0.1:7900");
+    }
+    return Value::Map{{"type", "http"}, {"url", "http://" + address + "/mcp"}};
+}
+
+void explain_http(const Invocation& call, Terminal& terminal) {
+    std::string command = "start the server with: starling";
+    for (const std::string& word : server_arguments(call)) command += ' ' + shell_word(word);
+    terminal.note(command);
+    terminal.note(
+        "a client that runs as another Unix user than the server also needs \"headers\": "
+        "{\"Authorization\": \"Bearer TOKEN\"}, with the token that the server writes to " +
+        mcp_token_file().value_or("starling/mcp/http.token in its state directory"));
+}
+
 // How the client starts this program.
 Result<Value::Map> entry_for(const Client& client, const Invocation& call) {
     std::error_code cause;
@@ -42,12 +76,8 @@ Result<Value::Map> entry_for(const Client& client, const Invocation& call) {
     if (cause) {
         return failure(ErrorCode::failed, "file_unreadable", "/proc/self/exe: " + cause.message());
     }
-    Value::List arguments{"mcp"};
-    for (const std::string_view option : {"as", "node"}) {
-        if (!call.has(option)) continue;
-        arguments.emplace_back("--" + std::string(option));
-        arguments.emplace_back(call.text(option));
-    }
+    const std::vector<std::string> words = server_arguments(call);
+    Value::List arguments(words.begin(), words.end());
     Value::Map entry{{"command", program.string()}, {"args", std::move(arguments)}};
     if (client.is_typed) entry["type"] = "stdio";
     // Editors hand on few variables; this one says where `starling dev` keeps its sockets.
@@ -63,35 +93,45 @@ Result<Exit> print_config(const Invocation& call, Terminal& terminal) {
                        "there is no configuration for " + printable(call.words[0]),
                        "starling mcp config claude, vscode or cursor");
     }
-    const auto entry = entry_for(*client, call);
+    const auto entry = call.has("http") ? http_entry(call.text("http")) : entry_for(*client, call);
     if (!entry) return tl::unexpected(entry.error());
     const Value config =
         Value::Map{{std::string(client->list), Value::Map{{"starling", Value(*entry)}}}};
     terminal.note("paste this into " + std::string(client->file));
+    if (call.has("http")) explain_http(call, terminal);
     terminal.result({{"config", config}, {"file", std::string(client->file)}},
                     [&] { return json_pages(config); });
     return Exit::ok;
 }
 
 constexpr Option agent_option{"as", "NAME", "who acts (default what the client calls itself)"};
+constexpr Option policy_option{"allow-policy", "", "let the model write the policy and contracts"};
 
 const std::vector<Command> mcp_table{
     {.name = "mcp",
      .group = "models",
      .summary = "tools for a model: a server of the Model Context Protocol",
      .options = {agent_option,
+                 policy_option,
                  {"http", "HOST:PORT",
                   "serve http://HOST:PORT/mcp, for programs of this machine, not standard input"}},
      .examples = {"starling mcp --as sales", "starling mcp --http 127.0.0.1:7900"},
      .notes = "Editors and agents start it themselves: starling mcp config prints what they need. "
-              "It finds the node at each call, so the node may start later, or again.",
+              "It finds the node at each call, so the node may start later, or again. "
+              "With --http, clients of the same Unix user need no token; all others must send "
+              "Authorization: Bearer TOKEN, with the token in STATE/starling/mcp/http.token.",
      .run = serve_models},
     {.name = "mcp config",
      .group = "models",
      .summary = "what to paste into an editor so that its model has the tools",
      .usage = "claude|vscode|cursor",
-     .options = {agent_option},
-     .examples = {"starling mcp config claude --as ann", "starling mcp config vscode --node dev-2"},
+     .options = {agent_option,
+                 policy_option,
+                 {"http", "HOST:PORT", "connect to a server that runs with this --http"}},
+     .examples = {"starling mcp config claude --as ann", "starling mcp config vscode --node dev-2",
+                  "starling mcp config cursor --http 127.0.0.1:7900"},
+     .notes = "A server that the editor starts needs no token. With --http, a client that runs as "
+              "another Unix user than the server needs the server's token.",
      .run = print_config},
 };
 

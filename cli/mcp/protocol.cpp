@@ -249,9 +249,10 @@ std::uint64_t McpServer::call_tool(const McpMessage& request, const McpAgent& ag
         reply(rpc_error(request.id, RpcCode::invalid_params, "the name of a tool is missing"));
         return 0;
     }
-    const Value body = Value::Map{{"arguments", at(request.params, "arguments")},
-                                  {"agent", agent.name},
-                                  {"session", agent.session}};
+    Value::Map body{{"arguments", at(request.params, "arguments")},
+                    {"agent", agent.name},
+                    {"session", agent.session}};
+    if (agent.allow_policy) body["allow_policy"] = true;  // earlier nodes reject the field
     return node_->post(
         "/v1/tools/" + percent_encoded(name), body, [request, reply](const Result<Value>& answer) {
             reply(response_to(request,

@@ -76,7 +76,8 @@ struct McpMessage {
 // The model, as the node lists it.
 struct McpAgent {
     std::string name{};
-    std::string session{};  // empty: it is not attached
+    std::string session{};      // empty: it is not attached
+    bool allow_policy = false;  // it may write the policy and contracts
 };
 
 class McpServer {

@@ -78,6 +78,7 @@ public:
     StdioServer(const McpOptions& options, Terminal& terminal)
         : terminal_(terminal),
           agent_(options.agent),
+          allow_policy_(options.allow_policy),
           calls_(options.find, options.patience),
           presence_(options.find) {}
 
@@ -119,8 +120,8 @@ private:
         const std::string& agent = agent_.empty() ? client_ : agent_;
         presence_.as(agent);
         const std::string id = json_text(message.id);
-        const std::uint64_t call =
-            server_.take(message, {agent, presence_.session()}, [this, id](auto response) {
+        const std::uint64_t call = server_.take(
+            message, {agent, presence_.session(), allow_policy_}, [this, id](auto response) {
                 under_way_.erase(id);
                 say(response);
             });
@@ -136,6 +137,7 @@ private:
 
     Terminal& terminal_;
     std::string agent_;
+    bool allow_policy_;
     std::string client_;  // what it calls itself
     NodeCalls calls_;
     Presence presence_;

@@ -3,6 +3,8 @@
 #include "cli/mcp/random_name.hpp"
 #include "cli/places.hpp"
 
+#include <strings.h>
+
 #include <filesystem>
 #include <string_view>
 
@@ -22,8 +24,12 @@ bool is_equal(std::string_view said, std::string_view token) {
 
 }  // namespace
 
+std::string token_path(const std::string& directory) {
+    return directory + "/http.token";
+}
+
 Result<std::string> port_token(const std::string& directory) {
-    const std::string path = directory + "/http.token";
+    const std::string path = token_path(directory);
     std::error_code ignored;
     if (!std::filesystem::exists(path, ignored)) {
         const auto written = write_text(path, random_name() + random_name() + "\n");
@@ -37,16 +43,22 @@ Result<std::string> port_token(const std::string& directory) {
                    "remove it: the next start makes another");
 }
 
+bool has_bearer_token(const HttpRequest& request, const std::string& token) {
+    constexpr std::string_view scheme = "bearer ";
+    const auto found = request.headers.find("authorization");
+    if (token.empty() || found == request.headers.end()) return false;
+    const std::string& header = found->second;
+    if (::strncasecmp(header.c_str(), scheme.data(), scheme.size()) != 0) return false;
+    const std::size_t start = header.find_first_not_of(' ', scheme.size());
+    return start != std::string::npos && is_equal(std::string_view(header).substr(start), token);
+}
+
 std::optional<Error> refusal_on_port(const HttpRequest& request, const std::string& token) {
     if (request.from_web_page) {
         return Error{ErrorCode::invalid, "origin_refused",
                      "a request of a web page (it has an Origin header)", "", Changed::no};
     }
-    constexpr std::string_view scheme = "Bearer ";
-    const auto said = request.headers.find("authorization");
-    const bool has_token = said != request.headers.end() && said->second.starts_with(scheme) &&
-                           is_equal(std::string_view(said->second).substr(scheme.size()), token);
-    if (has_token) return std::nullopt;
+    if (has_bearer_token(request, token)) return std::nullopt;
     return Error{ErrorCode::invalid, "token_refused",
                  "the header Authorization has not the token of this node",
                  "send Authorization: Bearer, and the text in http.token of its data directory",

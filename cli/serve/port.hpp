@@ -19,8 +19,13 @@
 
 namespace starling::cli {
 
+[[nodiscard]] std::string token_path(const std::string& directory);
+
 // That of this data directory, made when it is missing.  Errors of reading and writing a file.
 [[nodiscard]] Result<std::string> port_token(const std::string& directory);
+
+// Whether the request has `Authorization: Bearer TOKEN`. An empty token matches no request.
+[[nodiscard]] bool has_bearer_token(const HttpRequest& request, const std::string& token);
 
 // Why a request on the port is not heard: origin_refused, token_refused.
 [[nodiscard]] std::optional<Error> refusal_on_port(const HttpRequest& request,

@@ -14,8 +14,12 @@ void list_tools(const Served&, const HttpRequest&, const Exchange& exchange) {
 
 void use_tool(const Served& served, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const ToolRequest asked{path_rest(request, tools_path), in.value("arguments"), in.text("agent"),
-                            in.text("trace"), in.text("session")};
+    const ToolRequest asked{path_rest(request, tools_path),
+                            in.value("arguments"),
+                            in.text("agent"),
+                            in.text("trace"),
+                            in.text("session"),
+                            in.flag("allow_policy")};
     if (const auto error = in.error()) return exchange.fail(*error);
     call_tool(served, asked, exchange);
 }
@@ -29,7 +33,8 @@ const std::vector<Route> tool_route_table{
      {{"arguments", "a map, as the tool's schema says", Field::value},
       {"agent", "who acts"},
       {"trace", "W3C trace id"},
-      {"session", "that of its /v1/session, if it has one"}},
+      {"session", "that of its /v1/session, if it has one"},
+      {"allow_policy", "let the call write the policy and contracts (default false)", Field::flag}},
      Answer::late},
 };
 

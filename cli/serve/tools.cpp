@@ -58,9 +58,18 @@ std::string_view kind_name(Field::Kind kind) {
     return "";
 }
 
-Value::Map schema_of(const Field& field) {
-    Value::Map schema{{"description", std::string(field.help)}};
-    if (field.kind != Field::value) schema["type"] = std::string(kind_name(field.kind));
+std::string_view type_name(const Tool& tool, const Field& field) {
+    return field.name == tool.object_field ? "object" : kind_name(field.kind);
+}
+
+// Every argument names its types: clients send an argument without one as a string.
+Value::Map schema_of(const Tool& tool, const Field& field) {
+    Value::Map schema{{"description", std::string(field.help)},
+                      {"type", std::string(type_name(tool, field))}};
+    if (field.kind == Field::value && field.name != tool.object_field) {
+        schema["type"] = Value::List{"object", "array", "string", "number", "boolean", "null"};
+        schema["items"] = Value::Map{};  // some providers reject an array type without it
+    }
     if (field.kind == Field::texts) schema["items"] = Value::Map{{"type", "string"}};
     if (field.kind == Field::maps) schema["items"] = Value::Map{{"type", "object"}};
     return schema;
@@ -70,7 +79,7 @@ Value::Map tool_document(const Tool& tool) {
     Value::Map properties;
     Value::List required;
     for (const Field& field : tool.fields) {
-        properties.emplace(field.name, schema_of(field));
+        properties.emplace(field.name, schema_of(tool, field));
         if (field.need == Field::required) required.emplace_back(std::string(field.name));
     }
     Value::Map schema{{"type", "object"}, {"properties", std::move(properties)}};
@@ -86,7 +95,7 @@ std::string tool_usage(const Tool& tool) {
     std::string usage;
     for (const Field& field : tool.fields) {
         usage += fmt::format("{}{} ({}{}): {}", usage.empty() ? " takes " : "; ", field.name,
-                             kind_name(field.kind),
+                             type_name(tool, field),
                              field.need == Field::required ? ", required" : "", field.help);
     }
     return std::string(tool.name) + (usage.empty() ? " takes no arguments" : usage);
@@ -98,6 +107,9 @@ bool is_about_arguments(const Error& error) {
 
 std::string next_step(const Tool& tool, const Error& error) {
     if (is_about_arguments(error)) return tool_usage(tool);
+    if (tool.name == "act_end" && error.name == "conflict") {
+        return "nothing was written; act_begin shows the record as it is now, then decide again";
+    }
     const auto* step = std::ranges::find(next_steps, error.name, &Step::error);
     if (step != next_steps.end()) return std::string(step->next);
     return error.hint;
@@ -109,6 +121,54 @@ std::string names_of_tools() {
     return names;
 }
 
+// Refuses a change of a name that belongs to Starling (I4).
+std::optional<Error> reserved_target(const Tool& tool, const ToolRequest& request) {
+    if (tool.target_field.empty()) return std::nullopt;
+    const std::string name = text_at(request.arguments, tool.target_field);
+    const bool is_key = tool.target_field == "key";
+    const bool is_act_lease = !is_key && name.starts_with("act/starling/");
+    if (!name.starts_with("starling/") && !is_act_lease) return std::nullopt;
+    const bool is_policy =
+        is_key && (name == "starling/policy" || name.starts_with("starling/contract/"));
+    if (is_policy && request.allow_policy) return std::nullopt;
+    return Error{ErrorCode::conflict, "not_owner",
+                 fmt::format("{} cannot change {}: names under starling/ are reserved", tool.name,
+                             printable(name)),
+                 is_policy ? "ask a person to change it, or to allow it with starling mcp "
+                             "--allow-policy (Python: call_tool(block, allow_policy=True))"
+                           : "use a name outside starling/",
+                 Changed::no};
+}
+
+// Decodes an object that arrived as a string, and rejects anything else that is not an object.
+Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
+    const auto* map = given.as<Value::Map>();
+    if (map == nullptr && !given.is_null()) {
+        return failure(ErrorCode::invalid, "query_malformed",
+                       "the arguments must be a JSON object");
+    }
+    Value::Map arguments = map == nullptr ? Value::Map{} : *map;
+    const auto found = arguments.find(tool.object_field);
+    if (tool.object_field.empty() || found == arguments.end()) return arguments;
+    Value& value = found->second;
+    if (auto decoded = json_in_string(value)) value = std::move(*decoded);
+    if (value.is_null() || value.as<Value::Map>() != nullptr) return arguments;
+    return failure(ErrorCode::invalid, "query_malformed",
+                   fmt::format("{} must be a JSON object, not {}", tool.object_field,
+                               shortened(json_text(value), shown_value_bytes)));
+}
+
+// Where any JSON is allowed a string stays a string, but the model may not have meant that.
+std::string note_on_strings(const Tool& tool, const Value::Map& arguments) {
+    for (const Field& field : tool.fields) {
+        const auto found = arguments.find(field.name);
+        if (field.kind != Field::value || found == arguments.end()) continue;
+        if (!json_in_string(found->second)) continue;
+        return fmt::format("the {} is a text with JSON in it; readers see a string", field.name);
+    }
+    return {};
+}
+
 Value::Map text_document(Value::Map document, bool is_error) {
     return {{"text", json_text(std::move(document))}, {"is_error", is_error}};
 }
@@ -116,6 +176,7 @@ Value::Map text_document(Value::Map document, bool is_error) {
 }  // namespace
 
 void ToolAnswer::give(Value::Map document) const {
+    if (!note_.empty()) document["note"] = note_;
     exchange_.reply(Value(text_document(std::move(document), false)));
 }
 
@@ -148,15 +209,15 @@ void call_tool(const Served& served, const ToolRequest& request, const Exchange&
                                     "there is no tool " + printable(request.tool), "", Changed::no},
                                    "the tools are " + names_of_tools())));
     }
-    const ToolAnswer answer(*tool, exchange);
-    const auto* map = request.arguments.as<Value::Map>();
-    if (map == nullptr && !request.arguments.is_null()) {
-        return answer.refuse({ErrorCode::invalid, "query_malformed",
-                              "the arguments must be a JSON object", "", Changed::no});
+    if (const auto error = reserved_target(*tool, request)) {
+        return exchange.reply(Value(refusal_document(*error, error->hint)));
     }
-    ToolCall call{
-        *served.node,  served.taken,  served.acts,     Fields(map == nullptr ? Value::Map{} : *map),
-        request.agent, request.trace, request.session, answer};
+    ToolAnswer answer(*tool, exchange);
+    auto arguments = arguments_for(*tool, request.arguments);
+    if (!arguments) return answer.refuse(arguments.error());
+    answer.set_note(note_on_strings(*tool, *arguments));
+    ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
+                  request.agent, request.trace, request.session, answer};
     tool->handler(call);
 }
 
@@ -167,6 +228,17 @@ Value::Map refusal_document(const Error& error, const std::string& next, Value::
     if (!step.empty()) document["next"] = step;
     if (error.changed != Changed::no) document["changed"] = std::string(name_of(error.changed));
     return text_document(std::move(document), true);
+}
+
+std::optional<Value> json_in_string(const Value& value) {
+    const auto* text = value.as<std::string>();
+    if (text == nullptr) return std::nullopt;
+    const std::size_t first = text->find_first_not_of(" \t\r\n");
+    if (first == std::string::npos || ((*text)[first] != '{' && (*text)[first] != '[')) {
+        return std::nullopt;
+    }
+    auto decoded = json_value(*text);
+    return decoded ? std::optional(std::move(*decoded)) : std::nullopt;
 }
 
 void put_cut(Value::Map& item, const Value& value) {

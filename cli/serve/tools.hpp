@@ -10,6 +10,8 @@
 //   I2  A failure is an answer, too: the error's name, what is there now, and the next step in
 //       terms of these tools.
 //   I3  All rows together have at most 12 kB as JSON: each conversation of a model carries them.
+//   I4  No tool changes a key or lease under starling/. ToolRequest::allow_policy makes an
+//       exception for the keys of the policy and of contracts.
 //
 // Not thread safe, as routes.hpp.
 #pragma once
@@ -25,9 +27,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace starling::cli {
@@ -41,6 +45,9 @@ struct Tool;
 class ToolAnswer {
 public:
     ToolAnswer(const Tool& tool, const Exchange& exchange) : tool_(&tool), exchange_(exchange) {}
+
+    // Adds a `note` to a successful result.
+    void set_note(std::string note) { note_ = std::move(note); }
 
     void give(Value::Map document) const;
 
@@ -62,6 +69,7 @@ public:
 private:
     const Tool* tool_;
     Exchange exchange_;
+    std::string note_;
 };
 
 // A call on its way: handlers take the arguments first, then ask arguments.error().
@@ -84,6 +92,8 @@ struct Tool {
     Effect effect{};
     void (*handler)(ToolCall& call) = nullptr;
     std::vector<Field> fields{};
+    std::string_view target_field{};  // the field that names the key or lease that it changes
+    std::string_view object_field{};  // a field of kind `value` that takes only a JSON object
 };
 
 // The tables, one a file.
@@ -105,6 +115,7 @@ struct ToolRequest {
     std::string agent{};
     std::string trace{};
     std::string session{};
+    bool allow_policy = false;  // set by the host of the model, never by the model
 };
 
 // Calls the tool.  A name that there is not, and arguments that do not fit, are answers that a
@@ -114,6 +125,10 @@ void call_tool(const Served& served, const ToolRequest& request, const Exchange&
 // {text, is_error} of an error that no row answers: the node is gone, or the JSON is broken.
 [[nodiscard]] Value::Map refusal_document(const Error& error, const std::string& next = {},
                                           Value::Map now = {});
+
+// The object or array that a string holds as JSON; nothing for any other value. Some clients send
+// structured arguments this way.
+[[nodiscard]] std::optional<Value> json_in_string(const Value& value);
 
 // Puts a value into an item of a list.  Of a long one only the beginning, with its size in `bytes`.
 void put_cut(Value::Map& item, const Value& value);

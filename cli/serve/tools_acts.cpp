@@ -135,14 +135,17 @@ const std::vector<Tool> act_tool_table{
      begin_act,
      {{"key", "what it is about", Field::text, Field::required},
       {"action", "what you are going to do, in a word or two", Field::text, Field::required},
-      {"wait_seconds", "how long to wait for your turn, up to 50; 20 unless told", Field::number}}},
+      {"wait_seconds", "how long to wait for your turn, up to 50; 20 unless told", Field::number}},
+     "key"},
     {"act_end",
      "Ends what act_begin began, and writes what came of it.",
      Tool::changes,
      end_act,
      {{"handle", "as act_begin gave it", Field::text, Field::required},
       {"set", "fields of the value to write, as an object; null removes one", Field::value},
-      {"failed", "true: it did not happen, and nothing is written", Field::flag}}},
+      {"failed", "true: it did not happen, and nothing is written", Field::flag}},
+     {},
+     "set"},
 };
 
 }  // namespace

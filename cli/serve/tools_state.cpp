@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace starling::cli {
@@ -61,11 +63,9 @@ Value::Map past_change(const PastChange& change) {
     return shown;
 }
 
-// A model that gives a text with JSON in it most likely means what stands in it.
-bool is_wrapped(const Value& value) {
-    const auto* text = value.as<std::string>();
-    if (text == nullptr || (!text->starts_with('{') && !text->starts_with('['))) return false;
-    return json_value(*text).has_value();
+Error not_ready() {
+    return {ErrorCode::overloaded, "not_ready", "this node does not have the state of its mesh yet",
+            "", Changed::no};
 }
 
 void get_value(ToolCall& call) {
@@ -75,11 +75,7 @@ void get_value(ToolCall& call) {
                              key](const Result<EntryPage>& page) {
         if (!page) return answer.refuse(page.error());
         if (page->entries.size() == 1) return answer.give(whole_entry(page->entries.front()));
-        if (page->entries.empty() && !node.ready()) {
-            return answer.refuse({ErrorCode::overloaded, "not_ready",
-                                  "this node does not have the state of its mesh yet", "",
-                                  Changed::no});
-        }
+        if (page->entries.empty() && !node.ready()) return answer.refuse(not_ready());
         if (page->entries.empty()) {
             return answer.refuse({ErrorCode::not_found, "key_missing",
                                   "there is no value under " + printable(key), "", Changed::no});
@@ -99,24 +95,66 @@ void refuse_conflict(Node& node, const ToolAnswer& answer, const std::string& ke
     });
 }
 
+void store_value(Node& node, const ToolAnswer& answer, const WriteStep& step,
+                 const WriteOptions& options) {
+    node.write({step}, options)
+        .then([&node, answer, key = step.key](const Result<Written>& written) {
+            if (!written && written.error().name == "conflict") {
+                return refuse_conflict(node, answer, key, written.error());
+            }
+            if (!written) return answer.refuse(written.error());
+            answer.give({{"key", key}, {"version", written->version}});
+        });
+}
+
+// Whether the value is a string that begins as a JSON object with fields does, valid or not.
+bool begins_as_object(const Value& value) {
+    constexpr std::string_view blanks = " \t\r\n";
+    const auto* text = value.as<std::string>();
+    const std::size_t brace = text == nullptr ? std::string::npos : text->find_first_not_of(blanks);
+    if (brace == std::string::npos || (*text)[brace] != '{') return false;
+    const std::size_t quote = text->find_first_not_of(blanks, brace + 1);
+    return quote != std::string::npos && (*text)[quote] == '"';
+}
+
+bool holds_structure(const Entry& entry) {
+    const Value value = entry.value();
+    return entry.type != KeyType::set &&
+           (value.as<Value::Map>() != nullptr || value.as<Value::List>() != nullptr);
+}
+
+// A string of JSON never replaces an object or an array: there the client meant what it encodes.
+void store_json_string(Node& node, ToolAnswer answer, WriteStep step, const WriteOptions& options,
+                       const Result<EntryPage>& current) {
+    if (!current) return answer.refuse(current.error());
+    if (current->entries.empty() && !node.ready()) return answer.refuse(not_ready());
+    if (std::ranges::any_of(current->entries, holds_structure)) {
+        auto decoded = json_in_string(step.value);
+        if (!decoded) {
+            return answer.refuse({ErrorCode::invalid, "json_malformed",
+                                  "value is a string of invalid JSON, and would replace the "
+                                  "object or array under " +
+                                      printable(step.key),
+                                  "", Changed::no});
+        }
+        step.value = std::move(*decoded);
+        answer.set_note("value was a string of JSON; it is stored decoded, like the old value");
+    }
+    store_value(node, answer, step, options);
+}
+
 void set_value(ToolCall& call) {
     Fields& in = call.arguments;
     WriteStep step = WriteStep::set(in.required("key"), in.required_value("value"));
     if (in.has("if_version")) step.if_version = in.text("if_version");
     const WriteOptions options = signed_by(call);
     if (const auto error = in.error()) return call.answer.refuse(*error);
-    const bool wrapped = is_wrapped(step.value);
-    call.node.write({step}, options)
-        .then([&node = call.node, answer = call.answer, key = step.key,
-               wrapped](const Result<Written>& written) {
-            if (!written && written.error().name == "conflict") {
-                return refuse_conflict(node, answer, key, written.error());
-            }
-            if (!written) return answer.refuse(written.error());
-            Value::Map shown{{"key", key}, {"version", written->version}};
-            if (wrapped)
-                shown["note"] = "the value is a text with JSON in it; readers see a string";
-            answer.give(std::move(shown));
+    if (!begins_as_object(step.value) && !json_in_string(step.value)) {
+        return store_value(call.node, call.answer, step, options);
+    }
+    call.node.get(step.key).then(
+        [&node = call.node, answer = call.answer, step, options](const Result<EntryPage>& current) {
+            store_json_string(node, answer, step, options, current);
         });
 }
 
@@ -145,11 +183,14 @@ void add_value(ToolCall& call) {
     const KeyType type = counts ? KeyType::counter : KeyType::set;
     auto written =
         counts ? call.node.add(key, amount, options) : call.node.insert(key, element, options);
-    written.then([&node = call.node, answer = call.answer, key, type](const Result<Written>& done) {
+    // Read directly after the write, so that the result does not include later calls.
+    const auto read = std::make_shared<Pending<EntryPage>>(call.node.get(key, type));
+    written.then([answer = call.answer, key, read](const Result<Written>& done) {
         if (!done) return answer.refuse(done.error());
-        answer.give(node.get(key, type), [key](const EntryPage& page) {
-            return page.entries.empty() ? Value::Map{{"key", key}}
-                                        : whole_entry(page.entries.front());
+        read->then([answer, key, version = done->version](const Result<EntryPage>& page) {
+            if (page && !page->entries.empty())
+                return answer.give(whole_entry(page->entries.front()));
+            answer.give({{"key", key}, {"version", version}});
         });
     });
 }
@@ -166,7 +207,7 @@ void list_values(ToolCall& call) {
                              items.emplace_back(listed_entry(entry));
                          }
                          Value::Map shown{{"items", std::move(items)}};
-                         if (page.more) shown["more_after"] = page.entries.back().key;
+                         if (page.more) shown["more_after"] = page.last;
                          return shown;
                      });
 }
@@ -216,7 +257,8 @@ const std::vector<Tool> state_tool_table{
       {"value", "any JSON up to 64 KiB: an object itself, not a text of it", Field::value,
        Field::required},
       {"if_version", "write only if it still has this version, as state_get gave it"},
-      reason_field}},
+      reason_field},
+     "key"},
     {"state_add",
      "Adds to a shared counter, or puts an element into a shared set, and answers with what it "
      "holds then. Nothing is lost when several agents add at once.",
@@ -225,14 +267,16 @@ const std::vector<Tool> state_tool_table{
      {{"key", "the name of the counter or set", Field::text, Field::required},
       {"amount", "for a counter: a whole number, negative to subtract", Field::number},
       {"element", "for a set: any JSON", Field::value},
-      reason_field}},
+      reason_field},
+     "key"},
     {"state_delete",
      "Removes a shared value, or one element of a shared set.",
      Tool::changes,
      delete_value,
      {{"key", "its name", Field::text, Field::required},
       {"element", "of a set: what to take out; without it the whole value goes", Field::value},
-      reason_field}},
+      reason_field},
+     "key"},
     {"state_history",
      "Tells who changed a shared value, how, when and why, the newest change first.",
      Tool::reads,

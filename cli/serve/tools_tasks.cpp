@@ -106,6 +106,7 @@ void list_work(ToolCall& call) {
         for (const TaskInfo& task : page.tasks) items.emplace_back(shown_task(task));
         Value::Map shown{{"items", std::move(items)}};
         if (page.more) shown["more_after"] = page.last;
+        if (page.partial) shown["partial"] = true;
         return shown;
     });
 }

@@ -55,23 +55,27 @@ class Tools(Session):
             for tool in self._described
         ]
 
-    async def call_tool(self, block: Any) -> dict[str, Any]:
+    async def call_tool(self, block: Any, *, allow_policy: bool = False) -> dict[str, Any]:
         """Does what a model asks for, and returns what to hand back to it.
 
         `block` is a `tool_use` block of Anthropic or an item of `tool_calls` of OpenAI, as an
         object or as a dict. A call that fails raises nothing: the result tells the model what went
         wrong and what it can do.
+
+        The model cannot change names under `starling/`. `allow_policy=True` lets it write the
+        policy and contracts.
         """
         function = _said(block, "function")
         if function is not None:
-            text, _ = await self._use(_said(function, "name"), _said(function, "arguments"))
+            name, arguments = _said(function, "name"), _said(function, "arguments")
+            text, _ = await self._use(name, arguments, allow_policy)
             return {"role": "tool", "tool_call_id": _said(block, "id"), "content": text}
         if _said(block, "type") != "tool_use":
             raise Invalid(
                 f"this is no call of a tool: {block!r:.100}",
                 "hand over a tool_use block, or an item of tool_calls",
             )
-        text, is_error = await self._use(_said(block, "name"), _said(block, "input"))
+        text, is_error = await self._use(_said(block, "name"), _said(block, "input"), allow_policy)
         return {
             "type": "tool_result",
             "tool_use_id": _said(block, "id"),
@@ -79,7 +83,7 @@ class Tools(Session):
             "is_error": is_error,
         }
 
-    async def _use(self, name: Any, arguments: Any) -> tuple[str, bool]:
+    async def _use(self, name: Any, arguments: Any, allow_policy: bool) -> tuple[str, bool]:
         """The text for the model, and whether it is an error."""
         if isinstance(arguments, str):
             try:
@@ -87,6 +91,8 @@ class Tools(Session):
             except ValueError as broken:
                 return _refusal("json_malformed", f"the arguments are no JSON: {broken}"), True
         fields = {"arguments": arguments, "agent": self.agent, "session": self._session}
+        if allow_policy:
+            fields["allow_policy"] = True
         trace = current_trace()
         if trace is not None:
             fields["trace"] = trace.id

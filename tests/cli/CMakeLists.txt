@@ -47,6 +47,12 @@ starling_script_test(leases LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases_test.py)
 starling_script_test(mcp LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mcp_test.py)
+starling_script_test(mcp_access LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mcp_access_test.py)
+starling_script_test(listings LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/listings_test.py)
+starling_script_test(file_modes LABELS cluster TIMEOUT 120
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/file_modes_test.py)
 starling_script_test(work LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/work_test.py)
 starling_script_test(sim_sweep LABELS cluster TIMEOUT 60

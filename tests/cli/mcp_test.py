@@ -64,12 +64,12 @@ class Stdio:
 class Web:
     """A client of Streamable HTTP."""
 
-    def __init__(self, place, *words):
+    def __init__(self, place, *words, host="127.0.0.1", env=None):
         self.process = subprocess.Popen(
-            place.words("mcp", "--http", "127.0.0.1:0", *words), env=place.env, text=True,
-            stdout=subprocess.PIPE)
+            place.words("mcp", "--http", host + ":0", *words), text=True, stdout=subprocess.PIPE,
+            env=env or {**place.env, "XDG_STATE_HOME": place.path})
         line = self.process.stdout.readline()  # tools for models at http://127.0.0.1:PORT/mcp
-        self.port = int(line.split(":")[2].split("/")[0])
+        self.port = int(line.split(":")[-1].split("/")[0])
 
     def __enter__(self):
         return self

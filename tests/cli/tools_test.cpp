@@ -82,7 +82,8 @@ TEST_CASE("a schema is JSON Schema and requires what the tool cannot do without"
     CHECK(text_at(schema, "type") == "object");
     CHECK(list_at(schema, "required") == Value::List{"key", "value"});
     CHECK(text_at(at(at(schema, "properties"), "key"), "type") == "string");
-    CHECK(at(at(at(schema, "properties"), "value"), "type").is_null());
+    CHECK(list_at(at(at(schema, "properties"), "value"), "type") ==
+          Value::List{"object", "array", "string", "number", "boolean", "null"});
     CHECK_FALSE(flag_at(*set, "read_only"));
 }
 
