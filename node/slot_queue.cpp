@@ -29,13 +29,26 @@ std::optional<std::uint64_t> SlotQueue::left_out() {
     return next_;
 }
 
+// I4. An event that arrives late sorts before those that were handed out, and can push them out of
+// the window, so this has to be known before any event is chosen.
+std::set<std::uint64_t> SlotQueue::busy_subjects() const {
+    std::set<std::uint64_t> subjects;
+    for (const auto& [key, event] : events_) {
+        if (STARLING_MUTANT(250, key > last_taken_, event.state == QueuedEvent::State::waits))
+            break;
+        if (event.state == QueuedEvent::State::in_hand || event.holds_subject) {
+            subjects.insert(event.subject);
+        }
+    }
+    return subjects;
+}
+
 std::vector<QueueKey> SlotQueue::take(std::size_t most, std::size_t beyond, BootTime now) {
     std::vector<QueueKey> taken;
-    std::set<std::uint64_t> held_up;                           // subjects
+    std::set<std::uint64_t> held_up = busy_subjects();
     std::size_t left = window - std::min(beyond, window - 1);  // I3
     for (auto& [key, event] : events_) {
         if (taken.size() == most || left-- == 0) break;
-        if (event.holds_subject) held_up.insert(event.subject);
         if (event.state >= QueuedEvent::State::reported) continue;
         const bool waits = event.state == QueuedEvent::State::waits && event.not_before <= now;
         const bool is_held_up = held_up.contains(event.subject);
@@ -44,6 +57,7 @@ std::vector<QueueKey> SlotQueue::take(std::size_t most, std::size_t beyond, Boot
             continue;
         }
         event.state = QueuedEvent::State::in_hand;
+        last_taken_ = std::max(last_taken_, key);
         taken.push_back(key);
     }
     return taken;

@@ -11,6 +11,8 @@
 //   I2  At most `room` events wait; what came behind them is looked at again later.  Only one
 //       that belongs before the last of them gets in at once.
 //   I3  At most `window` events are beyond the first one that is not done.
+//   I4  No event is handed out while another event of its subject is in flight, or has set keys
+//       that are not committed yet, whichever of the two sorts first.
 //
 // Not thread safe.
 #pragma once
@@ -24,6 +26,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace starling::node {
@@ -100,11 +103,13 @@ public:
 
 private:
     [[nodiscard]] std::size_t count(QueuedEvent::State state) const;
+    [[nodiscard]] std::set<std::uint64_t> busy_subjects() const;
 
     std::map<QueueKey, QueuedEvent> events_;
     std::map<std::uint64_t, Floor> seen_;  // the last one of each node
     std::uint64_t next_ = 0;               // all before it were looked at
     std::optional<QueueKey> full_at_;      // the last event, while there is no room
+    QueueKey last_taken_{};                // the highest key that was handed out
     BootTime last_due_{};                  // of all that were put back
 };
 

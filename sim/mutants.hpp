@@ -278,6 +278,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {233, "crdt/pace.cpp", "catching up runs ahead of the disk", "crdt_store"},
     {234, "crdt/store_snapshots.cpp", "a node gives a snapshot before it joined the one it took",
      "crdt_store"},
+    {250, "node/slot_queue.cpp", "an earlier event is handed out while its subject is in flight",
+     "sets_count_once"},
 });
 
 }  // namespace starling::sim

@@ -1,6 +1,7 @@
 // Keys that handlers set count with the checkpoint: once, and in the order of their subject.
 #include "node/group_records.hpp"
 #include "tests/node/group_mesh.hpp"
+#include <starling/mail.hpp>
 
 namespace starling::node::group_sets_test {
 namespace {
@@ -47,6 +48,38 @@ TEST_CASE("a handler reads what the one before it set", "[node][groups]") {
     mesh.end_call(0, ann.call);
     mesh.run(500ms);
     CHECK(mesh.count(2) == 0);
+}
+
+TEST_CASE("a late event does not overtake the handler of its subject", "[node][groups]") {
+    const bool is_taken_over = GENERATE(false, true);
+    Counting mesh;
+    const GroupOptions options =
+        GENERATE(GroupOptions{.group = "team", .type = "raw", .slots = 4}, mailbox("ann"));
+    const auto publish = [&](std::size_t node, int number) {
+        const Publication event{.type = options.type, .data = number, .subject = "a"};
+        WriteAsk ask{{WriteStep::publish(event)}};
+        ask.options.agent = event.subject;  // the sender, if it is a message
+        mesh.call(node, ask);
+    };
+    Program ann = mesh.join(0, options);
+    mesh.starved = {0};
+    publish(1, 1);
+    mesh.run(10ms);
+    publish(0, 2);
+    const GroupWork first = mesh.next(ann);
+    REQUIRE(first.events.front().data == Value(2));
+    mesh.starved.clear();
+    REQUIRE(mesh.run_until([&] { return mesh.outputs(0, options.type).size() == 2; }));
+    mesh.run(100ms);
+    mesh.hear(ann);
+    CHECK(ann.works.empty());
+    mesh.count_up(ann, first);
+    if (is_taken_over) {
+        mesh.end_call(0, ann.call);
+        ann = mesh.join(2, options);
+    }
+    mesh.count_on(ann, 2s);
+    CHECK(mesh.count(1) == 2);
 }
 
 TEST_CASE("keys are set once, wherever their commit breaks off", "[node][groups]") {

@@ -55,6 +55,44 @@ TEST_CASE("events of a subject go one by one, others beside them", "[node][group
     CHECK(queue.find(key_of(2))->attempts == 1);
 }
 
+TEST_CASE("an earlier event waits while its subject is in flight", "[node][groups]") {
+    const std::size_t batch = GENERATE(1U, 8U);
+    SlotQueue queue;
+    queue.look(event_at(0, key_of(7, 2), 0), false);
+    REQUIRE(taken(queue, batch) == Numbers{7});
+    queue.look(event_at(1, key_of(1), 0), false);
+    queue.look(event_at(2, key_of(2), 1), false);
+    CHECK(taken(queue, batch) == Numbers{2});
+    CHECK(taken(queue, batch).empty());
+
+    SECTION("and then until the keys that were set are committed") {
+        queue.mark(key_of(7, 2), State::reported);
+        queue.hold_subject(key_of(7, 2));
+        CHECK(taken(queue, batch).empty());
+        queue.mark(key_of(7, 2), State::finished);
+        CHECK(taken(queue, batch).empty());
+        queue.drop(key_of(7, 2));
+    }
+    SECTION("but not for a commit without keys") {
+        queue.mark(key_of(7, 2), State::reported);
+    }
+    SECTION("but not for a retry") {
+        queue.put_back(key_of(7, 2), now + 5s);
+    }
+    CHECK(taken(queue, batch) == Numbers{1});
+    CHECK(taken(queue, batch, now + 5s).empty());
+}
+
+TEST_CASE("an event in flight blocks its subject from beyond the window", "[node][groups]") {
+    SlotQueue queue;
+    queue.look(event_at(0, key_of(1, 2), 0), false);
+    REQUIRE(taken(queue, 1) == Numbers{1});
+    for (std::uint64_t i = 1; i <= 2 * SlotQueue::window; ++i) {
+        queue.look(event_at(i, key_of(i), 0), false);
+    }
+    CHECK(taken(queue, 1).empty());
+}
+
 TEST_CASE("no more than a window goes beyond an event that is not done", "[node][groups]") {
     SlotQueue queue;
     for (std::uint64_t i = 1; i <= 2 * SlotQueue::window; ++i) {
