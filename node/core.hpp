@@ -60,6 +60,7 @@ struct Setup {
     std::uint64_t history_bytes = limits::log_bytes;
     Duration history_age{};
     Duration events_age = limits::events_kept;  // for so long; 0: their age does not matter
+    std::uint64_t events_bytes = 0;  // the size of the event log; 0: a quarter of history_bytes
 };
 
 struct FrameHeader;  // node/envelope.hpp

@@ -79,4 +79,7 @@ target_sources(starling_sim PRIVATE
   network/wan10.cpp
   clients/watch_load.cpp
   world/world.cpp
-  world/faults.cpp)
+  world/faults.cpp
+  checks/event_retention.cpp
+  plan/deadlines.cpp
+  plan/swarm_events.cpp)

@@ -1,11 +1,11 @@
 #include "sim/run.hpp"
 
-#include "base/limits.hpp"
 #include "base/probes.hpp"
 #include "sim/checks/admission_check.hpp"
 #include "sim/checks/award_check.hpp"
 #include "sim/checks/ballot_check.hpp"
 #include "sim/checks/custody_check.hpp"
+#include "sim/checks/event_retention.hpp"
 #include "sim/checks/head_check.hpp"
 #include "sim/checks/lost_writes.hpp"
 #include "sim/checks/membership_check.hpp"
@@ -29,11 +29,11 @@
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
 #include "sim/clients/watch_load.hpp"
+#include "sim/plan/deadlines.hpp"
 #include "sim/report/timings.hpp"
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <initializer_list>
 #include <map>
 #include <utility>
@@ -42,30 +42,6 @@ namespace starling::sim {
 namespace {
 
 using namespace std::chrono_literals;
-
-// One way, between the two hosts that are farthest from each other.
-Duration longest_way(const Plan& plan) {
-    const NetworkModel& network = plan.network;
-    if (!network.regions.matrix) return network.latency_min + network.latency_spread;
-    Duration longest{};
-    for (std::uint32_t from = 0; from < plan.nodes; ++from) {
-        for (std::uint32_t to = 0; to < plan.nodes; ++to) {
-            if (from != to) longest = std::max(longest, network.regions.latency(from, to));
-        }
-    }
-    return longest + network.latency_spread;
-}
-
-// Of a question in the end: eight round trips, for who is asked may have to dial whom it asks, and
-// a margin.
-Duration last_timeout(const Plan& plan) {
-    return 400ms + 16 * (longest_way(plan) + plan.network.jitter_mean);
-}
-
-// When clients ask for the last time.
-Duration survey_time(const Plan& plan) {
-    return plan.duration - 100ms - last_timeout(plan);
-}
 
 // `times`: how often each of them was needed, in milliseconds.
 NoticeTimes notice_of(const std::map<std::int64_t, std::uint64_t>& times) {
@@ -96,8 +72,6 @@ constexpr Duration load_from = 2s;
 constexpr Duration writes_settle = 1500ms;
 constexpr Duration tasks_settle = 4500ms;
 constexpr int hops_to_settle = 16;
-// A seat is filled again, and a subject with a backlog commits some ten times, one after the other.
-constexpr int hops_to_catch_up = 64;
 constexpr std::uint32_t swaps_per_listing = 4;  // of the names
 
 LoadSetup load_setup(const Plan& plan, std::uint32_t rate, Duration settle) {
@@ -108,13 +82,21 @@ LoadSetup load_setup(const Plan& plan, std::uint32_t rate, Duration settle) {
             .survey_at = survey_time(plan),
             .healed_at = plan.healed_at,
             .last_timeout = last_timeout(plan),
-            .handled_within = LoadSetup().handled_within + hops_to_catch_up * longest_way(plan)};
+            .handled_within = handled_within(plan)};
 }
 
 // Of those who write what one disk may hold alone.
 LoadSetup writer_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost) {
     LoadSetup setup = load_setup(plan, rate, writes_settle);
     setup.lost = &lost;
+    return setup;
+}
+
+LoadSetup publisher_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost,
+                          const EventRetention& retention) {
+    LoadSetup setup = writer_setup(plan, rate, lost);
+    setup.retention = &retention;
+    setup.subjects = plan.load.subjects;
     return setup;
 }
 
@@ -128,19 +110,10 @@ bool has_room(std::uint32_t rate, const Options& options) {
     return rate > 0 && options.duration - load_from - tasks_settle >= rate_unit / rate;
 }
 
-// Whether nodes have little room, or take young events for old ones.
-bool drops_events(const Plan& plan) {
-    constexpr std::uint64_t room_for_all = 16ULL * 1024 * 1024;
-    return plan.disk.history < room_for_all ||
-           std::ranges::any_of(plan.faults, [](const Fault& fault) {
-               return fault.kind == FaultKind::step_clock &&
-                      std::abs(fault.amount) >= limits::events_kept.count() / 2;
-           });
-}
-
 // The clients of a plan.
 struct Programs {
-    Programs(const Plan& plan, const LostWrites& lost, Findings& findings)
+    Programs(const Plan& plan, const LostWrites& lost, const EventRetention& retention,
+             Findings& findings)
         : survey(survey_time(plan), findings),
           state(writer_setup(plan, plan.load.puts, lost), findings),
           registers(load_setup(plan, plan.load.swaps, writes_settle), findings),
@@ -155,9 +128,10 @@ struct Programs {
           facts(load_setup(plan, plan.load.facts, tasks_settle), findings),
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
-          groups(writer_setup(plan, plan.load.records + plan.load.events, lost), drops_events(plan),
+          groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
-          mail(writer_setup(plan, plan.load.records / 2, lost), drops_events(plan), findings),
+          mail(publisher_setup(plan, plan.load.records / 2 + plan.load.mail, lost, retention),
+               findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
@@ -292,10 +266,11 @@ struct Onlookers {
           rumours(ids, findings),
           heads(ids, findings),
           lost(world.plan(), ids),
+          retention(world.plan()),
           timings(ids) {
-        for (Check* each :
-             std::initializer_list<Check*>{&membership, &tasks, &admission, &ballots, &custody,
-                                           &awards, &rumours, &heads, &lost, &timings}) {
+        for (Check* each : std::initializer_list<Check*>{&membership, &tasks, &admission, &ballots,
+                                                         &custody, &awards, &rumours, &heads, &lost,
+                                                         &retention, &timings}) {
             world.watch(*each);
         }
     }
@@ -310,6 +285,7 @@ struct Onlookers {
     RumourCheck rumours;
     HeadCheck heads;
     LostWrites lost;
+    EventRetention retention;
     Timings timings;
 };
 
@@ -320,7 +296,7 @@ struct Scene {
     Scene(const Plan& plan, std::span<Check* const> others)
         : world(plan),
           onlookers(world, findings),
-          programs(plan, onlookers.lost, findings),
+          programs(plan, onlookers.lost, onlookers.retention, findings),
           spins(plan.nodes, findings) {
         programs.tasks.compare_with(onlookers.tasks);
         programs.leases.compare_with(onlookers.ballots);

@@ -114,6 +114,13 @@ void Sweep::count_numbers(const Value::Map& document) {
             totals_.probes[name] += number(hits);
         }
     }
+    if (const auto invariants = document.find("invariants"); invariants != document.end()) {
+        for (const auto& [name, result] : *invariants->second.as<Value::Map>()) {
+            InvariantTotals& total = totals_.invariants[name];
+            ++total.plans;
+            if (number(result["checks"]) + number(result["violations"]) > 0) ++total.judged;
+        }
+    }
     if (const auto faults = document.find("faults"); faults != document.end()) {
         for (const auto& [kind, counts] : *faults->second.as<Value::Map>()) {
             const Value::Map& of_kind = *counts.as<Value::Map>();

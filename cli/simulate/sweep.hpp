@@ -51,6 +51,12 @@ struct FaultTotals {
     std::uint64_t repaired = 0;
 };
 
+// Of one invariant.
+struct InvariantTotals {
+    std::uint64_t plans = 0;   // that it applies to
+    std::uint64_t judged = 0;  // in which it checked something
+};
+
 struct SweepTotals {
     std::uint64_t seeds = 0;
     std::uint64_t failed = 0;
@@ -60,6 +66,7 @@ struct SweepTotals {
     Duration cpu{};
     std::map<std::string, std::uint64_t> probes;  // how often each was hit
     std::map<std::string, FaultTotals> faults;
+    std::map<std::string, InvariantTotals> invariants;
     std::string hash;  // over all trace hashes, in the order of the seeds; at the end
     bool interrupted = false;
 };

@@ -169,6 +169,24 @@ Value::Map faults_of(const SweepTotals& totals) {
     return kinds;
 }
 
+Value::Map invariants_of(const SweepTotals& totals) {
+    Value::Map invariants;
+    for (const auto& [name, total] : totals.invariants) {
+        invariants.emplace(name, Value::Map{{"plans", number_value(total.plans)},
+                                            {"judged", number_value(total.judged)}});
+    }
+    return invariants;
+}
+
+std::string invariants_text(const SweepTotals& totals) {
+    std::string text;
+    for (const auto& [name, total] : totals.invariants) {
+        fmt::format_to(std::back_inserter(text), "  {:<32} judged in {} of {} plans ({} %)\n", name,
+                       total.judged, total.plans, total.judged * 100 / total.plans);
+    }
+    return text;
+}
+
 // What a sweep found, for the result.
 class Story {
 public:
@@ -200,6 +218,7 @@ public:
                 {"failures", list_},
                 {"checks", number_value(totals.checks)},
                 {"faults", faults_of(totals)},
+                {"invariants", invariants_of(totals)},
                 {"probes_never_hit", never_hit(totals)},
                 {"virtual_seconds", seconds_of(totals.virtual_time)},
                 {"cpu_seconds", seconds_of(totals.cpu)},
@@ -216,6 +235,7 @@ public:
             totals.seeds, totals.failed, totals.checks, seconds_of(totals.virtual_time),
             seconds_of(totals.cpu), totals.doubled);
         if (totals.interrupted) head += "interrupted: the seeds behind these did not run\n";
+        head += invariants_text(totals);
         const Value::List never = never_hit(totals);
         for (const Value& name : never) {
             head += (&name == never.data() ? "probes never hit: " : ", ") + *name.as<std::string>();
@@ -287,7 +307,9 @@ const std::vector<Command> sim_sweep_table{
      .notes =
          "A run that breaks an invariant, crashes, reads a clock or runs out of time is a failure "
          "of its seed. The hash is over the trace hashes of all seeds: two builds that do the same "
-         "have the same. Nothing but CPU time depends on --jobs. Exit code 9: a seed failed.",
+         "have the same. For each invariant, the result says how many plans it applies to and in "
+         "how many it checked something. Nothing but CPU time depends on --jobs. Exit code 9: a "
+         "seed failed.",
      .run = sim_sweep},
 };
 

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
 
 namespace starling::sim {
 namespace {
@@ -25,8 +26,9 @@ constexpr std::uint64_t event_choice_stream = 0x65766e01ULL << 32U;
 constexpr std::uint64_t work_stream = 0x65766e02ULL << 32U;
 constexpr std::uint64_t reset_stream = 0x65766e03ULL << 32U;
 constexpr std::uint32_t members_most = 3;
-constexpr Duration member_missed = 200ms;  // between two looks
-constexpr std::uint64_t resets_most = 4;   // of one request: who made it may try again
+constexpr Duration member_missed = 200ms;      // between two looks
+constexpr std::uint64_t resets_most = 4;       // of one request: who made it may try again
+constexpr std::uint64_t events_per_round = 8;  // consecutive events of one shared subject
 
 std::uint64_t number_of(const CloudEvent& event) {
     const auto* number = event.data.as<std::int64_t>();
@@ -36,6 +38,13 @@ std::uint64_t number_of(const CloudEvent& event) {
 // A few events are counted: each of them holds up its subject for a commit.
 bool is_tallied(const CloudEvent& event) {
     return number_of(event) % 4 == 1;
+}
+
+// Whether an event is published at the same instant as the one before it. A burst spans both
+// tallied events of a round, so that they race for their counter.
+bool continues_burst(std::uint64_t number) {
+    const std::uint64_t place = number % events_per_round;
+    return place >= 2 && place <= 5;
 }
 
 std::uint64_t tally_in(const Entry& entry) {
@@ -63,18 +72,16 @@ GroupOptions group_options() {
     return options;
 }
 
-// Its events are published by one host: they have one order.
-std::string subject_of(std::uint32_t host, std::uint64_t number) {
+// `shared`: the number of subjects that all hosts publish to; 0: each host has two of its own.
+std::string subject_of(std::uint32_t host, std::uint64_t number, std::uint32_t shared) {
+    if (shared > 0) return "all/" + std::to_string(number / events_per_round % shared);
     return std::to_string(host) + "/" + std::to_string(number % 2);
 }
 
 }  // namespace
 
-GroupLoad::GroupLoad(const LoadSetup& setup, bool are_dropped, Findings& findings)
-    : setup_(setup),
-      are_dropped_(are_dropped),
-      findings_(findings),
-      pace_(setup, event_pace_stream) {
+GroupLoad::GroupLoad(const LoadSetup& setup, Findings& findings)
+    : setup_(setup), findings_(findings), pace_(setup, event_pace_stream) {
     if (setup.rate == 0) return;
     looks_ = setup.from;
     for (const char* each : {events_kept, out_once, in_order, all_handled, same_again, sets_once}) {
@@ -102,7 +109,10 @@ void GroupLoad::act(Duration now, Clients& clients) {
         looks_ = now + member_missed;
     }
     if (resets_ && now >= *resets_) reset_group(clients);
-    while (pace_.next() && *pace_.next() <= now) publish(pace_.take(), now, clients);
+    while (const auto due = pace_.next()) {
+        if (*due > now && (setup_.subjects == 0 || !continues_burst(pace_.done()))) break;
+        publish(pace_.take(), now, clients);
+    }
     while (!handled_.empty() && handled_.begin()->first <= now) {
         const auto due = handled_.extract(handled_.begin());
         const auto& [host, report] = due.mapped();
@@ -137,7 +147,7 @@ void GroupLoad::publish(std::uint64_t number, Duration now, Clients& clients) {
     const std::uint32_t host = writer_at(setup_, drawn, now);
     const Publication event{.type = "sim/work",
                             .data = static_cast<std::int64_t>(number),
-                            .subject = subject_of(host, number)};
+                            .subject = subject_of(host, number, setup_.subjects)};
     const auto call =
         clients.call(host, node::request_bytes(node::WriteAsk{{WriteStep::publish(event)}}));
     if (!call) return;
@@ -236,7 +246,7 @@ void GroupLoad::check_tallies(std::uint32_t host, const Replica& replica, Durati
     auto after = replica.tallies.back();
     std::map<std::string, std::uint64_t> outputs;
     for (const auto& [key, tally] : before) outputs[key] = 0;
-    bool has_all = !are_dropped_ && setup_.healed_at + setup_.handled_within <= setup_.survey_at;
+    bool has_all = setup_.must_be_handled(setup_.healed_at);
     for (const CloudEvent& output : replica.outputs) {
         const auto found = all.find(output.id);
         has_all = has_all && found != all.end();
@@ -292,11 +302,10 @@ void GroupLoad::check_events(std::uint32_t host, const Replica& replica, Duratio
     std::map<std::uint64_t, int> times;
     for (const auto& [number, event] : replica.events) ++times[number];
     for (const auto& [number, published] : published_) {
-        findings_.looked(events_kept);
         const auto found = times.find(number);
         const int count = found == times.end() ? 0 : found->second;
-        const bool is_certain =
-            !are_dropped_ && !published.version.empty() && !setup_.may_be_gone(published.version);
+        const bool is_certain = setup_.must_be_kept(published.version);
+        if (is_certain) findings_.looked(events_kept);
         if (count == 1 || (count == 0 && !is_certain)) continue;
         findings_.violated(events_kept, {now, host,
                                          "event " + std::to_string(number) + " is there " +
@@ -324,8 +333,9 @@ std::map<std::string, GroupLoad::Handling> GroupLoad::expected(const Replica& re
 void GroupLoad::check_outputs(std::uint32_t host, const Replica& replica, Duration now) {
     const auto all = expected(replica);
     std::set<std::string> seen;
-    std::map<std::uint64_t, std::set<std::uint64_t>> handled;               // since each reset
-    std::map<std::pair<std::uint64_t, std::string>, std::uint64_t> latest;  // of each subject
+    std::map<std::uint64_t, std::set<std::uint64_t>> handled;  // since each reset
+    // By reset, subject and publishing host.
+    std::map<std::tuple<std::uint64_t, std::string, std::uint32_t>, std::uint64_t> latest;
     for (const CloudEvent& output : replica.outputs) {
         findings_.looked(out_once);
         if (!seen.insert(output.id).second) {
@@ -340,7 +350,7 @@ void GroupLoad::check_outputs(std::uint32_t host, const Replica& replica, Durati
         findings_.looked(same_again);
         if (output.data != output_for(contents)) findings_.violated(same_again, {now, host, what});
         findings_.looked(in_order);
-        std::uint64_t& before = latest[{reset, contents.subject}];
+        std::uint64_t& before = latest[{reset, contents.subject, published_[number].host}];
         if (number < before) {
             findings_.violated(in_order,
                                {now, host, what + " came out behind " + std::to_string(before)});
@@ -348,15 +358,14 @@ void GroupLoad::check_outputs(std::uint32_t host, const Replica& replica, Durati
         before = std::max(before, number);
         handled[reset].insert(number);
     }
-    if (is_reset_) handled[2];  // also if nothing came out since
-    if (!handled.empty()) check_handled(host, replica, handled.rbegin()->second, now);
+    handled.try_emplace(is_reset_ ? 2 : 1);  // a group without any output is judged too
+    check_handled(host, replica, handled.rbegin()->second, now);
 }
 
 void GroupLoad::check_handled(std::uint32_t host, const Replica& replica,
                               const std::set<std::uint64_t>& handled, Duration now) {
-    if (are_dropped_ || setup_.healed_at + setup_.handled_within > setup_.survey_at) return;
     for (const auto& [number, event] : replica.events) {
-        if (published_[number].at + setup_.handled_within > setup_.survey_at) continue;
+        if (!setup_.must_be_handled(published_[number].at)) continue;
         findings_.looked(all_handled);
         if (handled.contains(number) || dead_.contains(number)) continue;
         findings_.violated(all_handled,

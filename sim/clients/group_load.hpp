@@ -4,11 +4,12 @@
 //                            ^── reset, at some time ── all events again, all outputs anew
 //
 // The group is made with the first event.  Members sit on the first hosts and come back with them.
+// With shared subjects, several hosts publish to one subject at the same instant.
 //
 // Invariants:
 //   events_are_kept         in the end every node has each event that was acknowledged, once
 //   events_come_out_once    between two resets no event has two outputs, at any node
-//   events_come_in_order    outputs of one subject come in the order of its events
+//   events_come_in_order    outputs of one subject come in the order of each publisher's events
 //   events_are_handled      each event that was acknowledged has an output at every node, after a
 //                           reset too, if there was time for it after the last fault; or it is a
 //                           dead letter because three members in a row were lost
@@ -38,8 +39,7 @@ namespace starling::sim {
 
 class GroupLoad final : public Workload {
 public:
-    // `are_dropped`: events may go before anybody looks, and are not missed.
-    GroupLoad(const LoadSetup& setup, bool are_dropped, Findings& findings);
+    GroupLoad(const LoadSetup& setup, Findings& findings);
 
     [[nodiscard]] std::optional<Duration> next_time() const override;
     void act(Duration now, Clients& clients) override;
@@ -102,7 +102,6 @@ private:
                        const std::set<std::uint64_t>& handled, Duration now);
 
     LoadSetup setup_;
-    bool are_dropped_;
     Findings& findings_;
     Pace pace_;
     bool asked_ = false;

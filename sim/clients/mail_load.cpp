@@ -24,8 +24,9 @@ std::string agent_name(std::uint32_t number) {
     return "a" + std::to_string(number);
 }
 
-std::string sender_name(std::uint32_t host) {
-    return "s" + std::to_string(host);
+// `shared`: the number of senders that all hosts share; 0: each host has its own.
+std::string sender_name(std::uint32_t host, std::uint32_t shared) {
+    return "s" + std::to_string(shared == 0 ? host : host % shared);
 }
 
 // The number in an id such as m7.
@@ -44,11 +45,8 @@ std::string message_of(const CloudEvent& receipt) {
 
 }  // namespace
 
-MailLoad::MailLoad(const LoadSetup& setup, bool are_dropped, Findings& findings)
-    : setup_(setup),
-      are_dropped_(are_dropped),
-      findings_(findings),
-      pace_(setup, mail_pace_stream) {
+MailLoad::MailLoad(const LoadSetup& setup, Findings& findings)
+    : setup_(setup), findings_(findings), pace_(setup, mail_pace_stream) {
     if (setup.rate == 0) return;
     looks_ = setup.from;
     for (const char* each : {mail_kept, read_once, read_in_order, mail_read, mail_answered}) {
@@ -109,16 +107,17 @@ void MailLoad::send(std::uint64_t number, Duration now, Clients& clients) {
     const std::uint32_t host = writer_at(setup_, drawn, now);
     const auto agent = static_cast<std::uint32_t>(choice.below(agents));
     const std::string id = "m" + std::to_string(number);
+    const std::string sender = sender_name(host, setup_.subjects);
     const Publication message{.type = mail_type(agent_name(agent)),
                               .data = static_cast<std::int64_t>(number),
-                              .subject = sender_name(host),
+                              .subject = sender,
                               .id = id};
     node::WriteAsk ask{{WriteStep::publish(message)}};
-    ask.options.agent = sender_name(host);
+    ask.options.agent = sender;
     const auto call = clients.call(host, node::request_bytes(ask));
     if (!call) return;
     ++counts_.edits;
-    sent_[id] = {now, sender_name(host) + "/" + agent_name(agent), ""};
+    sent_[id] = {now, std::to_string(host) + "/" + agent_name(agent), ""};
     waiting_.emplace(CallKey{host, *call}, id);
 }
 
@@ -169,7 +168,7 @@ void MailLoad::on_message(const Member& member, const GroupWork& work, Duration 
 void MailLoad::on_page(std::uint32_t host, const EventPage& page) {
     Replica& replica = replicas_[host];
     // A full log moves unread messages to its end, also between two pages.
-    const auto earlier = are_dropped_ ? replica.listed : std::set<std::string>();
+    const auto earlier = setup_.has_dropped_events() ? replica.listed : std::set<std::string>();
     for (const CloudEvent& event : page.events) {
         if (event.type.starts_with("starling/receipt/")) {
             const auto* state = event.data.as<std::string>();
@@ -209,11 +208,10 @@ void MailLoad::conclude(Duration now) {
 
 void MailLoad::check_messages(std::uint32_t host, const Replica& replica, Duration now) {
     for (const auto& [id, sent] : sent_) {
-        findings_.looked(mail_kept);
         const auto found = replica.messages.find(id);
         const int count = found == replica.messages.end() ? 0 : found->second;
-        const bool is_certain =
-            !are_dropped_ && !sent.version.empty() && !setup_.may_be_gone(sent.version);
+        const bool is_certain = setup_.must_be_kept(sent.version);
+        if (is_certain) findings_.looked(mail_kept);
         if (count == 1 || (count == 0 && !is_certain)) continue;
         findings_.violated(mail_kept,
                            {now, host, id + " is there " + std::to_string(count) + " times"});
@@ -241,7 +239,7 @@ void MailLoad::check_receipts(std::uint32_t host, const Replica& replica, Durati
         const auto reply = replica.replies.find(id);
         const int replies = reply == replica.replies.end() ? 0 : reply->second;
         const int promised = state == name_of(MailState::answered) ? 1 : 0;
-        if (replies == promised || (are_dropped_ && replies < promised)) continue;
+        if (replies == promised || (setup_.has_dropped_events() && replies < promised)) continue;
         findings_.violated(mail_answered,
                            {now, host, id + " has " + std::to_string(replies) + " replies"});
     }
@@ -250,11 +248,9 @@ void MailLoad::check_receipts(std::uint32_t host, const Replica& replica, Durati
 
 void MailLoad::check_read(std::uint32_t host, const Replica& replica,
                           const std::set<std::string>& read, Duration now) {
-    const bool had_time =
-        !are_dropped_ && setup_.healed_at + setup_.handled_within <= setup_.survey_at;
+    if (setup_.retention != nullptr && setup_.retention->may_expire_mail()) return;
     for (const auto& [id, sent] : sent_) {
-        const bool is_due = sent.at + setup_.handled_within <= setup_.survey_at;
-        if (!had_time || !is_due || !replica.messages.contains(id)) continue;
+        if (!setup_.must_be_handled(sent.at) || !replica.messages.contains(id)) continue;
         findings_.looked(mail_read);
         if (!read.contains(id)) findings_.violated(mail_read, {now, host, id + " was not read"});
     }

@@ -6,7 +6,7 @@
 // Invariants:
 //   mail_is_kept            in the end every node has each message that was acknowledged, once
 //   mail_is_read_once       no message has two receipts of its end, at any node
-//   mail_is_read_in_order   an agent reads what one sender sent in the order of sending
+//   mail_is_read_in_order   an agent reads what one host sent in the order of sending
 //   mail_is_read            each message that was acknowledged was read, if there was time for it
 //                           after the last fault
 //   mail_is_answered        a receipt says `answered` exactly when there is one reply
@@ -35,8 +35,7 @@ namespace starling::sim {
 
 class MailLoad final : public Workload {
 public:
-    // `are_dropped`: events may go before anybody looks, and are not missed.
-    MailLoad(const LoadSetup& setup, bool are_dropped, Findings& findings);
+    MailLoad(const LoadSetup& setup, Findings& findings);
 
     [[nodiscard]] std::optional<Duration> next_time() const override;
     void act(Duration now, Clients& clients) override;
@@ -50,7 +49,7 @@ public:
 private:
     struct Sent {
         Duration at{};
-        std::string stream;   // its sender and its agent
+        std::string stream;   // the sending host and the recipient
         std::string version;  // empty: nobody knows whether it is there
     };
 
@@ -84,7 +83,6 @@ private:
                     Duration now);
 
     LoadSetup setup_;
-    bool are_dropped_;
     Findings& findings_;
     Pace pace_;
     bool asked_ = false;

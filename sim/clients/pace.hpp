@@ -8,6 +8,7 @@
 #include "base/moment.hpp"
 #include "base/rng.hpp"
 #include "sim/checks/check.hpp"
+#include "sim/checks/event_retention.hpp"
 #include "sim/checks/lost_writes.hpp"
 
 #include <algorithm>
@@ -31,7 +32,24 @@ struct LoadSetup {
     Duration last_timeout = std::chrono::milliseconds{400};
     // Groups have done an event so long after it, or after the last fault: takeovers included.
     Duration handled_within = std::chrono::seconds{12};
-    const LostWrites* lost = nullptr;  // what may be gone with a disk; null: nothing
+    const LostWrites* lost = nullptr;           // what may be gone with a disk; null: nothing
+    const EventRetention* retention = nullptr;  // null: every event is retained
+    std::uint32_t subjects = 0;                 // that all hosts share; 0: each host has its own
+
+    [[nodiscard]] bool has_dropped_events() const {
+        return retention != nullptr && retention->has_dropped();
+    }
+
+    // Whether an event that was published at this time must have been handled by the survey.
+    [[nodiscard]] bool must_be_handled(Duration published) const {
+        return !has_dropped_events() &&
+               std::max(published, healed_at) + handled_within <= survey_at;
+    }
+
+    // Whether every node must have the event that was acknowledged with this version (empty: none).
+    [[nodiscard]] bool must_be_kept(const std::string& version) const {
+        return !has_dropped_events() && !version.empty() && !may_be_gone(version);
+    }
 
     // Of a write that was acknowledged with this version.
     [[nodiscard]] bool may_be_gone(const std::string& version) const {

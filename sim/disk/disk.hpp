@@ -44,6 +44,9 @@ struct DiskModel {
     std::uint64_t log_pages = journal::Options{}.checkpoint_pages;
     // Bytes of changes that its node keeps.
     std::uint64_t history = limits::log_bytes;
+    // Bytes of events that its node retains, whatever their age. 0 is the production default: a
+    // quarter of `history`, for 24 hours.
+    std::uint64_t event_log = 0;
 };
 
 // What the disks of a world share.

@@ -42,6 +42,9 @@ struct Load {
     std::uint32_t facts = 0;    // each with a task about it
     std::uint32_t records = 0;  // strict keys changed, and as many events
     std::uint32_t events = 0;   // further ones
+    std::uint32_t mail = 0;     // messages, in addition to one for every two of `records`
+    // Not a rate: subjects and senders that all hosts share; 0: each host has its own.
+    std::uint32_t subjects = 0;
 };
 
 // A kind of operation as people name it.
@@ -99,6 +102,7 @@ inline constexpr std::uint32_t plan_nodes_max = 10'000;
 inline constexpr Duration plan_duration_min = std::chrono::seconds{10};
 inline constexpr Duration plan_duration_max = std::chrono::hours{24};
 inline constexpr std::uint32_t plan_rate_max = 1'000'000;  // 1,000 a second
+inline constexpr std::uint32_t plan_subjects_max = 1'000'000;
 
 // invalid: nodes or duration out of range; the message names the range.
 [[nodiscard]] Result<void> check_shape(std::uint32_t nodes, Duration duration, Duration shortest);

@@ -1,6 +1,7 @@
 #include "sim/plan/swarm.hpp"
 
 #include "sim/plan/swarm_author.hpp"
+#include "sim/plan/swarm_events.hpp"
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_newcomers.hpp"
 #include "sim/plan/swarm_outages.hpp"
@@ -40,6 +41,7 @@ enum class SwarmDraw : std::uint64_t {
     facts,
     records,
     history,
+    events,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -375,8 +377,9 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_facts(plan);
     choose_records(plan);
     leave_out_clients(plan);
+    shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {
-        Author author(options, habit, plan.faults);
+        Author author(plan, habit);
         habits.at(habit).write(author);
     }
     if (Rng rng = rng_of(plan.seed, SwarmDraw::put_back); rng.chance(1, 5)) {

@@ -6,6 +6,7 @@
 //           ──> in one of five: a host loses its disk, one at most, since that excuses clients
 //           ──> in one of six: one is put back (swarm_put_back.hpp), and its peers are in calm
 //           ──> in one of eight, but those: some hosts are away for 32 s and more
+//           ──> events: room, shared subjects and time to catch up (swarm_events.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|
@@ -36,7 +37,7 @@ struct SwarmOptions {
     std::uint64_t seed = 1;
     Duration duration = std::chrono::seconds{60};  // swarm_duration_min to plan_duration_max
 
-    // Nothing but repair is the last third, 30 s at most.
+    // Nothing but repair is the last third, 30 s at most. A plan with events may heal earlier.
     [[nodiscard]] Duration faulty() const {
         return duration - std::min<Duration>(duration / 3, std::chrono::seconds{30});
     }

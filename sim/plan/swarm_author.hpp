@@ -45,11 +45,10 @@ inline constexpr std::uint64_t faults_most_log = 5;
 // Makes the faults of one habit.
 class Author {
 public:
-    Author(const SwarmOptions& options, std::uint64_t habit, std::vector<Fault>& faults)
-        : options_(options), habit_(habit), faults_(faults) {}
+    Author(Plan& plan, std::uint64_t habit) : plan_(plan), habit_(habit) {}
 
     // Each with a stream of its own (I2).
-    [[nodiscard]] Rng next_rng() { return swarm_rng(options_.seed, habit_, ++drawn_); }
+    [[nodiscard]] Rng next_rng() { return swarm_rng(plan_.seed, habit_, ++drawn_); }
 
     // From one to many.
     std::uint64_t how_many(std::uint64_t most_log = faults_most_log) {
@@ -59,23 +58,23 @@ public:
     }
 
     Duration any_time(Rng& rng) const {
-        return rng.between(swarm_settle, options_.faulty() - std::chrono::seconds{1});
+        return rng.between(swarm_settle, faulty() - std::chrono::seconds{1});
     }
 
     // Mostly short, at times for most of the run.
     Duration any_length(Rng& rng) const {
-        return scaled(rng, std::chrono::milliseconds{20}, options_.faulty() / 2);
+        return scaled(rng, std::chrono::milliseconds{20}, faulty() / 2);
     }
 
     std::uint32_t any_host(Rng& rng) const {
-        return static_cast<std::uint32_t>(rng.below(options_.nodes));
+        return static_cast<std::uint32_t>(rng.below(plan_.nodes));
     }
 
-    [[nodiscard]] std::uint32_t nodes() const { return options_.nodes; }
+    [[nodiscard]] std::uint32_t nodes() const { return plan_.nodes; }
 
-    [[nodiscard]] Duration faulty() const { return options_.faulty(); }
+    [[nodiscard]] Duration faulty() const { return plan_.healed_at; }
 
-    Hosts all_hosts(Rng& rng) const { return shuffled_hosts(options_.nodes, rng); }
+    Hosts all_hosts(Rng& rng) const { return shuffled_hosts(plan_.nodes, rng); }
 
     void strike(FaultKind kind, std::uint32_t host, Duration at, Duration lasts,
                 std::int64_t amount = 0) {
@@ -96,24 +95,23 @@ public:
 
     // What does not fit before the end is left out.
     void add(Fault fault, Duration at, Duration lasts) {
-        if (at >= options_.faulty()) return;
+        if (at >= faulty()) return;
         if (row_of(fault.kind).amount == Amount::none) fault.amount = 0;
         fault.at = at;
         if (row_of(fault.kind).has_end) {
-            fault.lasts = std::clamp(
-                lasts, Duration{std::chrono::milliseconds{1}},
-                std::max(Duration{std::chrono::milliseconds{1}}, options_.faulty() - at));
+            fault.lasts =
+                std::clamp(lasts, Duration{std::chrono::milliseconds{1}},
+                           std::max(Duration{std::chrono::milliseconds{1}}, faulty() - at));
         }
         std::ranges::sort(fault.left);
         std::ranges::sort(fault.right);
-        faults_.push_back(std::move(fault));
+        plan_.faults.push_back(std::move(fault));
     }
 
 private:
-    const SwarmOptions& options_;
+    Plan& plan_;
     std::uint64_t habit_;
     std::uint64_t drawn_ = 0;
-    std::vector<Fault>& faults_;
 };
 
 }  // namespace starling::sim

@@ -479,7 +479,9 @@ node::Setup Host::core_setup() const {
             draw(setup_.seed, core_stream | setup_.number, boot_.value),
             around_.commons,
             setup_.disk.history,
-            {}};
+            {},
+            setup_.disk.event_log == 0 ? limits::events_kept : Duration{},
+            setup_.disk.event_log};
 }
 
 void Host::schedule(Happening what, Duration at) {

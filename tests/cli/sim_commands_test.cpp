@@ -56,6 +56,9 @@ TEST_CASE("a sweep says in one object how many seeds failed and what they did",
     CHECK(at(swept, "virtual_seconds") == Value(60.0));
     CHECK(text_at(swept, "hash").size() == 32);
     CHECK(at(swept, "probes_never_hit").as<Value::List>() != nullptr);
+    const Value& invariant = at(at(swept, "invariants"), "truth_is_known");
+    CHECK(number_at(invariant, "plans") == 3);
+    CHECK(number_at(invariant, "judged") == 3);
 }
 
 TEST_CASE("seeds that make no sense are refused", "[cli][sim_commands]") {

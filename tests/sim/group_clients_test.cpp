@@ -1,5 +1,6 @@
 // Each invariant of the clients that publish and handle events is broken once on purpose.
 #include "sim/clients/group_load.hpp"
+#include "sim/plan/plan.hpp"
 #include "tests/sim/group_truth.hpp"
 
 #include <catch2/catch.hpp>
@@ -18,7 +19,7 @@ using Events = std::vector<CloudEvent>;
 // Which invariants break when host 1 shows its events as `changed` leaves them.
 Names broken_by(const std::function<void(Events& events)>& changed) {
     Findings findings;
-    GroupLoad load(setup_of(100'000, 500ms, 20s), false, findings);
+    GroupLoad load(setup_of(100'000, 500ms, 20s), findings);
     GroupTruth truth;
     truth.last_look = [&](std::uint32_t host, Events& events) {
         if (host == 1) changed(events);
@@ -41,7 +42,7 @@ TEST_CASE("a group that begins anew breaks nothing", "[sim][group_load]") {
         LoadSetup setup = setup_of(100'000, 500ms, 20s);
         setup.seed = seed;
         setup.healed_at = 400ms;
-        GroupLoad load(setup, false, findings);
+        GroupLoad load(setup, findings);
         GroupTruth truth;
         INFO(seed);
         CHECK(truth.play(load, findings).empty());
@@ -65,6 +66,35 @@ TEST_CASE("an event that comes out twice, or never, is told", "[sim][group_load]
           Names{"events_are_handled"});
 }
 
+TEST_CASE("a group without any output violates events_are_handled", "[sim][group_load]") {
+    const Names names = broken_by([](Events& events) {
+        std::erase_if(events, [](const CloudEvent& event) { return event.type == "sim/done"; });
+    });
+    CHECK(names == Names{"events_are_handled", "sets_count_once"});
+}
+
+TEST_CASE("a lost event is excused only by a drop that the plan explains", "[sim][group_load]") {
+    const bool is_small = GENERATE(false, true);
+    const bool has_dropped = GENERATE(false, true);
+    Plan plan;
+    plan.disk.history = 4096;
+    if (!is_small) plan.disk.event_log = limits::log_bytes;
+    EventRetention retention(plan);
+    if (has_dropped) retention.on_traced(0, {Event::events_dropped}, 1s);
+    LoadSetup setup = setup_of(100'000, 500ms, 20s);
+    setup.retention = &retention;
+    setup.subjects = 1;
+    Findings findings;
+    GroupLoad load(setup, findings);
+    GroupTruth truth;
+    truth.last_look = [](std::uint32_t, Events& events) {
+        events.erase(first_of(events, "sim/work"));
+    };
+    const bool is_excused = is_small && has_dropped;
+    CHECK(truth.play(load, findings) == (is_excused ? Names{} : Names{"events_are_kept"}));
+    CHECK(findings.results().at("events_are_kept").is_idle() == is_excused);
+}
+
 TEST_CASE("events that come out in another order are told", "[sim][group_load]") {
     CHECK(broken_by([](Events& events) {
               const CloudEvent first = *first_of(events, "sim/done");
@@ -80,7 +110,7 @@ TEST_CASE("an output that is not made of its event is told", "[sim][group_load]"
 
 TEST_CASE("a count that is not that of the outputs is told", "[sim][group_load]") {
     Findings findings;
-    GroupLoad load(setup_of(100'000, 500ms, 20s), false, findings);
+    GroupLoad load(setup_of(100'000, 500ms, 20s), findings);
     GroupTruth truth;
     truth.miscounts = GENERATE(-1, 1);
     CHECK(truth.play(load, findings) == Names{"sets_count_once"});

@@ -17,7 +17,7 @@ using Events = std::vector<CloudEvent>;
 // Which invariants break when host 1 shows its events as `changed` leaves them.
 Names broken_by(const std::function<void(Events& events)>& changed) {
     Findings findings;
-    MailLoad load(setup_of(100'000, 500ms, 20s), false, findings);
+    MailLoad load(setup_of(100'000, 500ms, 20s), findings);
     GroupTruth truth;
     truth.last_look = [&](std::uint32_t host, Events& events) {
         if (host == 1) changed(events);

@@ -106,14 +106,14 @@ TEST_CASE("every field of a plan is in its text", "[sim][plan_text]") {
                                   load, faults] = plan;
     [[maybe_unused]] const auto& [latency, spread, jitter, unacked, retransmit, linger, pipe,
                                   bandwidth, regions] = network;
-    [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history] =
-        disk;
+    [[maybe_unused]] const auto& [journal, sync_min, sync_mean, read, work, pieces, log, history,
+                                  event_log] = disk;
     [[maybe_unused]] const auto& [turn, input, verify, link, exit_min, exit_mean, cores, wake, doze,
                                   rouse, frame] = process;
     [[maybe_unused]] const auto& [puts, swaps, tasks, leases, decisions, edits, workers, facts,
-                                  records, events] = load;
+                                  records, events, mail, subjects] = load;
     [[maybe_unused]] const auto& [fail, silent, late, twice, poison] = workers;
-    CHECK(plan_fields().size() == 5 + 8 + 8 + 11 + 9 + 5);
+    CHECK(plan_fields().size() == 5 + 8 + 9 + 11 + 11 + 5);
 
     Plan before = drawn_plan(100);
     before.faults.clear();
@@ -134,11 +134,11 @@ TEST_CASE("a plan is laid out to be read", "[sim][plan_text]") {
         "[network]  latency=60us spread=120us jitter=20us unacked=10s retransmit=200ms linger=10ms "
         "pipe=2MiB bandwidth=0B/s\n"
         "[disk]     journal=1 sync_min=300us sync_mean=300us read=100us work=0s pieces=1 log=2048 "
-        "history=256MiB\n"
+        "history=256MiB event_log=0B\n"
         "[process]  turn=30us input=8us verify=0s link=0s exit_min=0s exit_mean=0s cores=0 wake=0s "
         "doze=0s rouse=0s frame=0s\n"
         "[load]     puts=2/s cas=1/s tasks=0.5/s leases=2/s decisions=0.2/s edits=1/s "
-        "facts=0/s records=0/s events=0/s\n"
+        "facts=0/s records=0/s events=0/s mail=0/s subjects=0\n"
         "[workers]  fail=5% silent=0% late=0% twice=0% poison=0%\n"
         "[at 12.5s] crash node 3 for 4s\n"
         "[at 13s]   partition {1,2} | {3-5} one-way for 10s\n"
@@ -196,7 +196,7 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
          "2:7: found \"[\", expected a field: seed, nodes, duration, healed_at, buggify"},
         {"[disk] red=1us",
          "1:8: found \"red\", expected a field: journal, sync_min, sync_mean, read, work, pieces, "
-         "log, history"},
+         "log, history, event_log"},
         {"[disk] pieces=0", "1:15: pieces is 0, possible are 1 to 100"},
         {"[network] latency=1ms linger=61s", "1:30: linger is 61s, possible are 0s to 60s"},
         {"[process] cores=1025", "1:17: cores is 1025, possible are 0 to 1024"},

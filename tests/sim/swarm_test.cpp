@@ -1,5 +1,7 @@
 #include "sim/plan/swarm.hpp"
 
+#include "sim/checks/event_retention.hpp"
+#include "sim/plan/deadlines.hpp"
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_outages.hpp"
 #include "sim/plan/swarm_strobe.hpp"
@@ -109,6 +111,25 @@ TEST_CASE("in half of the seeds with few clients a long partition is all that go
     }
     CHECK(alone * 3 >= few);
     CHECK(alone * 3 <= few * 2);
+}
+
+TEST_CASE("most swarm plans with events have the room and the time to judge them", "[sim][swarm]") {
+    std::size_t plans = 0;
+    std::size_t judged = 0;
+    std::size_t shared = 0;
+    std::size_t busy = 0;
+    for (std::uint64_t seed = 0; seed < 800; ++seed) {
+        const Plan plan = *swarm_plan(options_of(seed));
+        if (plan.load.records == 0) continue;
+        ++plans;
+        CHECK(plan.healed_at + handled_within(plan) <= survey_time(plan));
+        if (plan.disk.event_log > 0 && !EventRetention(plan).may_expire_mail()) ++judged;
+        if (plan.load.subjects > 0) ++shared;
+        if (plan.load.events >= 8000) ++busy;
+    }
+    CHECK(judged * 100 >= plans * 85);
+    CHECK(shared * 100 >= plans * 80);
+    CHECK(busy * 100 >= plans * 5);
 }
 
 TEST_CASE("crashes that become moves leave one host where it is", "[sim][swarm]") {
