@@ -130,10 +130,17 @@ struct ContractPush {
     WriteOptions options;
 };
 
+// Versions never change, so a different level needs a new one, even with the same schema.
+bool is_repeated_by(const KeptContract& last, const ContractPush& push) {
+    const Value stored = last.entry.value();
+    return at(stored, "schema") == push.schema &&
+           (push.level.empty() || text_at(stored, "level") == push.level);
+}
+
 void push_next(Node& node, const ContractPush& push, int tries, const Exchange& exchange) {
     contracts_under(node, push.name + '/', [=, &node](const Result<KeptContracts>& all) {
         if (!all) return exchange.fail(all.error());
-        if (!all->empty() && at(all->back().entry.value(), "schema") == push.schema) {
+        if (!all->empty() && is_repeated_by(all->back(), push)) {
             Value::Map document = shown_contract(all->back());
             document["new"] = false;
             return exchange.reply(Value(std::move(document)));
@@ -175,7 +182,7 @@ const std::vector<Route> contract_route_table{
      "a contract with its schema: customer/2, or the newest version of customer", show_contract},
     {"POST",
      "/v1/contracts/{contract}",
-     "makes the next version of a contract, unless the last one has the same schema",
+     "makes the next version of a contract, unless the last one has the same schema and level",
      push_contract,
      {{"schema", "a JSON Schema", Field::value, Field::required},
       {"level",

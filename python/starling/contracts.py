@@ -27,8 +27,8 @@ class Contracts(Session):
         `level` says what it keeps of the last one: with "BACKWARD" whoever has the new schema reads
         old data, with "FORWARD" whoever has the old one reads new data, with "FULL" both, with
         "NONE" nothing. Without it the level stays as it was, and the first one is "FULL".
-        BreakingChange names the `.rule` that does not hold. A schema that the last version has
-        already makes no new one.
+        BreakingChange names the `.rule` that does not hold. Pushing the schema and level of the
+        last version again creates no new version; the same schema with another level does.
         """
         fields = self._signed(reason, {"schema": schema, **more})
         if level is not None:

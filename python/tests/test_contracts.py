@@ -38,7 +38,7 @@ async def governed(mesh: starling.Mesh, **sections: dict[str, Any]) -> AsyncIter
 async def test_a_version_follows_the_last_one_at_its_level(dev: DevMesh) -> None:
     async with starling.connect("ann") as mesh, starling.connect("bob", node="dev-2") as other:
         assert await mesh.push_contract("ct.a", ORDER) == "ct.a/1"
-        assert await mesh.push_contract("ct.a", ORDER, level="NONE") == "ct.a/1"
+        assert await mesh.push_contract("ct.a", ORDER, level="FULL") == "ct.a/1"
         with pytest.raises(starling.BreakingChange) as broken:
             await other.push_contract("ct.a", {**ORDER, "required": ["sku", "count"]})
         assert broken.value.rule == "/required"
@@ -54,6 +54,14 @@ async def test_a_version_follows_the_last_one_at_its_level(dev: DevMesh) -> None
             await mesh.push_contract("ct.a", {"properties": {"a": {"pattern": "x"}}})
         with pytest.raises(starling.ContractMissing):
             await mesh.contract("ct.none")
+
+
+async def test_same_schema_with_another_level_makes_a_new_version(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        assert await mesh.push_contract("ct.level", ORDER, level="NONE") == "ct.level/1"
+        assert await mesh.push_contract("ct.level", ORDER, level="FULL") == "ct.level/2"
+        with pytest.raises(starling.BreakingChange):
+            await mesh.push_contract("ct.level", {"type": "string"})
 
 
 async def test_versions_that_are_pushed_at_once_all_count(dev: DevMesh) -> None:

@@ -59,6 +59,22 @@ def versions(place):
     assert "starling/contract/" not in place.run("ls").stdout
 
 
+def level_changes_without_the_schema(place):
+    def push(schema, *options):
+        path = file_of(place, "leveled.json", json.dumps({"type": schema}))
+        return ["contract", "push", path, *options]
+
+    assert place.json(*push("object", "--level", "NONE"))["contract"] == "leveled/1"
+    assert place.json(*push("object", "--level", "FULL"))["contract"] == "leveled/2"
+    assert not place.json(*push("object", "--level", "FULL"))["new"]
+    assert not place.json(*push("object"))["new"]
+    place.refused(2, "contract_malformed", *push("object", "--level", "SOME"))
+    place.refused(5, "breaking_change", *push("string"))
+    laxer = {"schema": {"type": "object"}, "level": "NONE"}
+    assert place.http("POST", "/v1/contracts/leveled", laxer)[1]["contract"] == "leveled/3"
+    assert place.json(*push("string"))["contract"] == "leveled/4"
+
+
 def data(place):
     assert "keeps discount/2" in place.run("contract", "check", "discount", '{"percent": 5}').stdout
     error = place.refused(5, "broken_contract", "contract", "check", "discount/1", "-",
@@ -120,6 +136,6 @@ def changes(place):
 
 if __name__ == "__main__":
     with Place() as one:
-        for part in (files, versions, data, http, changes):
+        for part in (files, versions, data, http, level_changes_without_the_schema, changes):
             part(one)
     print("contracts: all parts passed")
