@@ -350,7 +350,11 @@ std::optional<std::pair<std::string, std::string>> Policy::foreign_change(
     if (records == nullptr) return std::nullopt;
     for (const auto& owned : records->owners) {
         const auto& [field, owner] = owned;
-        if (owner != agent && field_of(before, field) != field_of(after, field)) return owned;
+        if (owner == agent) continue;
+        // Compare encodings: NaN does not equal itself, and 0.0 equals -0.0.
+        if (value_bytes(field_of(before, field)) != value_bytes(field_of(after, field))) {
+            return owned;
+        }
     }
     return std::nullopt;
 }
