@@ -101,6 +101,7 @@
     STARLING_EVENT(slot_lost, "node.slot_lost", info, "group_hash slot next_output")              \
     STARLING_EVENT(event_rejected, "node.event_rejected", warn, "group_hash slot attempts")       \
     STARLING_EVENT(unreached, "gossip.unreached", warn, "links")                                  \
-    STARLING_EVENT(descriptors_out, "node.descriptors_out", error, "limit turned_away")
+    STARLING_EVENT(descriptors_out, "node.descriptors_out", error, "limit turned_away")           \
+    STARLING_EVENT(policy_has_warnings, "node.policy_has_warnings", warn, "version warnings")
 // NOLINTEND
 // clang-format on

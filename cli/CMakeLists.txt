@@ -141,6 +141,8 @@ target_sources(starling_cli PRIVATE
   serve/openapi.cpp
   serve/door.cpp
   serve/port.cpp
+  serve/routes_policy.cpp
+  show/policy.cpp
   option_rules.cpp
   ask/event_runner.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/new_agent_text.cpp

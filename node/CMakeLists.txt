@@ -36,6 +36,7 @@ target_sources(starling_node PRIVATE
   marks.cpp
   member_service.cpp
   policy.cpp
+  policy_warnings.cpp
   position.cpp
   public_types.cpp
   public_values.cpp

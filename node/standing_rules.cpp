@@ -1,8 +1,10 @@
 #include "node/standing_rules.hpp"
 
 #include "base/mutant.hpp"
+#include "base/value_codec.hpp"
 #include "crdt/store.hpp"
 #include "node/public_values.hpp"
+#include <starling/policy.hpp>
 
 #include <utility>
 
@@ -34,7 +36,10 @@ void StandingRules::refresh(crdt::Store& store, Effects& out) {
         policy_ = {};
         for (const crdt::View& view : store.read(std::string(policy_key), out)) {
             if (view.type != crdt::Type::agreed) continue;
-            policy_ = Policy::parse(detail::unpacked(view.value)).value_or(Policy());
+            const Value document = detail::unpacked(view.value);
+            policy_ = Policy::parse(document).value_or(Policy());
+            const std::size_t warnings = policy_warnings(document).size();
+            if (warnings > 0) out.trace(Event::policy_has_warnings, version, warnings);
         }
         version_ = version;
         contracts_.want(policy_.contracts());
@@ -89,8 +94,8 @@ EditVerdict StandingRules::judge(const quorum::Edit& edit, const Value& before,
         return STARLING_MUTANT(159, EditVerdict::not_owner, EditVerdict::changed);
     }
     // What stood before the contract stays until somebody changes it.
-    const bool enters = edit.next && after != before;
-    if (enters && fault_in(Governed::records, edit.key, after)) {
+    if (edit.next && fault_in(Governed::records, edit.key, after) &&
+        value_bytes(after) != value_bytes(before)) {
         return STARLING_MUTANT(200, EditVerdict::broken_contract, EditVerdict::changed);
     }
     return EditVerdict::changed;

@@ -4,10 +4,50 @@
 #include "node/mail.hpp"
 #include "node/public_values.hpp"
 #include "node/state_service.hpp"
+#include <starling/policy.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace starling::node {
+namespace {
+
+// The first rule without effect that `next` adds.  Those in `stored` stay accepted, so that a
+// policy from an earlier release can still be edited.
+std::optional<Error> added_rule_without_effect(const Value& next, const Value& stored) {
+    const auto known = policy_warnings(stored);
+    for (const PolicyWarning& each : policy_warnings(next)) {
+        if (!each.blocks_apply || std::ranges::find(known, each) != known.end()) continue;
+        return Error{ErrorCode::invalid, "policy_malformed", each.field + ": " + each.message,
+                     "see starling help apply", Changed::no};
+    }
+    return std::nullopt;
+}
+
+// An option of a write that this step would ignore.
+std::optional<Error> option_without_effect(const WriteStep& step, const WriteOptions& options,
+                                           const Policy& rules) {
+    const bool is_event = step.action == WriteAction::publish;
+    if (!options.root_signature.empty() && (is_event || step.key != policy_key)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "root_signature has no effect on '" + step.key + "'",
+                     "pass it only with a write of starling/policy", Changed::no};
+    }
+    if (is_event && (step.if_version || step.condition)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "if_version and condition do not apply to the event '" + step.key + "'",
+                     "set them on a step that writes a key", Changed::no};
+    }
+    if (step.action == WriteAction::put && step.type == KeyType::multi_value &&
+        rules.is_strict(step.key)) {
+        return Error{ErrorCode::invalid, "type_mismatch",
+                     "type mv has no effect on the strict key '" + step.key + "'",
+                     "omit the type: a strict key has no concurrent values", Changed::no};
+    }
+    return std::nullopt;
+}
+
+}  // namespace
 
 const Policy& StateService::policy(const Turn& turn) {
     rules_.refresh(store_, turn.out);
@@ -19,6 +59,7 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
     const std::string& agent = ask.options.agent;
     if (auto fault = rules_.foreign_agent(agent, gossip_.id())) return fault;
     for (const WriteStep& step : ask.steps) {
+        if (auto fault = option_without_effect(step, ask.options, rules)) return fault;
         if (step.action == WriteAction::publish) {
             const auto fine = check_event(step.key, step.value).and_then([&] {
                 return check_own_type(step.key, step.value, agent);
@@ -69,6 +110,9 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
+    const auto views = read(step.key, turn);
+    const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
+    if (auto fault = added_rule_without_effect(step.value, stored)) return fault;
     for (const auto& [name, place] : next->contracts()) {
         const std::string key = std::string(contract_prefix) + name;
         if (store_.agreed_version(key, turn.out) != 0) continue;
@@ -85,6 +129,14 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
         }
     }
     return std::nullopt;
+}
+
+void StateService::on(CallId call, const PolicyCheckAsk& ask, const Turn& turn) {
+    WriteAsk write{{WriteStep::set(std::string(policy_key), ask.policy)}, ask.options};
+    auto fault = refusal_of(write, turn);
+    if (!fault) fault = fault_in_policy(write, turn);
+    if (fault) return turn.out.answer(call, Failed{*fault});
+    turn.out.answer(call, Ok{Done{}});
 }
 
 // A version is made once, next to those before it, and keeps its level towards them.

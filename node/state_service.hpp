@@ -18,6 +18,7 @@
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
 #include "node/calls/groups.hpp"
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/service.hpp"
 #include "node/standing_rules.hpp"
@@ -35,7 +36,8 @@ namespace starling::node {
 
 class StateService : public Service {
 public:
-    using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk>;
+    using Asks =
+        std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk, PolicyCheckAsk>;
 
     explicit StateService(const Cores& cores)
         : store_(cores.store),
@@ -51,6 +53,7 @@ public:
     void on(CallId call, const ListAsk& ask, const Turn& turn);
     void on(CallId call, const WatchAsk& ask, const Turn& turn);
     void on(CallId call, const ContestsAsk& ask, const Turn& turn);
+    void on(CallId call, const PolicyCheckAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
 
     // Tells watchers and waiting writers what the store did since the last call.

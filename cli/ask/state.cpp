@@ -125,10 +125,11 @@ Result<Exit> remove(const Invocation& call, Terminal& terminal) {
 Result<Value> entries_of(const Invocation& call, const HttpClient& client) {
     Value::Map whole;
     Value::List items;
-    const std::string query =
-        call.has("latest")
-            ? query_of({{"latest", "true"}, {"timeout_ms", timeout_value(call).json()}})
-            : query_of({{"type", call.text("type")}});
+    const std::string query = call.has("latest")
+                                  ? query_of({{"latest", "true"},
+                                              {"type", call.text("type")},
+                                              {"timeout_ms", timeout_value(call).json()}})
+                                  : query_of({{"type", call.text("type")}});
     for (const std::string& key : call.words) {
         auto answer = client.get("/v1/state/" + percent_encoded(key) + query);
         if (!answer) return answer;

@@ -32,6 +32,7 @@ constexpr auto read_variables = std::to_array<Variable>({
 constexpr auto set_variables = std::to_array<Variable>({
     {"STARLING_EVENT_ID",
      "the id of the event or message, for a program of starling run --on or --on-mail"},
+    {"STARLING_EVENT_SOURCE", "the source of that event; source and id together identify it"},
     {"STARLING_NODE", "the node that the command asked, so that the program asks the same"},
     {"STARLING_SOCKET", "the path of its socket"},
     {"STARLING_TASK_ID", "the task that the program does: what it offers is part of it"},

@@ -150,9 +150,9 @@ std::span<const Route> routes() {
     static const std::vector<Route> all = [] {
         std::vector<Route> joined;
         for (const auto table :
-             {node_routes(), state_routes(), contract_routes(), agreement_routes(), hold_routes(),
-              claim_routes(), event_routes(), group_routes(), mail_routes(), task_routes(),
-              agent_routes(), tool_routes()}) {
+             {node_routes(), state_routes(), policy_routes(), contract_routes(), agreement_routes(),
+              hold_routes(), claim_routes(), event_routes(), group_routes(), mail_routes(),
+              task_routes(), agent_routes(), tool_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

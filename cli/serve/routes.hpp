@@ -78,6 +78,7 @@ struct Route {
 // The tables, one a file; routes.cpp joins them.
 [[nodiscard]] std::span<const Route> node_routes();       // routes_node.cpp
 [[nodiscard]] std::span<const Route> state_routes();      // routes_state.cpp
+[[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp
 [[nodiscard]] std::span<const Route> contract_routes();   // routes_contracts.cpp
 [[nodiscard]] std::span<const Route> agreement_routes();  // routes_agreement.cpp
 [[nodiscard]] std::span<const Route> hold_routes();       // routes_holds.cpp

@@ -100,6 +100,8 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
     SeenQuery seen;
     seen.groups = in.texts("seen_by");
     seen.within = in.duration("within_ms", std::chrono::seconds(1));
+    if (in.has("within_ms") && !in.has("seen_by"))
+        in.fault("within_ms has no effect without seen_by");
     if (const auto error = in.error()) return exchange.fail(*error);
     if (seen.groups.empty()) {
         return answer_with(node.publish(event, options), exchange, shown_document);
@@ -131,6 +133,7 @@ void list_events(Node& node, const HttpRequest& request, const Exchange& exchang
     query.max = static_cast<std::uint32_t>(in.number("max", events_page_max, {1, events_page_max}));
     query.wait = in.duration("wait_ms", {});
     query.by_time = in.flag("by_time");
+    if (query.by_time && query.wait.count() != 0) in.fault("wait_ms has no effect with by_time");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.events(query), exchange,
                 [](const EventPage& page) { return document_of(page); });

@@ -103,6 +103,7 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     Fields in = Fields::of_query(request);
     const auto type = named_in<KeyType>(in, "type");
     const bool latest = in.flag("latest");
+    if (latest && type && type != KeyType::strict) in.fault("type must be strict with latest");
     const auto timeout = in.duration("timeout_ms", std::chrono::seconds{4});
     if (const auto error = in.error()) return exchange.fail(*error);
     const std::string key = path_rest(request, state_path);

@@ -4,6 +4,7 @@
 #include "cli/show/fields.hpp"
 #include "cli/terminal.hpp"
 #include "cli/words.hpp"
+#include <starling/policy.hpp>
 
 #include <fmt/format.h>
 
@@ -111,12 +112,19 @@ std::string mesh_text(const Value& status) {
 
 std::string rules_text(const std::string& version, const Value& policy) {
     if (version.empty()) return "none yet; everybody may apply a policy";
-    if (at(policy, "may_apply").is_null()) return "policy " + version + "; everybody may change it";
+    const std::size_t count = policy_warnings(policy).size();
+    const std::string head = count == 0
+                                 ? "policy " + version
+                                 : fmt::format("policy {} ({} warning{}: starling policy show)",
+                                               version, count, count == 1 ? "" : "s");
+    const Value& allowed = at(policy, "may_apply");
+    if (allowed.is_null()) return head + "; everybody may change it";
     std::string agents;
+    if (const auto* name = allowed.as<std::string>()) agents = printable(*name) + ", ";
     for (const Value& agent : list_at(policy, "may_apply")) {
         if (const auto* name = agent.as<std::string>()) agents += printable(*name) + ", ";
     }
-    return "policy " + version + "; changed only by " + agents + "the root key";
+    return head + "; changed only by " + agents + "the root key";
 }
 
 std::string status_text(const Value& status, const std::string& rules) {

@@ -166,6 +166,10 @@ public:
     [[nodiscard]] Pending<Written> remove(const std::string& key, const Value& element,
                                           const WriteOptions& options = {});
 
+    // Validates a policy exactly as a write of "starling/policy" would, and writes nothing.
+    [[nodiscard]] Pending<Unit> check_policy(const Value& policy,
+                                             const WriteOptions& options = {}) const;
+
     // Returns the entries that this node holds under a key: one for each type, none when the key
     // does not exist.
     [[nodiscard]] Pending<EntryPage> get(const std::string& key,

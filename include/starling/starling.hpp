@@ -26,6 +26,7 @@
 #include <starling/node.hpp>
 #include <starling/options.hpp>
 #include <starling/pending.hpp>
+#include <starling/policy.hpp>
 #include <starling/register.hpp>
 #include <starling/run_agent.hpp>
 #include <starling/session.hpp>

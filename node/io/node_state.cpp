@@ -1,3 +1,4 @@
+#include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/io/node_inside.hpp"
 
@@ -28,6 +29,11 @@ Pending<Written> Node::insert(const std::string& key, const Value& element,
 Pending<Written> Node::remove(const std::string& key, const Value& element,
                               const WriteOptions& options) {
     return write({WriteStep::remove(key, element)}, options);
+}
+
+Pending<Unit> Node::check_policy(const Value& policy, const WriteOptions& options) const {
+    return inside_->ask(node::PolicyCheckAsk{policy, options},
+                        [](const node::Done&) { return Unit{}; });
 }
 
 Pending<EntryPage> Node::get(const std::string& key, std::optional<KeyType> type) const {

@@ -165,6 +165,7 @@ def state(ask):
     assert ask("GET /v1/conflicts")["items"] == []
     ask("DELETE /v1/state/{key}", key)
     ask("GET /v1/state/{key}", key, status=404)
+    assert ask("POST /v1/policy/check", policy={})["warnings"] == []
     ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})
     assert len(ask("GET /v1/contracts")["items"]) == 1
     assert ask("GET /v1/contracts/{contract}", "count/1")["schema"] == {"type": "integer"}

@@ -51,6 +51,11 @@ REJECTED_FIELDS = [
     ("reason", "POST", "/v1/groups/g/report", {"id": "1", "reason": "bad"}),
     ("after_ms", "POST", "/v1/groups/g/report", {"id": "1", "after_ms": 5}),
     ("reply", "POST", "/v1/inbox/done", {"work": "1", "reply": 1, "again_ms": 5}),
+    ("root_signature", "POST", "/v1/state",
+     {"steps": [{"key": "k", "value": 1}], "root_signature": "00"}),
+    ("within_ms", "POST", "/v1/events", {"type": "a", "within_ms": 5}),
+    ("wait_ms", "GET", "/v1/events/list?type=a&by_time=true&wait_ms=5", None),
+    ("type", "GET", "/v1/state/k?latest=true&type=counter", None),
 ]
 
 
@@ -93,6 +98,13 @@ def fields_without_effect_are_rejected(place):
         assert status == 400 and error["message"].startswith(field), (path, status, error)
 
 
+def types_that_do_not_fit_a_strict_key_are_rejected(place):
+    place.json("apply", given=json.dumps({"records": {"plan/": {"strict": True}}}))
+    place.refused(2, "type_mismatch", "set", "plan/a", "1", "--type", "mv")
+    place.json("set", "plan/a", "1")
+    place.refused(2, "query_malformed", "get", "plan/a", "--latest", "--type", "counter")
+    assert place.json("get", "plan/a", "--latest", "--type", "strict")["items"][0]["value"] == 1
+
 
 def patterns_that_match_no_event_are_rejected(place):
     for pattern in ("*.paid", "a.*.b", "a.**"):
@@ -106,7 +118,7 @@ def patterns_that_match_no_event_are_rejected(place):
 
 PARTS = (flags_without_effect_are_rejected, environment_may_set_options_that_are_not_used,
          switches_can_be_turned_off, verbose_shows_the_options_in_effect,
-         fields_without_effect_are_rejected,
+         fields_without_effect_are_rejected, types_that_do_not_fit_a_strict_key_are_rejected,
          patterns_that_match_no_event_are_rejected)
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ starling_test(released_frames
   COMPONENTS node)
 
 if(TARGET starling_program)
-  foreach(topic node mesh)
+  foreach(topic node mesh policy)
     starling_script_test(released_${topic} LABELS cluster
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()
