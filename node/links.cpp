@@ -40,7 +40,7 @@ void Links::want(const NodeId& peer, Moment now, Effects& out) {
         known->used = now.boot_time;
         return;
     }
-    evict_unused(out);
+    evict_unused(limits::push_sockets - 1, now, out);
     Outlet& outlet = make(peer);
     outlet.used = now.boot_time;
     dial(peer, outlet, now, out);
@@ -91,7 +91,7 @@ void Links::on_event(const LinkEvent& event, Moment now, Effects& out) {
 
 void Links::on_connected(const NodeId& peer, Moment now, Effects& out) {
     // Again: of those dialled at one time none was up when the others asked for room (I4).
-    if (!outlets_.find(peer)->kept) evict_unused(out);
+    if (!outlets_.find(peer)->kept) evict_unused(limits::push_sockets - 1, now, out);
     Outlet& outlet = *outlets_.find(peer);
     outlet.state = State::up;
     outlet.attempts = 0;
@@ -158,6 +158,7 @@ void Links::on_tick(Moment now, Effects& out) {
         if (!over) look_at_ = earlier(look_at_, due_of(outlet));
         return over;
     });
+    evict_unused(limits::push_sockets, now, out);
     refresh_linked();
 }
 
@@ -268,21 +269,23 @@ void Links::hang_up(const NodeId& peer, Outlet& outlet, Effects& out) {
     report(peer, LinkChange::lost, 0, out);
 }
 
-void Links::evict_unused(Effects& out) {
-    std::size_t count = 0;
-    std::optional<NodeId> oldest;
-    BootTime used{};
+void Links::evict_unused(std::size_t most, Moment now, Effects& out) {
+    std::vector<std::pair<BootTime, NodeId>> unkept;
     for (const NodeId& peer : peers_) {
         const Outlet& outlet = *outlets_.find(peer);
-        if (outlet.state != State::up || outlet.kept) continue;
-        ++count;
-        if (oldest && outlet.used >= used) continue;
-        oldest = peer;
-        used = outlet.used;
+        if (outlet.state == State::up && !outlet.kept) unkept.emplace_back(outlet.used, peer);
     }
-    if (count < limits::push_sockets) return;
-    hang_up(*oldest, *outlets_.find(*oldest), out);  // I4
-    remove(*oldest);
+    if (unkept.size() <= most) return;
+    std::ranges::sort(unkept);
+    unkept.resize(unkept.size() - most);
+    for (const auto& [used, peer] : unkept) {  // I4
+        if (now.boot_time < used + flush_time) {
+            look_by(used + flush_time);
+            break;
+        }
+        hang_up(peer, *outlets_.find(peer), out);
+        remove(peer);
+    }
     refresh_linked();
 }
 

@@ -16,8 +16,8 @@
 //   I2  Frames of any but the newest link that a sender introduced by HELLO are refused.
 //   I3  A kept peer is never given up: it is redialled with full jitter, at most limits::redial_cap
 //       apart.
-//   I4  Of connections that nobody keeps, at most limits::push_sockets exist; the one unused for
-//       longest goes.
+//   I4  Of connections that nobody keeps, at most limits::push_sockets are idle; the one unused
+//       for longest goes.  One used within flush_time stays, because closing it drops its queue.
 //   I5  An accepted probe proves nothing: it leads to a dial, whose failure leads back to a probe.
 //   I6  A failed dial is reported once every address was tried: a member may have moved.  A refusal
 //       is not reported if the peer said HELLO since it was dialled: the refusal may be older.
@@ -79,6 +79,7 @@ enum class Incoming : std::uint8_t { newest, unknown, old };
 class Links {
 public:
     static constexpr Duration unused_kept = std::chrono::seconds{30};
+    static constexpr Duration flush_time = std::chrono::milliseconds{50};
 
     // `book` outlives this object.
     Links(const AddressBook& book, Rng rng)
@@ -154,7 +155,7 @@ private:
     void on_failure(const NodeId& peer, Outlet& outlet, const LinkEvent& event, Moment now,
                     Effects& out);
     void hang_up(const NodeId& peer, Outlet& outlet, Effects& out);
-    void evict_unused(Effects& out);
+    void evict_unused(std::size_t most, Moment now, Effects& out);
     void refresh_linked();
 
     void look_by(BootTime time) { look_at_ = earlier(look_at_, time); }

@@ -230,13 +230,18 @@ TEST_CASE("one connection past the limit closes the one unused longest", "[node]
     CHECK_FALSE(world.links.is_up(node(100)));
 }
 
-TEST_CASE("connections that were dialled at one time keep the limit", "[node][links][limits]") {
+TEST_CASE("connections past the limit close only after their frames had time to leave",
+          "[node][links][limits]") {
     World world;
     constexpr std::uint64_t dialled = 2 * limits::push_sockets;
     for (std::uint64_t i = 0; i < dialled; ++i) {
         world.links.want(node(100 + i), world.now, world.out);
     }
     for (std::uint64_t i = 0; i < dialled; ++i) world.news(node(100 + i), LinkNews::connected);
+    CHECK(world.count(LinkAction::hang_up) == 0);
+    REQUIRE(world.links.next_deadline() == world.now.boot_time + Links::flush_time);
+    world.now.boot_time += Links::flush_time;
+    world.links.on_tick(world.now, world.out);
     CHECK(world.links.linked().size() == limits::push_sockets);
 }
 
