@@ -17,6 +17,8 @@ void TaskCheck::on_traced(std::uint32_t host, const TraceRecord& record, Duratio
     const std::uint64_t task = record.fields[0];
     if (record.event == Event::task_rehomed) moved_.insert(task);
     if (record.event == Event::task_recorded && record.fields[1] == 1) alone_[task] = host;
+    if (record.event == Event::task_started) started_[host].insert(task);
+    if (record.event == Event::task_reported) started_[host].erase(task);
     if (record.event != Event::task_accepted) return;
     findings_.looked(one_award_accepted);
     std::set<Award>& awards = accepted_[task];
@@ -27,7 +29,15 @@ void TaskCheck::on_traced(std::uint32_t host, const TraceRecord& record, Duratio
         {now, host, std::to_string(awards.size()) + " awards of task " + std::to_string(task)});
 }
 
-void TaskCheck::on_started(std::uint32_t, Boot, Duration) {}
+void TaskCheck::on_started(std::uint32_t host, Boot /*boot*/, Duration /*now*/) {
+    for (const std::uint64_t task : started_[host]) crashed_[task].insert(host);
+    started_.erase(host);
+}
+
+std::set<std::uint32_t> TaskCheck::crashed_with(const TaskId& task) const {
+    const auto found = crashed_.find(task.prefix());
+    return found == crashed_.end() ? std::set<std::uint32_t>{} : found->second;
+}
 
 void TaskCheck::on_fault(const Fault& fault, Phase phase, Duration /*now*/) {
     if (!forgets(fault.kind) || phase != Phase::begins) return;

@@ -39,6 +39,9 @@ public:
         return gone_.contains(task.prefix());
     }
 
+    // The hosts whose node took the task and then restarted without having reported on it.
+    [[nodiscard]] std::set<std::uint32_t> crashed_with(const TaskId& task) const;
+
 private:
     using Award = std::pair<std::uint64_t, std::uint64_t>;  // round, who won it
 
@@ -47,6 +50,8 @@ private:
     std::set<std::uint64_t> moved_;
     std::map<std::uint64_t, std::uint32_t> alone_;  // tasks that their runner alone keeps
     std::set<std::uint64_t> gone_;
+    std::map<std::uint32_t, std::set<std::uint64_t>> started_;  // by host, and not reported yet
+    std::map<std::uint64_t, std::set<std::uint32_t>> crashed_;  // hosts, by task
 };
 
 }  // namespace starling::sim

@@ -214,8 +214,11 @@ void TaskLoad::conclude(Duration now) {
 void TaskLoad::conclude(const Task& task, Duration now) {
     if (moves_ != nullptr && moves_->may_be_gone(*task.id)) return;
     findings_.looked(acked_tasks_end);
+    // A node may hold a task back from its worker until it has the state that the offer had seen.
+    std::set<std::uint32_t> hosts = task.given;
+    if (moves_ != nullptr) hosts.merge(moves_->crashed_with(*task.id));
     const bool may_die = task.failures + task.overtaken + task.untold >= attempts_max ||
-                         task.given.size() >= nodes_lost_max;
+                         hosts.size() >= nodes_lost_max;
     const std::uint32_t ended = task.shown_done + (may_die ? task.shown_dead : 0) +
                                 (task.may_be_cancelled ? task.shown_cancelled : 0);
     if (ended < asked_nodes) {

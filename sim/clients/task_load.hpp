@@ -12,7 +12,8 @@
 //                        or a dead letter, if its workers failed attempts_max times, given up
 //                        behind a disk that stood still among them, and attempts that were over
 //                        before a worker was told of them; or three nodes were given it and none
-//                        came back with a result; or cancelled, if somebody asked for that.
+//                        came back with a result, including nodes that took it and crashed before
+//                        they told their worker; or cancelled, if somebody asked for that.
 //                        Nothing is asked of one that a single disk held, and that disk was lost
 //   tasks_end_one_way    of done, dead and cancelled nobody calls a task another than others do
 //   cancelled_is_final   of a task that was cancelled, as its canceller was told, nobody is told a
