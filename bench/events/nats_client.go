@@ -158,9 +158,13 @@ func (all *members) tell() {
 
 func serve(server string, group string, kind string, count int, diesAfter int, input *bufio.Scanner) {
 	all := &members{diesAfter: diesAfter}
+	config := jetstream.ConsumerConfig{Durable: group, AckPolicy: jetstream.AckExplicitPolicy}
+	if kind == "killed" {
+		config.AckWait = time.Second // the default of 30 s would measure only that setting
+	}
 	for range count {
-		consumer, err := connect(server, 1).CreateOrUpdateConsumer(context.Background(), kind,
-			jetstream.ConsumerConfig{Durable: group, AckPolicy: jetstream.AckExplicitPolicy})
+		consumer, err := connect(server, 1).CreateOrUpdateConsumer(
+			context.Background(), kind, config)
 		check(err)
 		consuming, err := consumer.Consume(all.take)
 		check(err)
