@@ -149,7 +149,8 @@ inline constexpr std::size_t decision_electors = 64;
 inline constexpr std::size_t decision_question_bytes = 4096;
 inline constexpr Duration decision_duration_max = 24h;
 inline constexpr std::size_t decisions_watched = 1024;
-inline constexpr Duration decision_kept = 24h;   // after it was closed
+inline constexpr Duration decision_name_held = 24h;   // after it closed; then the name is free
+inline constexpr Duration decision_kept = 400 * 24h;  // after it closed; then it is deleted
 inline constexpr Duration ended_name_kept = 5s;  // what was removed or released, before it is free
 inline constexpr Duration seat_kept = 72h;       // of a voter that is away, before it is vacated
 

@@ -95,9 +95,8 @@ constexpr auto refusals = std::to_array<Refusal>({
     {Reason::bad_name, ErrorCode::invalid, "a name has 1 to 256 bytes", "use a shorter one"},
     {Reason::too_large, ErrorCode::invalid, "a value has at most 64 KiB",
      "store it elsewhere and keep its address here"},
-    {Reason::not_found, ErrorCode::not_found,
-     "there is no such decision; one that is over is kept for 24 h",
-     "check the name; starling decide propose asks the electors"},
+    {Reason::not_found, ErrorCode::not_found, "there is no decision with this name",
+     "starling decide ls --all lists the decisions of the last 400 days"},
     {Reason::not_elector, ErrorCode::invalid,
      "neither this node nor the agent is an elector of the decision",
      "vote as an elector: --as, or through a node that is one: --node"},
@@ -283,11 +282,11 @@ void AgreementService::on(CallId call, const DecideShowAsk& ask, const Turn& tur
 }
 
 void AgreementService::list(CallId call, const NameQuery& query, quorum::Holding holding,
-                            const Turn& turn) {
+                            const Turn& turn, bool all) {
     const quorum::Caller from = caller(call, query.prefix, query.timeout, turn);
     asked_[call].lists = holding;
     asked_[call].name = "names" + (query.prefix.empty() ? "" : " under " + query.prefix);
-    quorum_.list(from, {holding, query.after, query.max}, turn.now, turn.out);
+    quorum_.list(from, {holding, query.after, query.max, all}, turn.now, turn.out);
 }
 
 void AgreementService::on_call_ended(CallId call) {
@@ -337,8 +336,8 @@ bool AgreementService::cast_vote(const quorum::CallEnded& ended, Asked& asked, c
     const auto option = index_of(decision->options, ask.ballot.option);
     const auto beyond = static_cast<std::uint32_t>(decision->options.size());
     quorum_.vote({ended.call, ask.name, asked.deadline},
-                 {option.value_or(beyond), ask.ballot.agent, ask.ballot.reason}, turn.now,
-                 turn.out);
+                 {option.value_or(beyond), ask.ballot.agent, ask.ballot.reason}, turn.now, turn.out,
+                 decision->state);
     return true;
 }
 

@@ -68,7 +68,7 @@ public:
     }
 
     void on(CallId call, const DecideListAsk& ask, const Turn& turn) {
-        list(call, ask.query, quorum::Holding::decision, turn);
+        list(call, ask.query, quorum::Holding::decision, turn, ask.all);
     }
 
     void on_call_ended(CallId call);
@@ -96,7 +96,8 @@ private:
 
     [[nodiscard]] quorum::Caller caller(CallId call, const std::string& name, Duration timeout,
                                         const Turn& turn);
-    void list(CallId call, const NameQuery& query, quorum::Holding holding, const Turn& turn);
+    void list(CallId call, const NameQuery& query, quorum::Holding holding, const Turn& turn,
+              bool all = false);
     void answer(const quorum::CallEnded& ended, const Asked& asked, const Turn& turn);
     void answer_list(const quorum::CallEnded& ended, const Asked& asked, const Turn& turn);
     void answer_register(const quorum::CallEnded& ended, const Asked& asked, const Turn& turn);

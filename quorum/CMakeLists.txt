@@ -12,6 +12,7 @@ target_sources(starling_quorum PRIVATE
   listing.cpp
   messages.cpp
   operation.cpp
+  past_decisions.cpp
   proposer.cpp
   proposer_queue.cpp
   quorum.cpp

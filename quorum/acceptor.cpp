@@ -7,6 +7,7 @@
 #include "base/probes.hpp"
 #include "quorum/freeing.hpp"
 #include "quorum/names.hpp"
+#include "quorum/past_decisions.hpp"
 #include "quorum/record.hpp"
 
 #include <algorithm>
@@ -69,7 +70,7 @@ constexpr std::uint64_t record_bytes = 512;
 // Above the floor, so that a fresh register begins above it with its versions (state.hpp, I1).
 constexpr std::uint64_t room_above_floor = limits::register_window - 1;
 
-// A decision is remembered for a day, however often its voters start again in it.
+// The age of a decision survives restarts of its voters, so it comes from the wall clock.
 Duration known_for(const State& state, WallTime now) {
     if (!std::holds_alternative<Decision>(state.snapshot.contents)) return {};
     const Duration age = now.time_since_epoch() - std::chrono::milliseconds{state.snapshot.wall_ms};
@@ -164,7 +165,7 @@ void Acceptor::load(ByteView key, ByteView value, Moment now) {
     const BootTime known = now.boot_time - known_for(kept->state, now.wall);
     Record record{kept->accepted,         kept->accepted, false,
                   std::move(kept->state), now.boot_time,  known};
-    count_bytes(record, key.size() + value.size());
+    count_bytes(text_of(key), record, record_bytes + key.size() + value.size());
     records_.emplace(text_of(key), std::move(record));
 }
 
@@ -329,10 +330,12 @@ bool Acceptor::breaks_rules(const Accept& message) const {
     return true;
 }
 
-void Acceptor::count_bytes(Record& record, std::uint64_t encoded) {
-    bytes_ -= record.bytes;
-    record.bytes = record_bytes + encoded;
-    bytes_ += record.bytes;
+void Acceptor::count_bytes(std::string_view name, Record& record, std::uint64_t bytes) {
+    bytes_ = bytes_ - record.bytes + bytes;
+    if (name.starts_with(decision_name(""))) {
+        decision_bytes_ = decision_bytes_ - record.bytes + bytes;
+    }
+    record.bytes = bytes;
 }
 
 void Acceptor::raise_ceiling(std::uint64_t round, Effects& out) {
@@ -390,7 +393,8 @@ void Acceptor::store(const Accept& message, BootTime now, Effects& out) {
     if (STARLING_MUTANT(2, true, false)) {
         out.persist(Table::registers, view_of(message.name),
                     Keeping{record.accepted, record.state});
-        count_bytes(record, message.name.size() + out.stored().back().value.size);
+        count_bytes(message.name, record,
+                    record_bytes + message.name.size() + out.stored().back().value.size);
     }
 }
 
@@ -423,7 +427,7 @@ bool Acceptor::drop(const std::string& name, const Ballot& ballot, Effects& out)
     if (STARLING_MUTANT(97, true, false)) floor_.all = std::max(floor_.all, ballot.round);
     const bool named = has_named_results(record.state);
     floor_.named = std::max({floor_.named, record.state.forgotten.named, named ? ballot.round : 0});
-    bytes_ -= record.bytes;
+    count_bytes(name, found->second, 0);
     out.erase(Table::registers, view_of(name));
     results_.forget(name);
     records_.erase(found);
@@ -443,6 +447,16 @@ std::optional<BootTime> Acceptor::over_at(const std::string& name) const {
     const auto* lease = std::get_if<Lease>(&record.state.snapshot.contents);
     if (lease == nullptr) return std::nullopt;
     return record.since + ended_after(*lease);
+}
+
+Duration Acceptor::retention() const {
+    return decision_retention(decision_bytes_, bytes_max_);
+}
+
+std::optional<BootTime> Acceptor::retained_until(const std::string& name) const {
+    const auto found = records_.find(name);
+    if (found == records_.end() || !name.starts_with(decision_name(""))) return std::nullopt;
+    return found->second.kept + retention();
 }
 
 std::vector<std::string> Acceptor::names() const {

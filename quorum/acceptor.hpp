@@ -87,6 +87,9 @@ public:
 
     // From when on a name may come free as it stands here; nothing: it is in use, or free.
     [[nodiscard]] std::optional<BootTime> over_at(const std::string& name) const;
+    // When the retention of the decision under this name ends; nothing: it holds no decision.
+    [[nodiscard]] std::optional<BootTime> retained_until(const std::string& name) const;
+    [[nodiscard]] Duration retention() const;  // of closed decisions
     [[nodiscard]] std::vector<std::string> names() const;
 
     // The first name behind this one.
@@ -145,7 +148,7 @@ private:
 
     [[nodiscard]] std::optional<NamesTold::Name> told_of(const std::string& name,
                                                          const Record& record,
-                                                         std::string_view prefix,
+                                                         const NamesAsked& asked,
                                                          BootTime now) const;
     void load(ByteView key, ByteView value, Moment now);
     void raise_ceiling(std::uint64_t round, Effects& out);
@@ -160,7 +163,7 @@ private:
     [[nodiscard]] bool breaks_rules(const Accept& message) const;
     [[nodiscard]] bool is_promised_above(const Record& record, const Ballot& ballot) const;
     bool drop(const std::string& name, const Ballot& ballot, Effects& out);
-    void count_bytes(Record& record, std::uint64_t encoded);
+    void count_bytes(std::string_view name, Record& record, std::uint64_t bytes);
     VoterVerdict on_same_ballot(const NodeId& from, const Accept& message, Record& record,
                                 Effects& out);
     // `promised` when nothing is wrong with the request as such.
@@ -173,11 +176,12 @@ private:
     KeptResults results_;
     std::uint64_t bytes_max_;
     std::uint64_t bytes_ = 0;
-    std::uint64_t highest_round_ = 0;  // accepted
-    Forgotten floor_;                  // up to which rounds names came free (I8)
-    Ballot absent_floor_;              // what every name without a record counts as promised to
-    Ballot restart_floor_;             // what every name counts as promised to
-    std::uint64_t ceiling_ = 0;        // durable once the frames of this turn leave
+    std::uint64_t decision_bytes_ = 0;  // the part of bytes_ that decisions take
+    std::uint64_t highest_round_ = 0;   // accepted
+    Forgotten floor_;                   // up to which rounds names came free (I8)
+    Ballot absent_floor_;               // what every name without a record counts as promised to
+    Ballot restart_floor_;              // what every name counts as promised to
+    std::uint64_t ceiling_ = 0;         // durable once the frames of this turn leave
     Decoder decoder_;
     std::size_t damaged_ = 0;
 };

@@ -3,6 +3,7 @@
 #include "quorum/acceptor.hpp"
 #include "quorum/freeing.hpp"
 #include "quorum/names.hpp"
+#include "quorum/past_decisions.hpp"
 #include "quorum/record.hpp"
 
 #include <algorithm>
@@ -23,10 +24,14 @@ bool is_state(const Contents& contents) {
 
 // Nothing: it is none of these names.
 std::optional<NamesTold::Name> Acceptor::told_of(const std::string& name, const Record& record,
-                                                 std::string_view prefix, BootTime now) const {
+                                                 const NamesAsked& asked, BootTime now) const {
     const Contents& contents = record.state.snapshot.contents;
-    if (is_beside(name, prefix) || is_state(contents)) return std::nullopt;
-    if (std::holds_alternative<Decision>(contents)) return NamesTold::Name{name};
+    if (is_beside(name, asked.prefix) || is_state(contents)) return std::nullopt;
+    if (const auto* decision = std::get_if<Decision>(&contents)) {
+        const bool is_past =
+            decision->is_superseded || is_replaceable(*decision, now - record.kept);
+        return is_past && !asked.all ? std::nullopt : std::optional(NamesTold::Name{name});
+    }
     if (over_after(record.state)) return NamesTold::Name{name, record.accepted};
     const auto* lease = std::get_if<Lease>(&contents);
     const bool is_ended = lease != nullptr && now >= record.since + ended_after(*lease);
@@ -48,7 +53,7 @@ VoterVerdict Acceptor::on_names_asked(const NodeId& from, const NamesAsked& mess
             break;
         }
         last = &name;
-        if (auto said = told_of(name, record, message.prefix, now)) {
+        if (auto said = told_of(name, record, message, now)) {
             told.names.push_back(std::move(*said));
         }
     }

@@ -51,6 +51,7 @@ struct ListRequest {
     Holding holding{};
     std::string after;       // names behind this one; empty: from the first on
     std::uint64_t most = 0;  // so many at once, at most limits::list_entries
+    bool all = false;        // also decisions that closed more than a day ago
 };
 
 enum class Question : std::uint8_t {

@@ -129,7 +129,8 @@ void end(Decision& decision, DecisionState state, std::uint32_t outcome) {
 }  // namespace
 
 void Decision::encode(Writer& out) const {
-    out.list(agents.empty() ? 9 : 11);
+    const bool has_agents = !agents.empty() || is_superseded;
+    out.list(is_superseded ? 12 : has_agents ? 11 : 9);
     out.text(question);
     out.list(options.size());
     for (const auto& option : options) out.text(option);
@@ -141,7 +142,8 @@ void Decision::encode(Writer& out) const {
     out.uint(static_cast<std::uint64_t>(state));
     out.uint(outcome);
     encode_votes(out, votes);
-    if (!agents.empty()) encode_agents(out, *this);
+    if (has_agents) encode_agents(out, *this);
+    if (is_superseded) out.boolean(true);
 }
 
 bool Decision::decode(Reader& in, Decision& decision) {
@@ -160,6 +162,7 @@ bool Decision::decode(Reader& in, Decision& decision) {
     decision.outcome = static_cast<std::uint32_t>(in.uint(limits::decision_options - 1));
     decode_votes(in, decision);
     if (in.remaining() > 0) decode_agents(in, decision);
+    if (in.remaining() > 0) decision.is_superseded = in.boolean();
     if (in.ok() && !(form_fits(decision) && votes_fit(decision))) in.fail();
     return in.ok();
 }
@@ -186,6 +189,7 @@ std::optional<std::size_t> Decision::elector_index(const NodeId& node) const {
 }
 
 VoteVerdict cast(Decision& decision, const CastVote& cast) {
+    if (cast.is_late && decision.state == DecisionState::open) return VoteVerdict::closed;
     const bool by_name = decision.is_elector(cast.vote.agent);
     if (!by_name && !decision.elector_index(cast.elector)) return VoteVerdict::not_elector;
     if (cast.vote.option >= decision.options.size()) return VoteVerdict::no_such_option;

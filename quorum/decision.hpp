@@ -64,6 +64,7 @@ struct Decision {
     std::map<NodeId, Vote> votes;
     std::vector<std::string> agents;  // electors by name, ascending, each once
     std::map<std::string, AgentVote> agent_votes;
+    bool is_superseded = false;  // a copy of a decision whose name was reused (past_decisions.hpp)
 
     friend bool operator==(const Decision&, const Decision&) = default;
 
@@ -82,11 +83,13 @@ struct Decision {
 
 struct OpenDecision {
     Decision decision;
+    std::uint64_t replaces = 0;  // the version of a closed decision that may give up the name
 };
 
 struct CastVote {
     NodeId elector;  // or where an agent votes that is one
     Vote vote;
+    bool is_late = false;  // the elector read a closed decision, so a newer one must not count it
 };
 
 struct CloseDecision {};

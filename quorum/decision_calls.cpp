@@ -3,6 +3,7 @@
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "quorum/names.hpp"
+#include "quorum/past_decisions.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -65,21 +66,23 @@ void DecisionCalls::propose(const Caller& caller, Decision decision, Moment now,
     decision.proposer = place_.self;
     sort_each_once(decision.electors);
     sort_each_once(decision.agents);
-    Flow flow{Question::propose, caller, false, decision.duration, {}};
+    Flow flow{Question::propose, caller, false, decision};
     if (!decision.well_formed()) return refuse(flow, Reason::invalid);
-    start(std::move(flow), OpenDecision{std::move(decision)}, now, out);
+    start(std::move(flow), caller.name, OpenDecision{std::move(decision)}, now, out);
 }
 
-void DecisionCalls::vote(const Caller& caller, const Vote& vote, Moment now, Effects& out) {
-    Flow flow{Question::vote, caller, false, {}, {}};
+void DecisionCalls::vote(const Caller& caller, const Vote& vote, Moment now, Effects& out,
+                         DecisionState seen) {
+    Flow flow{Question::vote, caller};
     const bool texts_fit =
         vote.agent.size() <= limits::name_bytes && vote.reason.size() <= limits::name_bytes;
     if (!texts_fit) return refuse(flow, Reason::invalid);
-    start(std::move(flow), CastVote{place_.self, vote}, now, out);
+    start(std::move(flow), caller.name, CastVote{place_.self, vote, seen != DecisionState::open},
+          now, out);
 }
 
 void DecisionCalls::show(const Caller& caller, bool wait, Moment now, Effects& out) {
-    const Flow flow{Question::show_decision, caller, wait, {}, {}};
+    const Flow flow{Question::show_decision, caller, wait};
     if (!is_name(caller.name)) return refuse(flow, Reason::bad_name);
     const Ticket ticket = place_.tickets.next(Part::decisions);
     flows_.emplace(ticket, flow);
@@ -94,10 +97,11 @@ void DecisionCalls::on_call_ended(CallId call) {
     flows_.erase(gone);
 }
 
-void DecisionCalls::start(Flow flow, Change change, Moment now, Effects& out) {
-    if (!is_name(flow.caller.name)) return refuse(flow, Reason::bad_name);
+void DecisionCalls::start(Flow flow, const std::string& name, Change change, Moment now,
+                          Effects& out) {
+    if (!is_name(name)) return refuse(flow, Reason::bad_name);
     const Ticket ticket = place_.tickets.next(Part::decisions);
-    Request request{ticket, decision_name(flow.caller.name), place_.operation(std::move(change)),
+    Request request{ticket, decision_name(name), place_.operation(std::move(change)),
                     flow.caller.deadline};
     flows_.emplace(ticket, std::move(flow));
     place_.registers.change(std::move(request), now, out);
@@ -105,6 +109,37 @@ void DecisionCalls::start(Flow flow, Change change, Moment now, Effects& out) {
 
 void DecisionCalls::refuse(const Flow& flow, Reason reason) {
     place_.ended.push_back(refused(flow.caller.call, flow.question, reason));
+}
+
+void DecisionCalls::copy_superseded(Flow flow, Moment now, Effects& out) {
+    const std::string name = superseded_name(flow.caller.name, flow.superseded->wall_ms);
+    OpenDecision copy{std::get<Decision>(flow.superseded->contents)};
+    start(std::move(flow), name, std::move(copy), now, out);
+}
+
+// Takes the next step of a proposal whose name holds an old decision: copy that, then replace it.
+// Returns false if the proposal has ended and `finished` is its result.
+bool DecisionCalls::supersedes(const Finished& finished, Flow flow, Moment now, Effects& out) {
+    const Decision* found = decision_of(finished);
+    const bool is_taken = finished.reason == Reason::exists && found != nullptr;
+    if (!flow.superseded && !(is_taken && is_replaceable(*found, finished.unchanged))) return false;
+    flows_.erase(finished.ticket);
+    if (!flow.superseded) {
+        flow.superseded = finished.snapshot;
+        std::get<Decision>(flow.superseded->contents).is_superseded = true;
+        copy_superseded(std::move(flow), now, out);
+    } else if (finished.outcome != Outcome::applied && !is_taken) {
+        refuse(flow, finished.reason);
+    } else if (is_taken && finished.snapshot.contents != flow.superseded->contents) {
+        flow.superseded->wall_ms += 1000;  // another decision has the name of the copy
+        copy_superseded(std::move(flow), now, out);
+    } else {
+        const std::string name = flow.caller.name;
+        OpenDecision open{flow.proposed, flow.superseded->version};
+        flow.superseded.reset();
+        start(std::move(flow), name, std::move(open), now, out);
+    }
+    return true;
 }
 
 void DecisionCalls::end(Ticket ticket, const Finished& finished) {
@@ -123,7 +158,10 @@ void DecisionCalls::on_finished(const Finished& finished, Moment now, Effects& o
     const Flow flow = found->second;
     const std::string& name = flow.caller.name;
     const Decision* decision = decision_of(finished);
-    if (flow.question == Question::propose) on_opened(finished, flow, now, out);
+    if (flow.question == Question::propose) {
+        if (supersedes(finished, flow, now, out)) return;
+        on_opened(finished, flow, now, out);
+    }
     if (flow.question == Question::vote && finished.outcome == Outcome::not_applied) {
         out.trace(Event::vote_refused, trace_name(name), finished.reason);
     }
@@ -147,7 +185,8 @@ void DecisionCalls::on_opened(const Finished& finished, const Flow& flow, Moment
                               Effects& out) {
     const std::string& name = flow.caller.name;
     const bool may_be_open = finished.outcome == Outcome::unknown;
-    if (may_be_open && watch(name, flow.duration, now)) keep(name, flow.duration, out);
+    const Duration duration = flow.proposed.duration;
+    if (may_be_open && watch(name, duration, now)) keep(name, duration, out);
     const Decision* decision = decision_of(finished);
     if (finished.outcome != Outcome::applied || decision == nullptr) return;
     out.trace(Event::decision_opened, trace_name(name), decision->electors.size());

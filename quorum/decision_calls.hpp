@@ -35,7 +35,7 @@ public:
 
     // Proposer and electors' order are filled in here.
     void propose(const Caller& caller, Decision decision, Moment now, Effects& out);
-    void vote(const Caller& caller, const Vote& vote, Moment now, Effects& out);
+    void vote(const Caller& caller, const Vote& vote, Moment now, Effects& out, DecisionState seen);
     // wait: until it is closed, at most to the deadline.
     void show(const Caller& caller, bool wait, Moment now, Effects& out);
     void on_call_ended(CallId call);
@@ -53,8 +53,11 @@ private:
         Question question{};
         Caller caller;
         bool wait = false;
-        Duration duration{};  // of the decision proposed
-        Finished last;        // of a show that waits
+        Decision proposed{};
+        Finished last{};  // of a show that waits
+        // While a proposal copies the closed decision whose name it takes: that decision, with the
+        // time that the copy is named after.
+        std::optional<Snapshot> superseded{};
     };
 
     struct Watched {
@@ -64,8 +67,10 @@ private:
         std::optional<Ticket> asking;
     };
 
-    void start(Flow flow, Change change, Moment now, Effects& out);
+    void start(Flow flow, const std::string& name, Change change, Moment now, Effects& out);
     void refuse(const Flow& flow, Reason reason);
+    [[nodiscard]] bool supersedes(const Finished& finished, Flow flow, Moment now, Effects& out);
+    void copy_superseded(Flow flow, Moment now, Effects& out);
     void end(Ticket ticket, const Finished& finished);
     void on_opened(const Finished& finished, const Flow& flow, Moment now, Effects& out);
     void on_watched(const std::string& name, const Finished& finished, Moment now, Effects& out);

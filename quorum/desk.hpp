@@ -35,6 +35,7 @@ struct NamesWanted {
     std::string prefix;      // they begin with it
     std::string after;       // and come behind it; empty: from the first one on
     std::uint64_t most = 0;  // so many at once
+    bool all = false;        // also decisions that closed more than a day ago
 };
 
 // Names as programs call them, ascending.
@@ -52,7 +53,7 @@ struct Finished {
     std::uint64_t version = 0;  // applied: the one it made, or showed
     Snapshot snapshot;          // as it was right after, or when it was refused
     Receipt receipt;            // names the operation to settle() when the outcome is unknown
-    Duration unchanged{};       // of a lease: how long it has been as the snapshot shows, at least
+    Duration unchanged{};       // the least time for which a lease or decision has been as shown
     bool is_elsewhere = false;  // another node proposed it, and sees to what follows
     NamePage page{};            // of a listing
 };
@@ -86,6 +87,8 @@ struct Desk {
     std::map<std::string, BootTime, std::less<>> contended{};
     // Operations of this node's own stream that another one proposes, by register.
     std::map<std::string, std::set<std::uint64_t>, std::less<>> away{};
+    // A closed decision is dropped only when a quorum has held it for this long.
+    Duration decision_retention = limits::decision_kept;
 
     void note_contended(const std::string& name, BootTime now) {
         using namespace std::chrono_literals;

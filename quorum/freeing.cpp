@@ -41,7 +41,9 @@ bool must_remember(const State& state) {
 
 std::optional<Duration> over_after(const State& state) {
     if (!is_over(state.snapshot.contents)) return std::nullopt;
-    if (std::holds_alternative<Decision>(state.snapshot.contents)) return limits::decision_kept;
+    if (std::holds_alternative<Decision>(state.snapshot.contents)) {
+        return limits::decision_name_held;
+    }
     if (STARLING_MUTANT(104, must_remember(state), false)) return results_kept_for;
     return STARLING_BUGGIFY(name_freed_early) ? 20ms : limits::ended_name_kept;
 }

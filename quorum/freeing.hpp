@@ -1,7 +1,7 @@
 // When the name of a register comes free, and which names a voter looks after.
 //
 //   removed, released ── 5 s, or two minutes if clients named operations ─┐
-//   closed decision ──── 24 h ────────────────────────────────────────────┼──> over
+//   closed decision ──── its retention (past_decisions.hpp) ──────────────┼──> over
 //   lease ── its term has passed for a minute ── ended by a voter ────────┘
 //
 //   over ── a round that all accept who sit ──> purge ── each voter drops the record ──> free
@@ -28,7 +28,7 @@
 
 namespace starling::quorum {
 
-// How long a state must stand as it is before its name may come free; nothing: it is in use.
+// How long a state must be unchanged, at least, before voters may drop it; nothing: it is in use.
 [[nodiscard]] std::optional<Duration> over_after(const State& state);
 
 // The same for a lease that is not released, before a voter ends it.

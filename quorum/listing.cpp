@@ -22,7 +22,7 @@ void Listing::ask(const Desk& desk, std::uint64_t sequence, Moment now, Effects&
     ++asked_;
     out.send_all(desk.electorate.seated(),
                  NamesAsked{wanted_.prefix, wanted_.after, wanted_.most, desk.boot, sequence,
-                            desk.electorate.epoch()});
+                            desk.electorate.epoch(), wanted_.all});
 }
 
 // Whether a voter of ours says so: names that were asked for, in order.

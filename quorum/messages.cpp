@@ -226,13 +226,14 @@ bool ReadOk::decode(Reader& in, ReadOk& message) {
 }
 
 void NamesAsked::encode(Writer& out) const {
-    out.list(5 + items_of(epoch));
+    out.list((all ? 6 : 5) + items_of(epoch));
     encode_name(out, prefix);
     out.bytes(view_of(after));
     out.uint(most);
     out.ordinal(boot);
     out.uint(sequence);
     encode_epoch(out, epoch);
+    if (all) out.boolean(true);
 }
 
 bool NamesAsked::decode(Reader& in, NamesAsked& message) {
@@ -243,6 +244,7 @@ bool NamesAsked::decode(Reader& in, NamesAsked& message) {
     message.boot = in.ordinal<Boot>();
     message.sequence = in.uint();
     message.epoch = decode_epoch(in);
+    if (in.remaining() > 0) message.all = in.boolean();
     return in.ok();
 }
 

@@ -131,6 +131,7 @@ struct NamesAsked {
     Boot boot;
     std::uint64_t sequence = 0;
     std::uint64_t epoch = 0;
+    bool all = false;  // also decisions that closed more than a day ago
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, NamesAsked& message);

@@ -168,10 +168,13 @@ VoteCounted Proposer::on_promise(const NodeId& from, const Promise& message, Mom
         STARLING_MUTANT(7, message.accepted > best_, message.accepted < best_)) {
         best_ = message.accepted;
         base_ = message.state;
-        since_ = now.boot_time;
+        since_ = now.boot_time - message.unchanged;
     }
-    // A voter that missed a renewal tells of another lease.
-    if (STARLING_MUTANT(15, message.accepted == best_, true)) {
+    // The age of a decision rests on wall clocks after a restart, so the youngest report counts.
+    if (std::holds_alternative<Decision>(base_.snapshot.contents)) {
+        if (message.accepted == best_) since_ = std::max(since_, now.boot_time - message.unchanged);
+    } else if (STARLING_MUTANT(15, message.accepted == best_, true)) {
+        // A voter that missed a renewal tells of another lease.
         since_ = std::min(since_, now.boot_time - message.unchanged);
     }
     // Who has no record dropped it when the name last came free, or later: its floor is as high.
@@ -310,7 +313,7 @@ void Proposer::note_end(Moment now) {
     });
     if (!long_kept && *kept > limits::ended_name_kept) return;  // a voter looks after it
     const bool is_decision = std::holds_alternative<Decision>(state_.snapshot.contents);
-    const bool agree = identical_ && agreed_ >= *kept;
+    const bool agree = identical_ && agreed_ >= desk_->decision_retention;
     if (is_decision && STARLING_MUTANT(105, !agree, false)) return;  // that voter's clock is wrong
     const BootTime due = now.boot_time + (long_kept ? Duration{} : *kept);
     const Duration past = due.time_since_epoch() % freed_together;

@@ -92,7 +92,7 @@ void Quorum::list(const Caller& caller, const ListRequest& request, Moment now, 
     const bool is_short =
         caller.name.size() <= limits::key_bytes && request.after.size() <= limits::key_bytes;
     if (!is_short) return refuse(caller, Question::list, Reason::bad_name);
-    NamesWanted wanted{name_for(request.holding, caller.name), {}, request.most};
+    NamesWanted wanted{name_for(request.holding, caller.name), {}, request.most, request.all};
     if (!request.after.empty()) wanted.after = name_for(request.holding, request.after);
     wanted.most = std::clamp<std::uint64_t>(wanted.most, 1, limits::list_entries);
     const Ticket ticket = tickets_.next(Part::registers);
@@ -179,8 +179,9 @@ void Quorum::propose(const Caller& caller, Decision decision, Moment now, Effect
     route(now, out);
 }
 
-void Quorum::vote(const Caller& caller, const Vote& vote, Moment now, Effects& out) {
-    decisions_.vote(caller, vote, now, out);
+void Quorum::vote(const Caller& caller, const Vote& vote, Moment now, Effects& out,
+                  DecisionState seen) {
+    decisions_.vote(caller, vote, now, out, seen);
     route(now, out);
 }
 

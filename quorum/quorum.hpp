@@ -72,7 +72,9 @@ public:
     void show_lease(const Caller& caller, Moment now, Effects& out);
 
     void propose(const Caller& caller, Decision decision, Moment now, Effects& out);
-    void vote(const Caller& caller, const Vote& vote, Moment now, Effects& out);
+    // `seen` is the state of the decision in which the caller looked up the option.
+    void vote(const Caller& caller, const Vote& vote, Moment now, Effects& out,
+              DecisionState seen = DecisionState::open);
     void show_decision(const Caller& caller, bool wait, Moment now, Effects& out);
 
     // The caller is gone: its call ends without an answer.  What was handed over still happens.

@@ -192,9 +192,13 @@ void Registers::look_after_names(Moment now, Effects& out) {
     for (const std::string& name : freeing_->take_due(now.boot_time, all_reachable)) {
         const auto over = acceptor_->over_at(name);
         if (!over) continue;
-        const bool early = *over > now.boot_time;
-        freeing_->note(name, early ? *over : now.boot_time + looked_after_again);
+        // Retention shrinks as decisions pile up, so look at a retained one every day.
+        const BootTime due = std::min(acceptor_->retained_until(name).value_or(*over),
+                                      std::max(*over, now.boot_time + limits::decision_name_held));
+        const bool early = due > now.boot_time;
+        freeing_->note(name, early ? due : now.boot_time + looked_after_again);
         if (early) continue;
+        desk_.decision_retention = acceptor_->retention();
         STARLING_PROBE(name_looked_after);
         const Operation operation{next_id(), 0, FreeName{acceptor_->accepted(name)}, false, {}};
         change({0, name, operation, now.boot_time + looked_after_within}, now, out);  // I5

@@ -120,7 +120,8 @@ public:
     }
 
     Changed operator()(const OpenDecision& request) {
-        if (!absent()) return refused(as<Decision>() ? Reason::exists : Reason::wrong_content);
+        const bool is_free = absent() || request.replaces == snapshot_.version;
+        if (!is_free) return refused(as<Decision>() ? Reason::exists : Reason::wrong_content);
         snapshot_.contents = request.decision;
         return changed;
     }

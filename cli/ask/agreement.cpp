@@ -215,13 +215,17 @@ const std::vector<Command> agreement_table{
      .usage = "NAME",
      .options = {{"wait", "", "until it is closed or --timeout passed"}},
      .examples = {"starling decide show ship --wait --timeout 1m"},
+     .notes = "Shows the newest decision with this name, for 400 days after it closed.",
      .run = decide_show},
     {.name = "decide ls",
      .group = "agreement",
      .summary = "decisions that are open, or were closed within a day",
      .usage = "[PREFIX]",
-     .options = {{"limit", "N", "the first so many (default all)"}},
-     .examples = {"starling decide ls", "starling decide ls refund --json"},
+     .options = {{"limit", "N", "the first so many (default all)"},
+                 {"all", "", "also list older decisions, which are retained for 400 days"}},
+     .examples = {"starling decide ls", "starling decide ls refund --all --json"},
+     .notes = "A decision whose name was proposed again is listed as NAME@TIME, with the time of\n"
+              "its closing. Pass that name to starling decide show.",
      .run = decide_ls},
 };
 

@@ -20,6 +20,7 @@ struct Listed {
     std::string path;         // of the names; what one holds lies below
     std::string_view exists;  // the field that says so; none: it is answered as missing
     std::string (*text)(const Value::List& items) = nullptr;
+    bool all = false;  // also decisions that closed more than a day ago
 };
 
 // What a name holds; null when it ended since it was listed.
@@ -49,6 +50,7 @@ Result<Exit> list_names(const Invocation& call, Terminal& terminal, const Listed
         const auto wanted = std::min<std::uint64_t>(names_page_max, *most - items.size());
         const auto page = client->get(listed.path + query_of({{"prefix", prefix},
                                                               {"after", after},
+                                                              {"all", listed.all ? "true" : ""},
                                                               {"max", std::to_string(wanted)},
                                                               {"timeout_ms", timeout}}));
         if (!page) return tl::unexpected(page.error());
@@ -80,7 +82,7 @@ Result<Exit> lease_ls(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> decide_ls(const Invocation& call, Terminal& terminal) {
-    return list_names(call, terminal, {"/v1/decisions", "", decisions_text});
+    return list_names(call, terminal, {"/v1/decisions", "", decisions_text, call.has("all")});
 }
 
 }  // namespace starling::cli

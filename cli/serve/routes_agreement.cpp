@@ -42,14 +42,27 @@ void settle(const Exchange& exchange, const Result<T>& result, const std::string
            document_of(*result));
 }
 
-// A page of names, of registers, leases or decisions.
+NameQuery name_query(Fields& in) {
+    NameQuery query;
+    read_into(in, query, {{.field = "max", .min = 1, .max = names_page}});
+    return query;
+}
+
+// A page of names, of registers or leases.
 template <Pending<NamePage> (Node::*List)(const NameQuery& query) const>
 void answer_names(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
-    NameQuery query;
-    read_into(in, query, {{.field = "max", .min = 1, .max = names_page}});
+    const NameQuery query = name_query(in);
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with((node.*List)(query), exchange, shown_document);
+}
+
+void list_decisions(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const NameQuery query = name_query(in);
+    const DecisionScope scope = in.flag("all") ? DecisionScope::all : DecisionScope::recent;
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.decisions(query, scope), exchange, shown_document);
 }
 
 void get_register(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -200,13 +213,19 @@ const std::vector<Field> name_fields{{"prefix", "names that begin so"},
                                      {"max", "names of a page", Field::number},
                                      timeout_field};
 
+std::vector<Field> decision_list_fields() {
+    std::vector<Field> fields = name_fields;
+    fields.push_back({"all", "also list decisions that closed more than a day ago", Field::flag});
+    return fields;
+}
+
 const std::vector<Route> agreement_route_table{
     {"GET", "/v1/registers", "names of registers that exist, a page at a time",
      answer_names<&Node::registers>, name_fields, Answer::late},
     {"GET", "/v1/leases", "names of leases that are held", answer_names<&Node::leases>, name_fields,
      Answer::late},
     {"GET", "/v1/decisions", "names of decisions that are open, or were closed within a day",
-     answer_names<&Node::decisions>, name_fields, Answer::late},
+     list_decisions, decision_list_fields(), Answer::late},
     {"GET",
      "/v1/registers/{register}",
      "what a register holds",

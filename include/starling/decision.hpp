@@ -6,6 +6,9 @@
 // A decision is kept in one register.  To propose it, vote on it or read it, a majority of the
 // mesh's voters must be reachable.
 //
+// A closed decision stays readable for 400 days.  Its name may be proposed again 24 h after it
+// closed; the earlier decision is then readable as NAME@TIME, with the UTC time of its closing.
+//
 // Values, not thread safe; const ones are.
 #pragma once
 
@@ -20,7 +23,7 @@
 namespace starling {
 
 struct Proposal {
-    std::string name;                    // 1 to 256 bytes, used once
+    std::string name;                    // 1 to 256 bytes
     std::string question{};              // at most 4096 bytes
     std::vector<std::string> options{};  // 1 to 16
     std::string status_quo{};            // one of the options
@@ -38,6 +41,9 @@ struct Ballot {
 };
 
 enum class Until : std::uint8_t { read, closed };
+
+// Which decisions a listing has: those that are open or closed within 24 h, or all that are stored.
+enum class DecisionScope : std::uint8_t { recent, all };
 
 struct Vote {
     std::string elector;  // the node: 64 hexadecimal digits; or the agent's name

@@ -321,6 +321,7 @@ public:
     [[nodiscard]] Pending<NamePage> registers(const NameQuery& query = {}) const;
     [[nodiscard]] Pending<NamePage> leases(const NameQuery& query = {}) const;
     [[nodiscard]] Pending<NamePage> decisions(const NameQuery& query = {}) const;
+    [[nodiscard]] Pending<NamePage> decisions(const NameQuery& query, DecisionScope scope) const;
 
     // Returns the decision.  With Until::closed it waits until the decision is closed or `timeout`
     // has passed.

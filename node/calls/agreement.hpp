@@ -193,8 +193,9 @@ struct DecideListAsk {
     using Answer = NamePage;
 
     NameQuery query;
+    bool all = false;  // also those that closed more than 24 h ago
 
-    STARLING_FIELDS(query)
+    STARLING_FIELDS(query, all)
 };
 
 // ---- decisions: answered with a Decision

@@ -51,7 +51,11 @@ Pending<NamePage> Node::leases(const NameQuery& query) const {
 }
 
 Pending<NamePage> Node::decisions(const NameQuery& query) const {
-    return inside_->ask(node::DecideListAsk{query});
+    return decisions(query, DecisionScope::recent);
+}
+
+Pending<NamePage> Node::decisions(const NameQuery& query, DecisionScope scope) const {
+    return inside_->ask(node::DecideListAsk{query, scope == DecisionScope::all});
 }
 
 Pending<Lease> Node::lease_renew(const std::string& name, std::uint64_t fence,

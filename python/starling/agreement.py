@@ -104,13 +104,17 @@ class Agreement(Session):
         """The names of leases that are held; one that has just ended may be among them."""
         return await self._names("leases", prefix)
 
-    async def decisions(self, prefix: str = "") -> list[str]:
-        """The names of decisions that are open, or were closed within a day."""
-        return await self._names("decisions", prefix)
+    async def decisions(self, prefix: str = "", *, all: bool = False) -> list[str]:
+        """Returns the names of decisions that are open or closed within the last day.
 
-    async def _names(self, what: str, prefix: str) -> list[str]:
+        With `all`, the result also has older decisions, which are retained for 400 days. One whose
+        name was proposed again appears as NAME@TIME; pass that name to decision().
+        """
+        return await self._names("decisions", prefix, all="true" if all else "")
+
+    async def _names(self, what: str, prefix: str, **more: str) -> list[str]:
         names: list[str] = []
-        query = {"prefix": prefix, "timeout_ms": self._timeout_ms}
+        query = {"prefix": prefix, "timeout_ms": self._timeout_ms, **more}
         async for page in self._pages(path_of(what), "last", **query):
             names += page["items"]
         return names

@@ -36,6 +36,7 @@ async def test_names_of_registers_leases_and_decisions_are_listed(dev: DevMesh) 
         assert await other.leases("listed/") == []
         await mesh.propose("listed/ship", "ship it?", ["yes", "no"], status_quo="no")
         assert await other.decisions("listed/") == ["listed/ship"]
+        assert await other.decisions("listed/", all=True) == ["listed/ship"]
 
 
 async def test_a_change_that_is_repeated_under_its_id_happens_once(dev: DevMesh) -> None:

@@ -13,6 +13,7 @@ starling_test(quorum_test TIMEOUT 300
     listing_test.cpp
     mesh.cpp
     named_schedules_test.cpp
+    past_decisions_test.cpp
     record_test.cpp
     schedules_test.cpp
     seats_test.cpp

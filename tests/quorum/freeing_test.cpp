@@ -232,55 +232,6 @@ TEST_CASE("a lease whose holder died is ended by a voter, and one that is renewe
     CHECK(fence_of(story.acquire(1, 3s)) > fence);
 }
 
-TEST_CASE("a closed decision is remembered for a day, over restarts too, and then its name is free",
-          "[quorum][freeing]") {
-    Story story;
-    Decision lunch;
-    lunch.question = "where?";
-    lunch.options = {"here", "there"};
-    lunch.electors = {story.id(0)};
-    lunch.duration = 1s;
-    const auto propose = [&](std::size_t node) {
-        story.at(node).propose(story.caller("lunch"), lunch, story.now, story.out);
-        story.after(node);
-        return story.end().reason;
-    };
-    CHECK(propose(0) == Reason::none);
-    story.run(5s);
-    story.pass(23h);
-    for (const std::size_t node : {0U, 1U, 2U}) {
-        story.crash(node);
-        story.restart(node);
-    }
-    story.run(looked_after);
-    CHECK(propose(1) == Reason::exists);
-    story.pass(1h);
-    story.run(looked_after);
-    CHECK(story.kept() == 0);
-    CHECK(propose(1) == Reason::none);
-}
-
-TEST_CASE("a clock that is wrong by days makes nobody forget a decision", "[quorum][freeing]") {
-    Story story;
-    Decision lunch;
-    lunch.question = "where?";
-    lunch.options = {"here", "there"};
-    lunch.electors = {story.id(0)};
-    lunch.duration = 1s;
-    story.at(0).propose(story.caller("lunch"), lunch, story.now, story.out);
-    story.after(0);
-    story.run(5s);
-    story.crash(1);
-    const WallTime right = std::exchange(story.now.wall, story.now.wall + 48h);
-    story.restart(1);
-    story.now.wall = right;
-    story.run(looked_after);
-    CHECK(story.kept() == 3);
-    story.pass(24h);
-    story.run(looked_after);
-    CHECK(story.kept() == 0);
-}
-
 // The change may still arrive, under a round that the voters keep for it as long as the name stays.
 TEST_CASE("a name is not freed by who changes it again, even if that is forgotten meanwhile",
           "[quorum][freeing]") {

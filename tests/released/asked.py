@@ -11,6 +11,7 @@ from mesh import Node, must  # noqa: E402  (the path above)
 # Fields that say how long ago something was, or belong to one start of a node.
 PASSING = {
     "age_ms", "as_of_ms", "remaining_ms", "last_heard_ms", "last_turn_ms", "oldest_batch_ms",
+    "oldest_ms",
     "boot", "incarnation", "mine", "bound", "addresses", "ready", "converged", "free_bytes"}
 
 

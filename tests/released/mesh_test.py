@@ -1,12 +1,14 @@
-"""Three data directories of a released mesh, two of nodes that were killed, open and agree.
+"""The stored meshes of each release open and show everything, at once and a minute later.
 
-    mesh_test.py [--kills N] [--seed N]
+    mesh_test.py [--kills N] [--seed N] [--later SECONDS]
 
-Then N times more, from fresh copies: each node's first start is killed within 300 ms, and the
-second one shows everything.  The directories lie beside the source tree, or in the folder that
-STARLING_SHARED names; without them the test is skipped.
+Each mesh has three data directories, two of them from nodes that were killed. While the minute
+passes, each opens N more times from fresh copies: every node's first start is killed within 300 ms,
+and the second start shows everything. The directories lie beside the source tree, or in the folder
+that STARLING_SHARED names; without them the test is skipped.
 """
 import argparse
+import contextlib
 import json
 import os
 import random
@@ -21,25 +23,41 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 
 from asked import Kept, lacking  # noqa: E402  (the path above)
-from mesh import await_true, free_ports, say  # noqa: E402  (asked knows where it is)
+from mesh import await_true, free_ports, must, say  # noqa: E402  (asked knows where it is)
 
 SHARED = os.environ.get("STARLING_SHARED", os.path.join(ROOT, os.pardir, "shared"))
-STORED = os.path.join(SHARED, "data", "mesh-f58e42e")
 SKIPPED = 77
 FIRST_START = 0.3                    # seconds in which a kill comes
-QUESTIONS = {"ls1.json": ["ls", ""], "tasks.json": ["task", "ls"], "dlq.json": ["dlq", "ls"],
-             "ship.json": ["decide", "show", "ship"]}
+# By release: the file that holds what a command printed then. The first one lists the keys.
+QUESTIONS = {
+    "f58e42e": {"ls1.json": ["ls", ""], "tasks.json": ["task", "ls"], "dlq.json": ["dlq", "ls"],
+                "ship.json": ["decide", "show", "ship"]},
+    "6ab1d7b": {"ls.json": ["ls", ""], "tasks.json": ["task", "ls"], "dead.json": ["dead", "ls"],
+                "contracts.json": ["contract", "ls"], "groups.json": ["group", "ls"],
+                "history.json": ["history", "plan/0"], "policy.json": ["policy", "show"],
+                "mail.json": ["mail", "ls", "--as", "reviewer"],
+                "register.json": ["register", "get", "conf"],
+                "events.jsonl": ["event", "tail", "--from", "start", "--once"]},
+}
 
 
-def document(name):
-    with open(os.path.join(STORED, name), encoding="utf-8") as file:
-        return json.load(file)
+def stored(release, name):
+    return os.path.join(SHARED, "data", f"mesh-{release}", name)
 
 
-def moved_mesh(root):
+def events_in(text):
+    return {event["id"]: event for event in map(json.loads, text.splitlines())}
+
+
+def document(release, name):
+    with open(stored(release, name), encoding="utf-8") as file:
+        return events_in(file.read()) if name.endswith(".jsonl") else json.load(file)
+
+
+def moved_mesh(release, root):
     """The mesh file with addresses that are free now."""
-    mesh = document("mesh.json")
-    for member, port in zip(mesh["members"], free_ports(len(mesh["members"]))):
+    mesh = document(release, "mesh.json")
+    for member, port in zip(mesh["members"], free_ports(len(mesh["members"])), strict=True):
         member["addresses"] = [f"127.0.0.1:{port}"]
     path = os.path.join(root, "mesh.json")
     with open(path, "w", encoding="utf-8") as file:
@@ -47,17 +65,43 @@ def moved_mesh(root):
     return path
 
 
-def lacks(node):
-    """What the node does not show as it was shown, a line each."""
-    return [f"{node.name} {name}{line}" for name, words in QUESTIONS.items()
-            for line in lacking(document(name), node.told(*words))]
+def lacks_answer(release, node, name, words):
+    """What the node does not show of one stored answer, a line each."""
+    before = document(release, name)
+    if name.endswith(".jsonl"):
+        now = events_in(must(*words, "--node", f"unix:{node.socket}", "-o", "jsonl"))
+    else:
+        now = node.told(*words)
+    if name == "tasks.json" and release == "6ab1d7b":  # a task that is done expires after a day
+        shown = {task["id"] for task in now["items"]}
+        before["items"] = [task for task in before["items"]
+                           if task["state"] != "done" or task["id"] in shown]
+    # The answers are those of n1, and each node gives events offsets of its own.
+    return [f"{release} {node.name} {name}{line}" for line in lacking(before, now)
+            if node.name == "n1" or ".place: " not in line]
 
 
-def lacks_history(node):
+def lacks_history(release, node):
     """Keys whose newest change is not in their history."""
-    return [f"{node.name} history {entry['key']}" for entry in document("ls1.json")["items"]
+    entries = document(release, next(iter(QUESTIONS[release])))["items"]
+    return [f"{release} {node.name} history {entry['key']}" for entry in entries
             if entry["version"] not in [change["version"] for change in
                                         node.get("/v1/history/" + entry["key"])["items"]]]
+
+
+def check_whole(release, nodes):
+    last = []
+
+    def whole():
+        last[:] = [line for node in nodes for name, words in QUESTIONS[release].items()
+                   for line in lacks_answer(release, node, name, words)]
+        return not last
+    try:
+        await_true(whole, "the same answers of all nodes")
+        last[:] = [line for node in nodes for line in lacks_history(release, node)]
+        assert not last, "changes are missing"
+    finally:
+        print(*last, sep="\n", end="\n" if last else "")
 
 
 def kill_first_start(nodes, moments):
@@ -70,19 +114,15 @@ def kill_first_start(nodes, moments):
         node.kill()
 
 
-def open_whole(moments=()):
-    """Fresh copies open and show everything, after a first start that was killed at the moments."""
+@contextlib.contextmanager
+def opened(release, moments=()):
+    """Running nodes on fresh copies, after a first start that was killed at these moments."""
     root = tempfile.mkdtemp(prefix="starling-released-")
     nodes = [Kept(root, name) for name in ("n1", "n2", "n3")]
-    last = []
-
-    def whole():
-        last[:] = [line for node in nodes for line in lacks(node)]
-        return not last
     try:
-        with tarfile.open(os.path.join(STORED, "nodes.tar.gz")) as archive:
+        with tarfile.open(stored(release, "nodes.tar.gz")) as archive:
             archive.extractall(root)
-        mesh = moved_mesh(root)
+        mesh = moved_mesh(release, root)
         for node in nodes:
             node.mesh_file = mesh
         if moments:
@@ -91,11 +131,8 @@ def open_whole(moments=()):
             node.start()
         for node in nodes:
             node.wait_ready()
-        await_true(whole, "the same answers of all nodes")
-        last[:] = [line for node in nodes for line in lacks_history(node)]
-        assert not last, "changes are missing"
+        yield nodes
     finally:
-        print(*last, sep="\n", end="\n" if last else "")
         for node in nodes:
             if node.process is not None:
                 node.kill()
@@ -107,16 +144,28 @@ def main():
                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     words.add_argument("--kills", type=int, default=5)
     words.add_argument("--seed", type=int, default=1)
+    words.add_argument("--later", type=float, default=60)
     args = words.parse_args()
-    if not os.path.exists(os.path.join(STORED, "nodes.tar.gz")):
-        print(f"skipped: there is no {STORED}")
+    releases = [each for each in QUESTIONS if os.path.exists(stored(each, "nodes.tar.gz"))]
+    if not releases:
+        print(f"skipped: there is no stored mesh in {SHARED}")
         return SKIPPED
-    open_whole()
     draw = random.Random(args.seed)
-    for _ in range(args.kills):
-        moments = [draw.uniform(0, FIRST_START) for _ in range(3)]
-        say(check="killed_first_start", moments_ms=[round(each * 1000) for each in moments])
-        open_whole(moments)
+    with contextlib.ExitStack() as stack:
+        meshes = {release: stack.enter_context(opened(release)) for release in releases}
+        later = time.monotonic() + args.later
+        for release, nodes in meshes.items():
+            check_whole(release, nodes)
+        for release in releases * args.kills:
+            moments = [draw.uniform(0, FIRST_START) for _ in range(3)]
+            say(check="killed_first_start", release=release,
+                moments_ms=[round(each * 1000) for each in moments])
+            with opened(release, moments) as nodes:
+                check_whole(release, nodes)
+        time.sleep(max(0.0, later - time.monotonic()))
+        for release, nodes in meshes.items():
+            say(check="still_whole", release=release)
+            check_whole(release, nodes)
     return 0
 
 

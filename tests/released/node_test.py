@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -13,6 +14,8 @@ sys.path.insert(0, HERE)
 
 from asked import Kept, answers, lacking  # noqa: E402  (the path above)
 from mesh import await_true, end, program, start  # noqa: E402  (asked knows where it is)
+
+DECISION_RETAINED_UNTIL = 1_832_300_000  # a little under 400 days after the stored one closed
 
 
 class NodeTest(unittest.TestCase):
@@ -59,6 +62,24 @@ class NodeTest(unittest.TestCase):
             versions = [change["version"] for change in history["items"]]
             self.assertIn(entry["version"], versions)
             self.assertIsNone(history["since_at"])
+
+    @unittest.skipIf(time.time() > DECISION_RETAINED_UNTIL, "the stored decision has expired")
+    def test_an_old_decision_stays_readable_also_when_its_name_is_reused(self):
+        def names(*options):
+            return [each["name"] for each in self.node.told("decide", "ls", *options)["items"]]
+
+        before = self.shown["starling decide show ship"]
+        time.sleep(8)                    # a voter frees what has expired 5 s after it starts
+        self.assertEqual(lacking(before, self.node.told("decide", "show", "ship")), [])
+        self.assertEqual((names(), names("--all")), ([], ["ship"]))
+        self.node.told("decide", "propose", "ship", "ship again?", "--options", "yes,no",
+                       "--status-quo", "no")
+        self.assertEqual(self.node.told("decide", "show", "ship")["question"], "ship again?")
+        self.assertEqual(names(), ["ship"])
+        _, earlier = names("--all")
+        self.assertRegex(earlier, r"^ship@2026-12-\d\dT\d\d:\d\d:\d\dZ$")
+        self.assertEqual(lacking({**before, "name": earlier},
+                                 self.node.told("decide", "show", earlier)), [])
 
     def test_registers_go_on_from_their_versions(self):
         version = self.shown["GET /v1/registers/leader"]["version"]
