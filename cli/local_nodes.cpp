@@ -105,6 +105,12 @@ void add_node(std::vector<LocalNode>& nodes, LocalNode node) {
     }
 }
 
+// The nodes of `starling dev` announce themselves one by one, before their mesh is ready.
+bool belongs_to_dev(const LocalNode& node, const std::string& place) {
+    return node.name.starts_with("dev-") &&
+           node.socket == fmt::format("{}/{}.sock", place, node.name);
+}
+
 // ---- --node
 
 std::string label_of(const LocalNode& node) {
@@ -195,7 +201,9 @@ std::vector<LocalNode> running_nodes() {
     }
     const auto places = runtime_dirs();
     for (const std::string& place : places) {
-        for (LeftWord& found : announced_in(place)) add_node(nodes, std::move(found.node));
+        for (LeftWord& found : announced_in(place)) {
+            if (dev || !belongs_to_dev(found.node, place)) add_node(nodes, std::move(found.node));
+        }
     }
     for (const std::string& place : places) {
         for (LocalNode& node : silent_in(place)) add_node(nodes, std::move(node));

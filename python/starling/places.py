@@ -130,6 +130,8 @@ def _running_nodes() -> list[_LocalNode]:
             known = [i for i, each in enumerate(nodes) if each.socket == node.socket]
             if known:
                 nodes[known[0]] = nodes[known[0]]._replace(id=node.id)
+            elif node.name.startswith("dev-") and Path(node.socket) == place / f"{node.name}.sock":
+                continue  # `starling dev` is still starting its mesh
             elif _answers(node.socket):
                 nodes.append(node)
     return nodes

@@ -37,6 +37,12 @@ class FindingTest(unittest.TestCase):
             for name, node in nodes.items():
                 self.assertIn(f"{name} ({node['id'][:8]})", text)
 
+    def test_a_dev_node_is_not_found_while_its_mesh_is_still_starting(self):
+        os.mkdir(f"{self.home.path}/starling", 0o700)
+        self.home.start("dev-1", "--http", f"unix:{self.home.path}/starling/dev-1.sock")
+        self.assertEqual(self.home.run("members").returncode, 3)
+        self.assertIn("E211", self.home.run("members", "--node", "dev-1").stderr)
+
     def test_a_node_that_was_killed_is_passed_over_and_forgotten(self):
         self.home.start("ann")
         self.home.nodes[0].send_signal(signal.SIGKILL)
