@@ -46,7 +46,7 @@ class Agreement(Session):
     async def _change(
         self, name: str, fields: dict[str, Any], if_version: int | None, id: str | None
     ) -> Register:
-        fields["operation"] = id or fresh_id()
+        fields["operation"] = id or fields.get("operation") or fresh_id()
         if if_version is not None:
             fields["expected"] = if_version
         return Register.of(name, await self._agree(path_of("registers", name), fields))
@@ -74,9 +74,9 @@ class Agreement(Session):
         """
         fields = {
             "question": question,
-            "options": list(options),
+            "options": options if isinstance(options, str) else list(options),
             "status_quo": status_quo,
-            "electors": list(electors),
+            "electors": electors if isinstance(electors, str) else list(electors),
             "within_ms": round(within * 1000),
             **more,
         }

@@ -39,6 +39,20 @@ async def test_names_of_registers_leases_and_decisions_are_listed(dev: DevMesh) 
         assert await other.decisions("listed/", all=True) == ["listed/ship"]
 
 
+async def test_a_string_of_options_or_electors_is_split_at_commas(dev: DevMesh) -> None:
+    async with starling.connect("risk") as mesh:
+        await mesh.propose("commas", "ship it?", "yes,no", status_quo="no", electors="risk")
+        decision = await mesh.vote("commas", "yes")
+        assert (decision.options, decision.outcome) == (["yes", "no"], "yes")
+
+
+async def test_the_operation_keyword_is_the_idempotency_key_of_a_change(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        first = await mesh.register_cas("operation", 1, if_version=None, operation="once")
+        again = await mesh.register_cas("operation", 1, if_version=None, operation="once")
+        assert again.version == first.version
+
+
 async def test_a_change_that_is_repeated_under_its_id_happens_once(dev: DevMesh) -> None:
     async with starling.connect() as mesh:
         for _ in range(2):
