@@ -5,7 +5,7 @@ starling_test(released_frames
 
 if(TARGET starling_program)
   foreach(topic node mesh policy)
-    starling_script_test(released_${topic} LABELS cluster
+    starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()
 endif()
