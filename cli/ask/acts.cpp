@@ -163,15 +163,9 @@ Result<Exit> activity(const Invocation& call, Terminal& terminal) {
 // ---- conflicts
 
 Result<Value::List> contests_of(const HttpClient& client, const std::string& prefix) {
-    return all_pages(
-        client,
-        [&](const std::string& after) {
-            return "/v1/conflicts" + query_of({{"prefix", prefix}, {"after", after}});
-        },
-        [](const Value& page) {
-            const auto& items = list_at(page, "items");
-            return items.empty() ? "" : text_at(items.back(), "key");
-        });
+    return all_pages(client, [&](const std::string& after) {
+        return "/v1/conflicts" + query_of({{"prefix", prefix}, {"after", after}});
+    });
 }
 
 std::string contests_text(const Value& document) {

@@ -16,7 +16,6 @@ void PagedStream::begin() {
     ++round_;
     waiting_.clear();
     fetched_.clear();
-    any_fetched_ = false;
     caught_up_ = false;
     ask();
 }
@@ -32,12 +31,9 @@ void PagedStream::take(Result<Page> page) {
         exchange_.end_stream(page.error());
         return;
     }
-    more_ = page->more && !page->pieces.empty();
+    more_ = page->more;
     for (Piece& piece : page->pieces) waiting_.push_back(std::move(piece));
-    if (!waiting_.empty()) {
-        fetched_ = waiting_.back().key;
-        any_fetched_ = true;
-    }
+    fetched_ = std::move(page->last);
     pump();
 }
 
@@ -61,7 +57,7 @@ void PagedStream::pump() {
 }
 
 void PagedStream::change(const Piece& piece) {
-    const bool fetched = any_fetched_ && piece.key <= fetched_;
+    const bool fetched = !fetched_.empty() && piece.key <= fetched_;
     if (!caught_up_ && !fetched) return;  // I1: its page will show it
     const auto old = std::ranges::find(waiting_, piece.name, &Piece::name);
     if (old != waiting_.end()) waiting_.erase(old);

@@ -34,6 +34,7 @@ public:
     struct Page {
         std::vector<Piece> pieces;
         bool more = false;
+        std::string last;  // the cursor: the page covers all keys up to this one, and may be empty
     };
 
     using Take = std::function<void(Result<Page>)>;
@@ -63,7 +64,6 @@ private:
     std::deque<Piece> waiting_;
     std::string fetched_;  // up to this key
     std::uint64_t round_ = 0;
-    bool any_fetched_ = false;
     bool more_ = false;
     bool caught_up_ = false;
 };

@@ -79,6 +79,7 @@ PagedStream::Fetch member_pages(Node& node) {
             if (!page) return take(tl::unexpected<Error>(page.error()));
             PagedStream::Page pieces;
             pieces.more = page->more;
+            pieces.last = page->last;
             for (Member& member : page->members) {
                 MemberEvent current;
                 current.phase = Phase::current;

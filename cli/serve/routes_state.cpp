@@ -210,6 +210,7 @@ std::string entry_mark(Phase phase) {
 PagedStream::Page pieces_of(EntryPage&& page) {
     PagedStream::Page pieces;
     pieces.more = page.more;
+    pieces.last = page.last;
     for (Entry& entry : page.entries) {
         StateChange current;
         current.phase = Phase::current;

@@ -1,4 +1,5 @@
 #include "node/calls/agreement.hpp"
+#include "node/calls/groups.hpp"
 #include "node/calls/members.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
@@ -134,6 +135,20 @@ TEST_CASE("a list of page_items crosses, one more does not", "[api][calls]") {
     CHECK(answer_from<MemberPage>(decoder, encoded(Ok{page})));
     page.members.emplace_back();
     CHECK_FALSE(answer_from<MemberPage>(decoder, encoded(Ok{page})));
+}
+
+TEST_CASE("lists that are not paged may be longer than page_items", "[api][calls]") {
+    Decoder decoder;
+    GroupList list;
+    list.groups.resize(limits::page_items + 1);
+    const auto groups = answer_from<GroupList>(decoder, encoded(Ok{list}));
+    REQUIRE(groups);
+    CHECK(groups->groups.size() == list.groups.size());
+    EntryPage page;
+    page.entries.emplace_back().values.resize(limits::page_items + 1, Value(1));
+    const auto entries = answer_from<EntryPage>(decoder, encoded(Ok{page}));
+    REQUIRE(entries);
+    CHECK(entries->entries.at(0).values == page.entries[0].values);
 }
 
 TEST_CASE("a value of exactly the limit crosses in a write, a cas and an offer", "[api][calls]") {

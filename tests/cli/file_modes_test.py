@@ -63,6 +63,7 @@ class FileModes(unittest.TestCase):
         self.addCleanup(dev.wait, PATIENCE)
         self.addCleanup(dev.terminate)
         await_true(lambda: self.home.run("set", "secret", "1").returncode == 0, "the dev mesh")
+        self.home.told("load", "--for", "100ms", "--ledger", "ledger.jsonl")
         self.assertTrue(list(self.root.rglob("journal.db")))
         self.assertEqual(open_to_others(*self.root.rglob("*")), {})
 

@@ -19,16 +19,19 @@ constexpr std::size_t page_size = 8;
 
 // A server with one stream of `count` pieces of 64 KiB, and its client, turned by hand.
 struct Reader {
-    explicit Reader(std::size_t count) {
+    // The first `hidden` pieces are left out of their pages.
+    explicit Reader(std::size_t count, std::size_t hidden = 0) {
         auto made = HttpServer::listen(
-            place / "s", [this, count](const HttpRequest&, const Exchange& exchange) {
-                const auto fetch = [this, count](const std::string& after,
-                                                 const PagedStream::Take& take) {
+            place / "s", [this, count, hidden](const HttpRequest&, const Exchange& exchange) {
+                const auto fetch = [this, count, hidden](const std::string& after,
+                                                         const PagedStream::Take& take) {
                     ++pages;
                     const std::size_t from = after.empty() ? 0 : std::stoul(after) - 100 + 1;
                     PagedStream::Page page;
                     for (std::size_t i = from; i < std::min(from + page_size, count); ++i) {
                         const std::string key = std::to_string(100 + i);
+                        page.last = key;
+                        if (i < hidden) continue;
                         page.pieces.push_back({key, key, key + std::string(65'536, '.')});
                     }
                     page.more = from + page_size < count;
@@ -112,6 +115,12 @@ TEST_CASE("a stream whose changes were dropped says so and begins again", "[cli]
     reader.read();
     CHECK(reader.times("lagged behind") == 1);
     CHECK(reader.times("data: 1") == 20);
+}
+
+TEST_CASE("a stream continues past empty pages", "[cli][stream]") {
+    Reader reader(3 * page_size, 2 * page_size);
+    reader.read();
+    CHECK(reader.times("data: 1") == page_size);
 }
 
 TEST_CASE("one event larger than what may wait is sent all the same", "[cli][stream]") {

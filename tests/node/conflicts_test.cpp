@@ -174,6 +174,24 @@ TEST_CASE("a shared prefix takes writes of its owner, whom no former one outdoes
     CHECK_FALSE(mesh.write(0, "ann", WriteStep::set(key, "later")));
 }
 
+TEST_CASE("the cursor of a page of conflicts leads to the next page", "[node][conflicts]") {
+    Mesh mesh;
+    const std::vector<std::string> keys{"note/a", "note/b"};
+    for (const std::string& each : keys) {
+        mesh.at_once(WriteStep::set(each, "ann"), WriteStep::set(each, "bob"));
+    }
+    mesh.run(10ms);
+    std::string after;
+    for (const std::string& each : keys) {
+        const auto page = mesh.ask<ContestPage>(2, ContestsAsk{"", after, 1});
+        REQUIRE(page);
+        REQUIRE(page->contests.size() == 1);
+        CHECK(page->contests[0].key == each);
+        CHECK(page->more == (each != keys.back()));
+        after = page->last;
+    }
+}
+
 TEST_CASE("a listing continues after a key whose two types fill the page", "[node][conflicts]") {
     Mesh mesh;
     mesh.at_once(WriteStep::set(key, "text"), WriteStep::add(key, 1));

@@ -5,6 +5,7 @@
 #include <catch2/catch.hpp>
 
 #include <atomic>
+#include <filesystem>
 #include <stdexcept>
 #include <thread>
 
@@ -166,6 +167,8 @@ TEST_CASE("what a recorder heard on a real node plays in a simulated mesh", "[si
     Actor actor(script);
     REQUIRE(run(*node, actor, {.externals = {{"twice", recorder.record("twice", twice)}}}));
     REQUIRE(recorder.cassette().write(path));
+    using std::filesystem::perms;
+    CHECK(std::filesystem::status(path).permissions() == (perms::owner_read | perms::owner_write));
 
     sim::World world(calm(2));
     world.external(*Cassette::read(path));
