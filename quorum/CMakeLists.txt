@@ -22,4 +22,5 @@ target_sources(starling_quorum PRIVATE
   registers_names.cpp
   registers_seats.cpp
   seating.cpp
-  state.cpp)
+  state.cpp
+  state_codec.cpp)

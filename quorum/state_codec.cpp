@@ -1,0 +1,106 @@
+// The state of a register as frames and the journal hold it.
+#include "base/limits.hpp"
+#include "quorum/state.hpp"
+
+#include <variant>
+
+namespace starling::quorum {
+namespace {
+
+void encode_contents(Writer& out, const Contents& contents) {
+    out.uint(contents.index());
+    if (const auto* value = std::get_if<Bytes>(&contents)) out.bytes(*value);
+    if (const auto* lease = std::get_if<Lease>(&contents)) lease->encode(out);
+    if (const auto* decision = std::get_if<Decision>(&contents)) decision->encode(out);
+    if (std::holds_alternative<std::monostate>(contents)) out.nil();
+}
+
+bool decode_contents(Reader& in, Contents& contents) {
+    switch (in.uint(3)) {
+        case 0:
+            in.nil();
+            break;
+        case 1:
+            contents = copy_of(in.bytes(limits::encoded_value_bytes));
+            break;
+        case 2: {
+            Reader list = in.list();
+            return Lease::decode(list, contents.emplace<Lease>());
+        }
+        default: {
+            Reader list = in.list();
+            return Decision::decode(list, contents.emplace<Decision>());
+        }
+    }
+    return in.ok();
+}
+
+}  // namespace
+
+void Entry::encode(Writer& out) const {
+    out.list(6);
+    out.bytes(view_of(id.stream));
+    out.uint(id.seq);
+    out.uint(done_below);
+    out.boolean(cancelled);
+    out.uint(version);
+    out.uint(round);
+}
+
+bool Entry::decode(Reader& in, Entry& entry) {
+    entry.id.stream = text_of(in.bytes(limits::operation_stream_bytes));
+    entry.id.seq = in.uint();
+    entry.done_below = in.uint();
+    entry.cancelled = in.boolean();
+    entry.version = in.uint();
+    entry.round = in.uint();
+    return in.ok();
+}
+
+void encode_entries(Writer& out, const std::vector<Entry>& entries) {
+    out.list(entries.size());
+    for (const Entry& entry : entries) entry.encode(out);
+}
+
+void decode_entries(Reader& in, std::vector<Entry>& entries, std::size_t max) {
+    Reader list = in.list(max);
+    while (list.remaining() > 0) {
+        Reader item = list.list();
+        Entry::decode(item, entries.emplace_back());
+    }
+}
+
+void State::encode(Writer& out) const {
+    const bool named = forgotten.named != 0;
+    out.list(named ? 10 : aside == 0 ? 7 : 9);  // the contents are two: which, and what
+    out.uint(snapshot.version);
+    encode_contents(out, snapshot.contents);
+    out.id(snapshot.by);
+    out.uint(snapshot.wall_ms);
+    encode_entries(out, window);
+    out.uint(forgotten.all);
+    if (aside == 0 && !named) return;
+    encode_entries(out, leaving);
+    out.uint(aside);
+    if (named) out.uint(forgotten.named);
+}
+
+bool State::decode(Reader& in, State& state) {
+    state.snapshot.version = in.uint(limits::round_max);
+    if (!decode_contents(in, state.snapshot.contents)) return false;
+    state.snapshot.by = in.id<NodeId>();
+    state.snapshot.wall_ms = in.uint();
+    decode_entries(in, state.window, limits::register_window);
+    state.forgotten.all = in.uint();
+    if (in.remaining() > 0) {
+        decode_entries(in, state.leaving, limits::register_window);
+        state.aside = in.uint(limits::round_max);
+        if (in.remaining() > 0) state.forgotten.named = in.uint();
+        if (state.aside == 0 && state.forgotten.named == 0) in.fail();
+    }
+    const bool absent = std::holds_alternative<std::monostate>(state.snapshot.contents);
+    if (state.snapshot.version == 0 && !absent) in.fail();
+    return in.ok();
+}
+
+}  // namespace starling::quorum
