@@ -1,5 +1,5 @@
 // Values as people and scripts give them: words, standard input and what programs print.
-// docs/VALUES.md tells users the same.
+// docs/reference/values.md tells users the same.
 //
 //   it begins with {  [  or  "     JSON, or an error that names the place
 //   true, false, null              JSON

@@ -152,7 +152,8 @@ constexpr std::string_view policy_notes =
     "writes them at once, cut off or not. The longest prefix counts, and a prefix changes its kind "
     "only while it is empty. A prefix may have \"owners\", \"defer\", a \"contract\" (starling "
     "help contract push) and \"conflicts\": {\"merge\": latest, max, min, union or owner}. A type "
-    "under \"events\" may have \"contract\", \"keep\", \"notify\" and \"max_lag\". docs/POLICY.md "
+    "under \"events\" may have \"contract\", \"keep\", \"notify\" and \"max_lag\". "
+    "docs/reference/policy.md "
     "explains each field.";
 
 const std::vector<Command> policy_table{

@@ -1,4 +1,4 @@
-// How commands take a value and give one back: docs/VALUES.md.
+// How commands take a value and give one back: docs/reference/values.md.
 //
 //   starling set KEY VALUE  ──value_of_word──> Value ──node──> print_value ──> starling get KEY
 //

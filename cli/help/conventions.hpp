@@ -1,4 +1,4 @@
-// What holds for every command: exit codes and environment variables.  The man page and docs/CLI.md
+// What holds for every command: exit codes and environment variables.  The man page and the manual
 // have these tables.
 //
 // Thread safe: constants.

@@ -214,7 +214,7 @@ const std::vector<Command> openapi_table{
      .group = "set up",
      .summary = "the local interface of a node as an OpenAPI 3.1 document",
      .examples = {"starling openapi > starling.json"},
-     .notes = "docs/HTTP.md says the same for people, and what each answer has.",
+     .notes = "docs/guides/http.md explains the interface, with examples.",
      .run = print_openapi},
 };
 
@@ -244,7 +244,7 @@ Value::Map openapi_document() {
         {"info",
          Value::Map{{"title", "Starling"},
                     {"version", std::string(version())},
-                    {"description", "The local interface of a node: docs/HTTP.md"},
+                    {"description", "The local interface of a node: docs/guides/http.md"},
                     {"contact", Value::Map{{"name", "Starling"}}},
                     {"license", Value::Map{{"name", "Apache-2.0"}, {"identifier", "Apache-2.0"}}}}},
         {"servers", Value::List{Value::Map{{"url", "http://127.0.0.1:7900"},

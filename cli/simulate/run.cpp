@@ -258,7 +258,7 @@ const std::vector<Command> sim_run_table{
                   "starling sim run crash.plan"},
      .notes = "Runs the plan in a file, or one made from the options: the same plan gives the same "
               "run\nand the same trace_hash. Exit code 9: an invariant broke, and the plan and the "
-              "command to\nrun it again are printed. What a plan can say: docs/SIMULATION.md.",
+              "command to\nrun it again are printed. See docs/reference/scenario-files.md.",
      .run = sim_run},
     {.name = "sim check",
      .group = "simulate",
@@ -266,7 +266,7 @@ const std::vector<Command> sim_run_table{
      .usage = "PLAN",
      .examples = {"starling sim check crash.plan", "starling sim check crash.plan --json"},
      .notes = "Says how large the plan is, or what is wrong with it: FILE:LINE:COLUMN, what was "
-              "found\nand what expected. What a plan can say: docs/SIMULATION.md.",
+              "found\nand what expected. See docs/reference/scenario-files.md.",
      .run = sim_check},
 };
 

@@ -49,9 +49,9 @@ struct Scenario {
     std::chrono::nanoseconds duration = std::chrono::seconds(60);
     Faults faults = Faults::usual;
 
-    // The text of a plan (docs/SIMULATION.md) to run instead.  A plan with a [run] section decides
-    // everything.  Of a plan without one, the faults and models are used, with the seed, nodes and
-    // duration from above.
+    // The text of a plan (docs/reference/scenario-files.md) to run instead.  A plan with a [run]
+    // section decides everything.  Of a plan without one, the faults and models are used, with the
+    // seed, nodes and duration from above.
     std::string plan{};
 };
 

@@ -116,7 +116,7 @@ public:
     [[nodiscard]] STARLING_EXPORT const Value& operator[](std::size_t place) const;
 
     // As JSON, in one line, or over several that are indented by so many blanks.  What JSON has no
-    // word for is a map of one key, such as {"$base64": "AP8="}: docs/VALUES.md lists them.
+    // word for is a map of one key, such as {"$base64": "AP8="}: see docs/reference/values.md.
     [[nodiscard]] STARLING_EXPORT std::string json(int indent = -1) const;
 
     // The value that json() wrote, or any JSON text.  Errors: json_malformed, which names line and

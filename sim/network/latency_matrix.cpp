@@ -94,7 +94,7 @@ private:
         return failure(ErrorCode::invalid, "latency_invalid",
                        std::string(name_) + ':' + std::to_string(line) + ':' +
                            std::to_string(column) + ": " + what,
-                       "docs/SIMULATION.md says how such a file looks");
+                       "the format is in docs/reference/scenario-files.md");
     }
 
     std::string_view name_;

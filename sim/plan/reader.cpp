@@ -149,7 +149,7 @@ private:
         return failure(ErrorCode::invalid, "plan_invalid",
                        name_ + ':' + std::to_string(place.line) + ':' +
                            std::to_string(place.column) + ": " + what,
-                       "change that line; docs/SIMULATION.md has the whole grammar");
+                       "change that line; the grammar is in docs/reference/scenario-files.md");
     }
 
     [[nodiscard]] Result<Plan> too_long(std::size_t bytes) const {

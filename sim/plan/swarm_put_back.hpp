@@ -2,7 +2,7 @@
 //
 // Around it, from before the copy is made until the node has asked its peers, nothing keeps peers
 // from hearing and telling how far the disk was: what nobody present knows nobody can tell
-// (docs/design/disks.md, "A disk that is put back").
+// (docs/internals/design/disks.md, "A rolled-back disk").
 //
 // Pure function, thread safe.
 #pragma once

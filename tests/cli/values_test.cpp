@@ -1,4 +1,4 @@
-// The rules of docs/VALUES.md: what a word means, and that JSON holds every value.
+// The rules of docs/reference/values.md: what a word means, and that JSON holds every value.
 #include "cli/json.hpp"
 #include "cli/typed.hpp"
 #include "cli/words.hpp"

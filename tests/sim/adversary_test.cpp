@@ -190,7 +190,7 @@ TEST_CASE("what was said before a restart is no use after it", "[sim][adversary]
     check_nothing_broke(report);
 }
 
-// What such a liar achieves is told in docs/RELIABILITY.md.
+// What such a liar achieves is told in SECURITY.md.
 TEST_CASE("who slanders has others declared dead until they refute", "[sim][adversary]") {
     const Report report = run(plan_with({lies(FaultKind::slander)}));
     CHECK(report.network.lies > 60);

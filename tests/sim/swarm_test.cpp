@@ -66,7 +66,7 @@ TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]")
         for (const FaultKind kind : kinds) ++plans[kind];
     }
     for (const FaultRow& row : fault_rows) {
-        // Replicas that saw different batches for one dot stay apart: docs/RELIABILITY.md.
+        // Replicas that saw different batches for one dot stay apart: SECURITY.md.
         if (row.kind == FaultKind::equivocate) continue;
         INFO(row.word);
         CHECK(plans[row.kind] >= 20);

@@ -1,4 +1,4 @@
-// starling/sim_catch2.hpp: a test as docs/AGENTS.md shows it.
+// starling/sim_catch2.hpp: a test as docs/guides/simulation.md shows it.
 #include <starling/sim_catch2.hpp>
 
 #include <catch2/catch.hpp>
