@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import math
 from typing import Any
 
@@ -138,3 +139,10 @@ async def test_a_malformed_condition_is_reported_with_its_position(
         with pytest.raises(starling.ConditionMalformed, match=f"byte {byte} "):
             await mesh.patch(prefix + "condition", {"a": 1}, when=condition)
         assert not await mesh.get(prefix + "condition")
+
+
+async def test_concurrent_state_add_tools_return_distinct_sums(dev: DevMesh) -> None:
+    block = {"type": "tool_use", "name": "state_add", "input": {"key": "update/sum", "amount": 1}}
+    async with starling.connect("model") as mesh:
+        results = await asyncio.gather(*(mesh.call_tool(block) for _ in range(30)))
+    assert sorted(json.loads(each["content"])["value"] for each in results) == list(range(1, 31))
