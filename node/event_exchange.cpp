@@ -59,6 +59,17 @@ bool EventsGiven::decode(Reader& in, EventsGiven& out) {
     return in.ok();
 }
 
+// I3. A gap stays open until its last page, so an earlier process may have stored a part of it.
+EventExchange::EventExchange(const Cores& cores)
+    : store_(cores.store), gossip_(cores.gossip), question_(cores.setup.boot.value << 20U) {
+    if (store_.event_gaps().empty()) return;
+    Decoder decoder;
+    cores.records.scan(Table::events, [&](ByteView /*key*/, ByteView record) {
+        const auto event = decoded<crdt::StoredEvent>(decoder, record);
+        if (event && store_.event_gaps().has(event->dot)) came_.insert(event->dot);
+    });
+}
+
 EventsGiven EventExchange::answer_to(const EventsWanted& wanted, std::uint64_t next) const {
     EventsGiven given{wanted.question, next, true, false, {}};
     for (const crdt::EventGap& gap : wanted.gaps) {

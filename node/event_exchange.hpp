@@ -8,8 +8,8 @@
 //   I1  The giver keeps nothing between two questions.
 //   I2  One node is asked at a time.  Its answer closes the gaps that it has whole.  The others are
 //       given up once every member has answered some times, or after `given_up_after`.
-//   I3  An event is taken once, though a giver that moves unread messages gives it twice.  Only a
-//       node that restarts in the middle asks for all again, and may have it twice in its log.
+//   I3  An event is taken once, though a giver that moves unread messages gives it twice, and a
+//       node that restarts in the middle asks for all again.
 //
 // Not thread safe.
 #pragma once
@@ -73,8 +73,7 @@ public:
     static constexpr int rounds = 4;  // of asking everybody
     static constexpr Duration given_up_after = std::chrono::minutes{1};
 
-    explicit EventExchange(const Cores& cores)
-        : store_(cores.store), gossip_(cores.gossip), question_(cores.setup.boot.value << 20U) {}
+    explicit EventExchange(const Cores& cores);
 
     void on(const NodeId& from, const EventsWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const EventsGiven& given, const Turn& turn);

@@ -274,5 +274,33 @@ TEST_CASE("who was away for too long gets the events from those who have them", 
     CHECK(mesh.all(1) == Texts{"missed", "new"});
 }
 
+TEST_CASE("a node that restarts while it fetches missed events stores each once",
+          "[node][events]") {
+    constexpr std::size_t missed = 20;
+    const std::string padding(30'000, 'x');  // the events take several pages
+    Mesh mesh(2);
+    mesh.history_bytes = 4 * 1024 * 1024;
+    mesh.kill(1);
+    mesh.kill(0);
+    mesh.start(0);
+    REQUIRE(mesh.run_until([&] { return mesh.node(0).ready(); }));
+    for (std::size_t i = 0; i < missed; ++i) {
+        mesh.call(0, Mesh::publication({.type = "log.raw", .data = padding}));
+    }
+    for (int i = 0; i < 150; ++i) {
+        REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::set("key", padding)}}));
+    }
+    REQUIRE(mesh.all(0).size() == missed);
+    mesh.start(1);
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_missed) == 1; }));
+    const EventQuery first{.type = "*", .after = {}, .since_ms = 0, .max = 1};
+    REQUIRE(mesh.run_until([&] { return !mesh.read(1, first).events.empty(); }));
+    mesh.kill(1);
+    REQUIRE(mesh.traced(Event::events_came) == 0);
+    mesh.start(1);
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_came) == 1; }));
+    CHECK(mesh.all(1).size() == missed);
+}
+
 }  // namespace
 }  // namespace starling::node::events_test
