@@ -40,22 +40,25 @@ starling_component(quorum   quorum    base)
 starling_component(auction  auction   base)
 starling_component(node     node      crdt gossip quorum auction)
 starling_component(journal  journal   base)
-starling_component(io       node/io   node journal)
+starling_component(runtime  runtime   node journal)
 if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS OR STARLING_BUILD_SIM)
   starling_component(sim    sim         node journal)
-  starling_component(agents sim/agents  io sim)
+  starling_component(agents sim/agents  runtime sim)
   target_link_libraries(starling_sim PRIVATE fmt::fmt)
 endif()
 if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
-  starling_component(cli    cli    io sim)
+  starling_component(server server      runtime)
+  starling_component(cli    cli         server sim)
 endif()
 
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)
 target_link_libraries(starling_base PRIVATE ${STARLING_MSGPACK} ${STARLING_HASHES})
 target_link_libraries(starling_journal PRIVATE SQLite::SQLite3)
-target_link_libraries(starling_io PRIVATE
+target_link_libraries(starling_runtime PRIVATE
   cppzmq ${STARLING_HASHES} fmt::fmt Threads::Threads)
 if(TARGET starling_cli)
+  target_link_libraries(starling_server PRIVATE
+    Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads)
   target_link_libraries(starling_cli PRIVATE
     Boost::program_options Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads
     PkgConfig::seccomp)

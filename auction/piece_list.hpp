@@ -4,7 +4,8 @@
 //   result ──cut──> pieces, on the disk            [mark][bytes of the result][hash of each piece]
 //
 // Invariants:
-//   I1  No result begins with the mark: it is neither a value nor a position (node/position.hpp).
+//   I1  No result begins with the mark: it is neither a value nor a position
+//       (node/kit/position.hpp).
 //   I2  Equal results have equal lists.
 //
 // Values, thread safe to read.

@@ -48,7 +48,7 @@ struct TaskSpec {
     std::string within;                              // the task whose worker offered it
     Duration backoff_min{};  // rest after the first failure; zero: as Timing says
     Duration backoff_max{};  // after any
-    Bytes position;          // what the node had seen where it was offered (node/position.hpp)
+    Bytes position;          // what the node had seen where it was offered (node/kit/position.hpp)
 
     friend bool operator==(const TaskSpec&, const TaskSpec&) = default;
 

@@ -7,7 +7,7 @@
 // frames, batches or what registers hold raises it.  A mesh is upgraded by stopping all its nodes;
 // what they stored is read by the new release.
 //
-// The same under every number: the frame's header (node/envelope.hpp) and the kind of REJECT.
+// The same under every number: the frame's header (node/links/envelope.hpp) and the kind of REJECT.
 #pragma once
 
 #include <cstdint>

@@ -1,53 +1,68 @@
-# Sources by hand, one a line: main.cpp belongs to the program, the rest is shared with the tests.
+# main.cpp belongs to the program; the rest is shared with the tests.
 target_sources(starling_cli PRIVATE
-  about.cpp
   acp/command.cpp
   acp/turn.cpp
-  admission.cpp
-  ask/acts.cpp
-  ask/agreement.cpp
   arguments.cpp
-  ask/asking.cpp
-  ask/claims.cpp
-  ask/contracts.cpp
-  ask/events.cpp
-  backup.cpp
+  client/asking.cpp
+  client/follow.cpp
+  client/node_names.cpp
+  client/values.cpp
+  commands.cpp
+  commands/about.cpp
+  commands/acts.cpp
+  commands/admission.cpp
+  commands/agreement.cpp
+  commands/backup.cpp
+  commands/claims.cpp
+  commands/contracts.cpp
+  commands/events.cpp
+  commands/groups.cpp
+  commands/identify.cpp
+  commands/invite.cpp
+  commands/join.cpp
+  commands/leases.cpp
+  commands/mail.cpp
+  commands/members.cpp
+  commands/names.cpp
+  commands/new_agent.cpp
+  commands/policy.cpp
+  commands/remove_all.cpp
+  commands/start.cpp
+  commands/state.cpp
+  commands/tasks.cpp
+  commands/wait.cpp
+  commands/watches.cpp
+  config_file.cpp
+  dev/child.cpp
+  dev/dev.cpp
+  dev/files.cpp
+  dev/links.cpp
+  dev/supervisor.cpp
+  door.cpp
+  exec/child_end.cpp
+  exec/event_runner.cpp
+  exec/kept_program.cpp
+  exec/last_words.cpp
+  exec/lease_keeper.cpp
+  exec/lease_run.cpp
+  exec/leased_child.cpp
+  exec/programs.cpp
+  exec/results.cpp
+  exec/run.cpp
+  exec/run_events.cpp
+  exec/worker.cpp
+  help/commands.cpp
+  help/completion.cpp
+  help/conventions.cpp
+  help/man.cpp
   load/bench.cpp
   load/bench_client.cpp
   load/bench_history.cpp
   load/bench_run.cpp
-  catalogue.cpp
-  catalogue_search.cpp
-  dev/child.cpp
-  commands.cpp
-  config_file.cpp
-  descriptor.cpp
-  dev/dev.cpp
-  dev/files.cpp
-  dev/links.cpp
-  serve/cloud_events.cpp
-  serve/fields.cpp
-  serve/request_headers.cpp
-  http/channel.cpp
-  http/client.cpp
-  http/exchange.cpp
-  http/headers.cpp
-  http/lasting.cpp
-  http/message.cpp
-  http/pool.cpp
-  http/server.cpp
-  identify.cpp
-  invite.cpp
-  join.cpp
-  json.cpp
-  ask/lease_keeper.cpp
-  ask/lease_run.cpp
-  ask/tenant.cpp
-  ask/leases.cpp
-  load/ledger.cpp
-  load/load.cpp
   load/freshness.cpp
   load/kills.cpp
+  load/ledger.cpp
+  load/load.cpp
   load/node.cpp
   load/numbers.cpp
   load/offers.cpp
@@ -55,101 +70,38 @@ target_sources(starling_cli PRIVATE
   load/source.cpp
   load/summary.cpp
   load/work.cpp
-  ask/follow.cpp
-  ask/groups.cpp
-  ask/kept_program.cpp
-  ask/mail.cpp
-  ask/wait.cpp
-  ask/run_events.cpp
-  ask/members.cpp
+  local_nodes.cpp
   mcp/http.cpp
   mcp/mcp.cpp
   mcp/node_calls.cpp
   mcp/presence.cpp
   mcp/protocol.cpp
   mcp/stdio.cpp
-  http/paged_stream.cpp
-  moments.cpp
-  places.cpp
-  local_nodes.cpp
-  ask/policy.cpp
-  simulate/plan_judge.cpp
-  ask/child_end.cpp
-  ask/programs.cpp
-  simulate/progress_line.cpp
-  serve/routes.cpp
-  serve/routes_agents.cpp
-  serve/routes_claims.cpp
-  serve/routes_contracts.cpp
-  serve/routes_events.cpp
-  serve/routes_groups.cpp
-  serve/mailbox.cpp
-  serve/routes_mail.cpp
-  serve/routes_agreement.cpp
-  serve/routes_holds.cpp
-  serve/routes_node.cpp
-  serve/routes_state.cpp
-  serve/routes_tasks.cpp
-  serve/routes_tools.cpp
-  serve/tools.cpp
-  serve/tools_acts.cpp
-  serve/tools_mesh.cpp
-  serve/tools_state.cpp
-  serve/tools_tasks.cpp
-  ask/results.cpp
-  ask/run.cpp
-  show/members.cpp
-  show/documents.cpp
-  show/events.cpp
-  show/mail.cpp
-  show/texts.cpp
+  option_rules.cpp
   signals.cpp
   simulate/bench.cpp
   simulate/child.cpp
   simulate/guard.cpp
   simulate/mutant.cpp
+  simulate/plan_judge.cpp
+  simulate/progress_line.cpp
   simulate/replay.cpp
-  simulate/scale.cpp
   simulate/report.cpp
+  simulate/run.cpp
+  simulate/scale.cpp
   simulate/shrink.cpp
   simulate/sweep.cpp
   simulate/sweep_command.cpp
   simulate/trace.cpp
   simulate/verdict.cpp
-  simulate/run.cpp
-  serve/start.cpp
-  ask/state.cpp
-  dev/supervisor.cpp
-  ask/tasks.cpp
-  typed.cpp
-  ask/values.cpp
-  ask/watches.cpp
-  ask/worker.cpp
   terminal.cpp
-  words.cpp
-  ask/last_words.cpp
-  new_agent.cpp
-  ask/names.cpp
-  ask/node_names.cpp
-  ask/remove_all.cpp
-  show/metrics.cpp
-  http/problem.cpp
-  help/conventions.cpp
-  help/completion.cpp
-  help/man.cpp
-  help/commands.cpp
-  serve/openapi.cpp
-  serve/door.cpp
-  serve/port.cpp
-  serve/routes_policy.cpp
-  show/policy.cpp
-  option_rules.cpp
-  ask/event_runner.cpp
+  texts.cpp
+  typed.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/new_agent_text.cpp
 )
 
 # The agent that `starling new` writes: the Python package has the file.
 set(new_agent ${PROJECT_SOURCE_DIR}/python/starling/new_agent.txt)
 file(READ ${new_agent} new_agent_text)
-configure_file(new_agent_text.cpp.in new_agent_text.cpp @ONLY)
+configure_file(commands/new_agent_text.cpp.in new_agent_text.cpp @ONLY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${new_agent})

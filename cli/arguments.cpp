@@ -2,7 +2,7 @@
 
 #include "cli/config_file.hpp"
 #include "cli/option_rules.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 
 #include <boost/program_options.hpp>
 #include <fmt/format.h>

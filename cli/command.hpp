@@ -8,7 +8,7 @@
 // Thread safe: constants and values.
 #pragma once
 
-#include "cli/catalogue.hpp"
+#include "server/common/catalogue.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 

@@ -1,7 +1,7 @@
 #include "cli/commands.hpp"
 
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -13,28 +13,28 @@ namespace starling::cli {
 
 [[nodiscard]] std::span<const Command> dev_commands();         // dev/dev.cpp
 [[nodiscard]] std::span<const Command> dev_link_commands();    // dev/links.cpp
-[[nodiscard]] std::span<const Command> node_commands();        // serve/start.cpp
-[[nodiscard]] std::span<const Command> backup_commands();      // backup.cpp
-[[nodiscard]] std::span<const Command> member_commands();      // ask/members.cpp
-[[nodiscard]] std::span<const Command> state_commands();       // ask/state.cpp
-[[nodiscard]] std::span<const Command> policy_commands();      // ask/policy.cpp
-[[nodiscard]] std::span<const Command> contract_commands();    // ask/contracts.cpp
-[[nodiscard]] std::span<const Command> act_commands();         // ask/acts.cpp
-[[nodiscard]] std::span<const Command> claim_commands();       // ask/claims.cpp
-[[nodiscard]] std::span<const Command> event_commands();       // ask/events.cpp
-[[nodiscard]] std::span<const Command> group_commands();       // ask/groups.cpp
-[[nodiscard]] std::span<const Command> mail_commands();        // ask/mail.cpp
-[[nodiscard]] std::span<const Command> wait_commands();        // ask/wait.cpp
-[[nodiscard]] std::span<const Command> task_commands();        // ask/tasks.cpp
-[[nodiscard]] std::span<const Command> run_commands();         // ask/run.cpp
+[[nodiscard]] std::span<const Command> node_commands();        // cli/commands/start.cpp
+[[nodiscard]] std::span<const Command> backup_commands();      // cli/commands/backup.cpp
+[[nodiscard]] std::span<const Command> member_commands();      // cli/commands/members.cpp
+[[nodiscard]] std::span<const Command> state_commands();       // cli/commands/state.cpp
+[[nodiscard]] std::span<const Command> policy_commands();      // cli/commands/policy.cpp
+[[nodiscard]] std::span<const Command> contract_commands();    // cli/commands/contracts.cpp
+[[nodiscard]] std::span<const Command> act_commands();         // cli/commands/acts.cpp
+[[nodiscard]] std::span<const Command> claim_commands();       // cli/commands/claims.cpp
+[[nodiscard]] std::span<const Command> event_commands();       // cli/commands/events.cpp
+[[nodiscard]] std::span<const Command> group_commands();       // cli/commands/groups.cpp
+[[nodiscard]] std::span<const Command> mail_commands();        // cli/commands/mail.cpp
+[[nodiscard]] std::span<const Command> wait_commands();        // cli/commands/wait.cpp
+[[nodiscard]] std::span<const Command> task_commands();        // cli/commands/tasks.cpp
+[[nodiscard]] std::span<const Command> run_commands();         // cli/exec/run.cpp
 [[nodiscard]] std::span<const Command> load_commands();        // load/load.cpp
-[[nodiscard]] std::span<const Command> lease_commands();       // ask/leases.cpp
-[[nodiscard]] std::span<const Command> agreement_commands();   // ask/agreement.cpp
+[[nodiscard]] std::span<const Command> lease_commands();       // cli/commands/leases.cpp
+[[nodiscard]] std::span<const Command> agreement_commands();   // cli/commands/agreement.cpp
 [[nodiscard]] std::span<const Command> mcp_commands();         // mcp/mcp.cpp
 [[nodiscard]] std::span<const Command> bench_commands();       // load/bench.cpp
-[[nodiscard]] std::span<const Command> identity_commands();    // identify.cpp
-[[nodiscard]] std::span<const Command> invite_commands();      // invite.cpp
-[[nodiscard]] std::span<const Command> join_commands();        // join.cpp
+[[nodiscard]] std::span<const Command> identity_commands();    // cli/commands/identify.cpp
+[[nodiscard]] std::span<const Command> invite_commands();      // cli/commands/invite.cpp
+[[nodiscard]] std::span<const Command> join_commands();        // cli/commands/join.cpp
 [[nodiscard]] std::span<const Command> sim_run_commands();     // simulate/run.cpp
 [[nodiscard]] std::span<const Command> sim_sweep_commands();   // simulate/sweep_command.cpp
 [[nodiscard]] std::span<const Command> sim_shrink_commands();  // simulate/shrink.cpp
@@ -42,11 +42,11 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> sim_replay_commands();  // simulate/replay.cpp
 [[nodiscard]] std::span<const Command> sim_bench_commands();   // simulate/bench.cpp
 [[nodiscard]] std::span<const Command> sim_scale_commands();   // simulate/scale.cpp
-[[nodiscard]] std::span<const Command> new_agent_commands();   // new_agent.cpp
+[[nodiscard]] std::span<const Command> new_agent_commands();   // cli/commands/new_agent.cpp
 [[nodiscard]] std::span<const Command> acp_commands();         // acp/command.cpp
-[[nodiscard]] std::span<const Command> about_commands();       // about.cpp
+[[nodiscard]] std::span<const Command> about_commands();       // cli/commands/about.cpp
 [[nodiscard]] std::span<const Command> help_commands();        // help/commands.cpp
-[[nodiscard]] std::span<const Command> openapi_commands();     // serve/openapi.cpp
+[[nodiscard]] std::span<const Command> openapi_commands();     // server/routes/openapi.cpp
 
 // Those that are too long for their table's file.
 [[nodiscard]] Result<Exit> lease_run(const Invocation& call, Terminal& terminal);

@@ -1,7 +1,7 @@
 #include "cli/config_file.hpp"
 
 #include "cli/typed.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 #include <starling/text_file.hpp>
 
 #include <boost/program_options.hpp>

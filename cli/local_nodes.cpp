@@ -1,9 +1,9 @@
 #include "cli/local_nodes.hpp"
 
-#include "cli/descriptor.hpp"
-#include "cli/json.hpp"
-#include "cli/places.hpp"
-#include "cli/words.hpp"
+#include "server/common/descriptor.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
 #include "cli/arguments.hpp"
-#include "cli/places.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 
 #include <poll.h>
 #include <unistd.h>

@@ -3,7 +3,7 @@
 // Make one before other threads start: they inherit the blocked signals.  Not thread safe.
 #pragma once
 
-#include "cli/descriptor.hpp"
+#include "server/common/descriptor.hpp"
 #include <starling/error.hpp>
 
 #include <initializer_list>

@@ -1,7 +1,7 @@
 #include "cli/terminal.hpp"
 
-#include "cli/json.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "cli/typed.hpp"
 
-#include "cli/json.hpp"
-#include "cli/places.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -85,7 +85,7 @@ endfunction()
 # The one library for users: the objects of everything an embedding program runs, in one archive
 # or in one shared object that exports only what STARLING_EXPORT marks.
 function(starling_library)
-  starling_objects(components io)
+  starling_objects(components runtime)
   list(TRANSFORM components REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>" OUTPUT_VARIABLE objects)
   add_library(starling ${objects} ${PROJECT_SOURCE_DIR}/CMakeLists.txt)
   add_library(starling::starling ALIAS starling)
@@ -116,7 +116,7 @@ function(starling_simulation)
     PUBLIC starling PRIVATE ${STARLING_PRIVATE_DEPENDENCIES})
 endfunction()
 
-# The program: cli on top of the library and the simulator.
+# The program: cli and server on top of the library and the simulator.
 function(starling_program)
   if(NOT EXISTS ${PROJECT_SOURCE_DIR}/cli/main.cpp)
     return()
@@ -127,7 +127,7 @@ function(starling_program)
   set_target_properties(starling_program PROPERTIES
     OUTPUT_NAME starling INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
   starling_compile(starling_program)
-  target_link_libraries(starling_program PRIVATE starling_cli starling_sim starling)
+  target_link_libraries(starling_program PRIVATE starling_cli starling_server starling_sim starling)
   get_target_property(library_type starling TYPE)
   if(library_type STREQUAL SHARED_LIBRARY)
     # The shared library hides what the simulator is made of; the program brings its own.

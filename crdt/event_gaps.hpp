@@ -1,5 +1,5 @@
 // Events that this node never got, because it caught up by a snapshot of the state: others may
-// still have them (node/event_exchange.hpp).
+// still have them (node/services/events/event_exchange.hpp).
 //
 //   snapshot moves the vector of an origin from here to there ──> a gap
 //                                     somebody told all that he has of it ──> it is closed

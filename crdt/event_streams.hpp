@@ -1,5 +1,6 @@
-// How far this node has what groups give out (node/group_outputs.hpp).  Such events come with a
-// value on which a majority agreed, perhaps more than once, and their numbers have no gaps.
+// How far this node has what groups give out (node/services/groups/group_outputs.hpp).  Such events
+// come with a value on which a majority agreed, perhaps more than once, and their numbers have no
+// gaps.
 //
 //   dot of an output   (stream, stream_boot), number
 //

@@ -3,8 +3,8 @@
 starling_label(unit)
 starling_label(sim)
 foreach(folder
-    base contracts crdt gossip quorum auction scenarios node journal io api sim plans cli cluster
-    released services)
+    base contracts crdt gossip quorum auction scenarios node journal runtime api sim plans
+    server cli cluster released services)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder} ${folder}.dir)
   endif()

@@ -12,15 +12,16 @@ MAY_INCLUDE = {                      # a folder sees itself and these
     "calls": {"base", "public"},
     "node": {"base", "public", "calls"} | CORES,
     "journal": {"base", "public"},
-    "io": {"base", "public", "calls", "node", "journal"} | CORES,
+    "runtime": {"base", "public", "calls", "node", "journal"} | CORES,
     "sim": {"base", "public", "calls", "node", "journal"} | CORES,
     "agents": {"base", "public", "calls", "node", "sim"} | CORES,
-    "cli": {"base", "public", "calls", "sim"},
+    "server": {"base", "public", "calls", "cli"},
+    "cli": {"base", "public", "calls", "server", "sim"},
     "examples": {"public"},
     "consumer": {"public"},
 }
 PLACES = {                           # longest first: where a path belongs
-    "include/starling": "public", "starling": "public", "node/io": "io",
+    "include/starling": "public", "starling": "public", "runtime": "runtime", "server": "server",
     "node/calls": "calls", "sim/agents": "agents",
     "tests/cluster": "cluster", "tests/consumer": "consumer",
     "base": "base", "crdt": "crdt", "gossip": "gossip", "quorum": "quorum", "auction": "auction",
@@ -28,11 +29,11 @@ PLACES = {                           # longest first: where a path belongs
     "bench": "bench", "examples": "examples",
 }
 README_FOLDERS = [
-    "base", "crdt", "gossip", "quorum", "auction", "node", "node/io", "cli", "journal", "sim",
-    "sim/agents", "tests", "bench", "examples"]
+    "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
+    "journal", "sim", "sim/agents", "tests", "bench", "examples"]
 
 DETERMINISTIC = {"public", "base", "calls", "node", "sim", "agents"} | CORES
-LIBRARY = DETERMINISTIC | {"journal", "io", "cli"}
+LIBRARY = DETERMINISTIC | {"journal", "runtime", "server", "cli"}
 SHIPPED = LIBRARY | {"examples"}
 SIM_MAIN = {"sim/main.cpp"}
 SIM_DISK = {"sim/disk/platter_vfs.hpp", "sim/disk/platter_vfs.cpp"}   # SQLite on a simulated disk
@@ -96,7 +97,7 @@ BANS = [
         r"\b(?:std::)?(?:getenv|secure_getenv|setenv)\b|\bstd::(?:system|signal|raise)\b"
         r"|(?<![\w.>:])v?fork\s*\(\s*\)|\bexec[lv]p?e?\s*\(|\bposix_spawnp?\b|\bpopen\s*\("
         r"|" + includes("csignal>", "signal\\.h>", "sys/wait\\.h>"),
-        "the environment and other processes belong to node/io and cli", SIM_MAIN),
+        "the environment and other processes belong to runtime and cli", SIM_MAIN),
     Ban("file", DETERMINISTIC,
         r"\bstd::(?:basic_)?[io]?fstream\b|\bstd::w?(?:cout|cerr|clog|cin)\b|\bstd::filesystem\b"
         r"|\b(?:std::)?f(?:open|dopen|write|read|puts|close|flush)\s*\(|\bFILE\s*\*"
@@ -111,7 +112,7 @@ BANS = [
         r"|\bepoll_\w+\s*\(|\beventfd\s*\(|\bgetaddrinfo\b|\bstd::net\b|"
         + includes("sys/socket", "sys/un\\.h", "sys/epoll", "sys/eventfd", "netinet/", "arpa/",
                    "netdb\\.h", "poll\\.h", "boost/asio"),
-        "sockets live in node/io and cli", SIM_MAIN),
+        "sockets live in runtime and cli", SIM_MAIN),
     Ban("unordered", DETERMINISTIC | {"journal"},
         r"\bunordered_(?:multi)?(?:map|set)\b|\b(?:flat_hash|node_hash|robin)_(?:map|set)\b",
         "their order differs between builds: std::map, a sorted vector or base/hash_index"),
@@ -125,23 +126,25 @@ BANS = [
         SIM_MAIN | VALUE_FILES),
     Ban("logging", DETERMINISTIC | {"journal"},
         r"\bspdlog::|\bSPDLOG_\w+|\bsyslog\s*\(|" + includes("spdlog/", "syslog\\.h"),
-        "cores write trace records; sinks in node/io make text of them", SIM_MAIN),
+        "cores write trace records; sinks in runtime make text of them", SIM_MAIN),
     Ban("msgpack", SHIPPED, r"\bmsgpack::|" + includes("msgpack"),
         "only base/codec.cpp knows msgpack", {"base/codec.cpp"}),
     Ban("sqlite", SHIPPED - {"journal"}, r"\bsqlite3\w*|" + includes("sqlite3"),
         "only journal/ knows SQLite", SIM_DISK),
-    Ban("zmq", SHIPPED - {"io"}, r"\bzmq::|\bzmq_\w+|" + includes("zmq"),
-        "only node/io knows ZeroMQ"),
-    Ban("sodium", SHIPPED - {"base", "io"}, r"\bcrypto_(?:sign|box|generichash|scalarmult)\w*\s*\(|"
-        + includes("sodium"),
-        "cryptography is reached through base/ and node/io"),
-    Ban("fmt", SHIPPED - {"io", "cli", "sim", "examples"}, r"\bfmt::|" + includes("fmt/"),
+    Ban("zmq", SHIPPED - {"runtime"}, r"\bzmq::|\bzmq_\w+|" + includes("zmq"),
+        "only runtime knows ZeroMQ"),
+    Ban("sodium", SHIPPED - {"base", "runtime"},
+        r"\bcrypto_(?:sign|box|generichash|scalarmult)\w*\s*\(|" + includes("sodium"),
+        "cryptography is reached through base/ and runtime"),
+    Ban("fmt", SHIPPED - {"runtime", "server", "cli", "sim", "examples"},
+        r"\bfmt::|" + includes("fmt/"),
         "text is made at the edges"),
-    Ban("json", SHIPPED - {"cli"}, r"\bnlohmann::|" + includes("nlohmann/"),
-        "JSON is made and read in cli, and in node/io for values and mesh files",
-        {"node/io/mesh_file.cpp", "node/io/json_reader.cpp", "node/io/json_writer.cpp"}),
-    Ban("beast", SHIPPED - {"cli"}, r"\bboost::beast\b|" + includes("boost/beast"),
-        "HTTP is parsed in cli"),
+    Ban("json", SHIPPED - {"server", "cli"}, r"\bnlohmann::|" + includes("nlohmann/"),
+        "JSON is made and read in cli, and in runtime for values and mesh files",
+        {"runtime/identity/mesh_file.cpp", "runtime/json/json_reader.cpp",
+         "runtime/json/json_writer.cpp"}),
+    Ban("beast", SHIPPED - {"server"}, r"\bboost::beast\b|" + includes("boost/beast"),
+        "HTTP is parsed in server"),
     Ban("program_options", SHIPPED - {"cli"}, r"\bboost::program_options\b|"
         + includes("boost/program_options"),
         "options are parsed in cli"),

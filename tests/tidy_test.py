@@ -42,7 +42,7 @@ LINES = {
         "std::mt19937_64 rng(1);", "std::uniform_int_distribution<int> d(1, 6);",
         "std::shuffle(v.begin(), v.end(), rng);", "std::ranges::shuffle(v, rng);",
         "#include <random>"],
-    ("std_random", "node/io/a.cpp"): ["std::default_random_engine rng;"],
+    ("std_random", "runtime/a.cpp"): ["std::default_random_engine rng;"],
     ("range_view", "cli/a.cpp"): [
         "std::ranges::rotate(v, v.begin() + 1);", "const auto rest = std::ranges::remove(v, 3);",
         "std::ranges::partition(v, f);", "for (int x : std::views::reverse(v)) f(x);",
@@ -80,27 +80,30 @@ LINES = {
     ("logging", "gossip/a.cpp"): ['spdlog::info("x");', "#include <spdlog/spdlog.h>",
                                   'syslog(1, "x");', 'SPDLOG_INFO("x");'],
     ("msgpack", "base/a.cpp"): ["#include <msgpack.hpp>", "msgpack::sbuffer buffer;"],
-    ("msgpack", "node/io/a.cpp"): ["#include <msgpack.hpp>"],
-    ("sqlite", "node/io/a.cpp"): ["#include <sqlite3.h>", "sqlite3_open(p, &db);"],
+    ("msgpack", "runtime/a.cpp"): ["#include <msgpack.hpp>"],
+    ("sqlite", "runtime/a.cpp"): ["#include <sqlite3.h>", "sqlite3_open(p, &db);"],
     ("zmq", "cli/a.cpp"): ["#include <zmq.hpp>", "zmq::context_t c;", "zmq_close(s);"],
     ("zmq", "sim/a.cpp"): ["#include <zmq.h>"],
     ("sodium", "node/a.cpp"): ["#include <sodium.h>", "crypto_sign_detached(a, b, c, d, e);"],
     ("fmt", "gossip/a.cpp"): ["#include <fmt/format.h>", 'fmt::format("{}", 1);'],
-    ("json", "node/io/a.cpp"): ["#include <nlohmann/json.hpp>", "nlohmann::json j;"],
-    ("beast", "node/io/a.cpp"): ["#include <boost/beast/http.hpp>"],
+    ("json", "runtime/a.cpp"): ["#include <nlohmann/json.hpp>", "nlohmann::json j;"],
+    ("beast", "runtime/a.cpp"): ["#include <boost/beast/http.hpp>"],
     ("program_options", "sim/a.cpp"): ["#include <boost/program_options.hpp>"],
     ("dependency", "base/a.cpp"): ['#include "crdt/store.hpp"', '#include "journal/journal.hpp"'],
-    ("dependency", "crdt/a.cpp"): ['#include "gossip/members.hpp"', '#include "node/core.hpp"'],
+    ("dependency", "crdt/a.cpp"): [
+        '#include "gossip/members.hpp"', '#include "node/core/core.hpp"'],
     ("dependency", "gossip/a.cpp"): ['#include "quorum/quorum.hpp"'],
     ("dependency", "quorum/a.cpp"): ['#include "auction/auction.hpp"'],
     ("dependency", "auction/a.cpp"): ['#include "crdt/store.hpp"'],
-    ("dependency", "node/a.cpp"): ['#include "sim/world.hpp"', '#include "node/io/driver.hpp"',
+    ("dependency", "node/a.cpp"): [
+        '#include "sim/world.hpp"', '#include "runtime/driver/driver.hpp"',
                                    '#include "journal/journal.hpp"'],
-    ("dependency", "journal/a.cpp"): ['#include "node/core.hpp"'],
+    ("dependency", "journal/a.cpp"): ['#include "node/core/core.hpp"'],
     ("dependency", "sim/a.cpp"): [
-        '#include "node/io/driver.hpp"', '#include "cli/table.hpp"'],
-    ("dependency", "node/io/a.cpp"): ['#include "sim/world.hpp"', '#include "cli/table.hpp"'],
-    ("dependency", "cli/a.cpp"): ['#include "node/io/driver.hpp"', '#include "node/core.hpp"',
+        '#include "runtime/driver/driver.hpp"', '#include "cli/table.hpp"'],
+    ("dependency", "runtime/a.cpp"): ['#include "sim/world.hpp"', '#include "cli/table.hpp"'],
+    ("dependency", "cli/a.cpp"): [
+        '#include "runtime/driver/driver.hpp"', '#include "node/core/core.hpp"',
                                        '#include "journal/journal.hpp"'],
     ("dependency", "include/starling/a.hpp"): ['#include "base/ids.hpp"'],
     ("dependency", "examples/a.cpp"): ['#include "base/ids.hpp"'],
@@ -116,8 +119,8 @@ LINES = {
 TREES = {
     "json_files": [{f"cli/j{i}.cpp": "#include <nlohmann/json.hpp>\n" for i in range(6)}],
     "beast_files": [
-        {f"cli/b{i}.cpp": "#include <boost/beast/http.hpp>\n" for i in range(2)},
-        {"cli/b.hpp": HEADER + "#include <boost/beast/http.hpp>\n"}],
+        {f"server/b{i}.cpp": "#include <boost/beast/http.hpp>\n" for i in range(2)},
+        {"server/b.hpp": HEADER + "#include <boost/beast/http.hpp>\n"}],
     "file_lines": [{"base/a.cpp": "int a;\n" * 501}, {"tests/a.py": "a = 1\n" * 501}],
     "columns": [{"base/a.cpp": "// " + "a" * 98 + "\n"}, {"scripts/a": "#!/bin/sh\n#" + "a" * 100}],
     "function_lines": [
@@ -170,13 +173,14 @@ bool operator==(const A& a, const A& b) { return a.x == b.x; }
 """,
     "base/codec.cpp": "#include <msgpack.hpp>\ndouble real();\n",
     "journal/a.cpp": "#include <sqlite3.h>\n#include <fstream>\n",
-    "node/io/a.cpp": "#include <thread>\n#include <zmq.hpp>\n#include <sodium.h>\ndouble x = 1.5;\n"
-                     '#include "journal/a.hpp"\n#include "node/core.hpp"\n',
+    "runtime/a.cpp": "#include <thread>\n#include <zmq.hpp>\n#include <sodium.h>\ndouble x = 1.5;\n"
+                     '#include "journal/a.hpp"\n#include "node/core/core.hpp"\n',
     "cli/a.cpp": "#include <nlohmann/json.hpp>\n#include <fmt/format.h>\n"
                       '#include "sim/world.hpp"\n#include "cli/table.hpp"\n',
-    "sim/a.cpp": '#include "journal/a.hpp"\n#include "node/core.hpp"\nvoid f() { clock_.now(); }\n',
+    "sim/a.cpp": '#include "journal/a.hpp"\n#include "node/core/core.hpp"\n'
+                 'void f() { clock_.now(); }\n',
     "sim/main.cpp": "#include <iostream>\ndouble x;\n",
-    "tests/io/a_test.cpp": "#include <thread>\n#include <sqlite3.h>\ndouble x;\n"
+    "tests/runtime/a_test.cpp": "#include <thread>\n#include <sqlite3.h>\ndouble x;\n"
                            'TEST_CASE("a bid at the deadline is too late", "[a]") {}\n',
     "tests/cluster/a_test.cpp": "auto t = std::chrono::system_clock::now();\n",
     "bench/a.cpp": "auto t = std::chrono::steady_clock::now();\nstd::random_device device;\n",

@@ -1,12 +1,12 @@
 // `starling acp`: one task for a coding agent, from standard input to standard output.
 #include "cli/acp/turn.hpp"
-#include "cli/ask/programs.hpp"
 #include "cli/commands.hpp"
-#include "cli/descriptor.hpp"
-#include "cli/json.hpp"
+#include "cli/exec/programs.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/descriptor.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 #include <spawn.h>

@@ -1,8 +1,8 @@
 #include "cli/acp/turn.hpp"
 
 #include "base/limits.hpp"
-#include "cli/json.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 #include <starling/version.hpp>
 
 #include <utility>

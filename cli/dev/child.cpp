@@ -1,6 +1,6 @@
 #include "cli/dev/child.hpp"
 
-#include "cli/descriptor.hpp"
+#include "server/common/descriptor.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

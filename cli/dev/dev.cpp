@@ -1,10 +1,10 @@
 #include "cli/commands.hpp"
 #include "cli/dev/supervisor.hpp"
-#include "cli/http/client.hpp"
-#include "cli/json.hpp"
 #include "cli/local_nodes.hpp"
-#include "cli/places.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+#include "server/http/client.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "cli/dev/files.hpp"
 
-#include "cli/descriptor.hpp"
-#include "cli/places.hpp"
-#include "cli/words.hpp"
+#include "server/common/descriptor.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 #include <starling/mesh.hpp>
 
 #include <arpa/inet.h>

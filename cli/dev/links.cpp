@@ -1,9 +1,9 @@
 #include "cli/commands.hpp"
-#include "cli/http/client.hpp"
-#include "cli/json.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/http/client.hpp"
 
 #include <fmt/format.h>
 

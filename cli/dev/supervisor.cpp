@@ -1,11 +1,11 @@
 #include "cli/dev/supervisor.hpp"
 
-#include "cli/http/client.hpp"
-#include "cli/json.hpp"
-#include "cli/serve/door.hpp"
-#include "cli/serve/fields.hpp"
-#include "cli/serve/handlers.hpp"
-#include "cli/words.hpp"
+#include "cli/door.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/http/client.hpp"
+#include "server/routes/fields.hpp"
+#include "server/routes/handlers.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

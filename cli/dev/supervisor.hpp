@@ -14,11 +14,11 @@
 
 #include "cli/dev/child.hpp"
 #include "cli/dev/files.hpp"
-#include "cli/http/server.hpp"
 #include "cli/local_nodes.hpp"
-#include "cli/serve/routes.hpp"
 #include "cli/signals.hpp"
 #include "cli/terminal.hpp"
+#include "server/http/server.hpp"
+#include "server/routes/routes.hpp"
 #include <starling/error.hpp>
 
 #include <chrono>

@@ -3,9 +3,9 @@
 
 #include "cli/arguments.hpp"
 #include "cli/help/help.hpp"
-#include "cli/places.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -3,7 +3,7 @@
 //   words before the cursor ──> a command ──> its options, and the second words behind it
 #include "cli/commands.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -4,7 +4,7 @@
 // Thread safe: constants.
 #pragma once
 
-#include "cli/catalogue.hpp"
+#include "server/common/catalogue.hpp"
 
 #include <span>
 #include <string_view>

@@ -4,7 +4,7 @@
 #include "cli/commands.hpp"
 #include "cli/help/conventions.hpp"
 #include "cli/help/help.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 #include <starling/version.hpp>
 
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "cli/load/bench_client.hpp"
 
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <fmt/format.h>
 

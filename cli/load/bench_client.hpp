@@ -13,7 +13,7 @@
 // Not thread safe: one loop owns it.
 #pragma once
 
-#include "cli/http/channel.hpp"
+#include "server/http/channel.hpp"
 #include "sim/checks/register_history.hpp"
 
 #include <chrono>

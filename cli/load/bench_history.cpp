@@ -1,9 +1,9 @@
 #include "cli/load/bench_history.hpp"
 
-#include "cli/json.hpp"
-#include "cli/places.hpp"
-#include "cli/show/fields.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include "sim/checks/check_chain.hpp"
 #include "sim/checks/check_linearizable.hpp"
 

@@ -1,8 +1,8 @@
 #include "cli/load/bench_run.hpp"
 
-#include "cli/http/client.hpp"
-#include "cli/json.hpp"
-#include "cli/show/fields.hpp"
+#include "server/common/json.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/client.hpp"
 
 #include <fmt/format.h>
 

@@ -13,13 +13,13 @@
 #pragma once
 
 #include "base/rng.hpp"
-#include "cli/http/pool.hpp"
 #include "cli/load/bench_client.hpp"
 #include "cli/load/bench_history.hpp"
 #include "cli/load/numbers.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/signals.hpp"
 #include "cli/terminal.hpp"
+#include "server/http/pool.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #include "base/rng.hpp"
 #include "cli/load/run.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 #include "cli/load/ledger.hpp"
 
-#include "cli/json.hpp"
-#include "cli/places.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
 
 #include <cerrno>
 #include <system_error>

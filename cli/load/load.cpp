@@ -1,9 +1,9 @@
 #include "base/rng.hpp"
 #include "cli/commands.hpp"
-#include "cli/json.hpp"
 #include "cli/load/run.hpp"
 #include "cli/local_nodes.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

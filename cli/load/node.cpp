@@ -1,7 +1,7 @@
 #include "cli/load/node.hpp"
 
-#include "cli/http/server.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
+#include "server/http/server.hpp"
 
 #include <fmt/format.h>
 

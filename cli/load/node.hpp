@@ -8,8 +8,8 @@
 // Not thread safe: one loop owns it.
 #pragma once
 
-#include "cli/http/channel.hpp"
-#include "cli/http/pool.hpp"
+#include "server/http/channel.hpp"
+#include "server/http/pool.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #include "cli/load/numbers.hpp"
 
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
-#include "cli/json.hpp"
 #include "cli/load/run.hpp"
-#include "cli/show/fields.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 
 #include <fmt/format.h>
 

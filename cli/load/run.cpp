@@ -1,6 +1,6 @@
 #include "cli/load/run.hpp"
 
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -15,7 +15,6 @@
 // Not thread safe: one loop on the calling thread.
 #pragma once
 
-#include "cli/http/client.hpp"
 #include "cli/load/freshness.hpp"
 #include "cli/load/ledger.hpp"
 #include "cli/load/node.hpp"
@@ -23,6 +22,7 @@
 #include "cli/load/source.hpp"
 #include "cli/signals.hpp"
 #include "cli/terminal.hpp"
+#include "server/http/client.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -2,7 +2,7 @@
 
 #include "base/rng.hpp"
 #include "cli/typed.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 
 #include <boost/algorithm/string/trim.hpp>
 #include <boost/tokenizer.hpp>

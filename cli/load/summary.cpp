@@ -1,7 +1,7 @@
-#include "cli/ask/asking.hpp"
-#include "cli/json.hpp"
+#include "cli/client/asking.hpp"
 #include "cli/load/run.hpp"
-#include "cli/show/fields.hpp"
+#include "server/common/json.hpp"
+#include "server/documents/fields.hpp"
 
 #include <fmt/format.h>
 

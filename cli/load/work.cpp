@@ -1,5 +1,5 @@
-#include "cli/json.hpp"
 #include "cli/load/run.hpp"
+#include "server/common/json.hpp"
 
 #include <fmt/format.h>
 

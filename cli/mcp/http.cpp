@@ -1,13 +1,13 @@
 #include "base/base64.hpp"
-#include "cli/http/server.hpp"
-#include "cli/json.hpp"
 #include "cli/mcp/protocol.hpp"
-#include "cli/mcp/random_name.hpp"
 #include "cli/mcp/serve.hpp"
-#include "cli/places.hpp"
-#include "cli/serve/port.hpp"
 #include "cli/signals.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/random_name.hpp"
+#include "server/common/words.hpp"
+#include "server/http/server.hpp"
+#include "server/routes/port.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -1,10 +1,10 @@
 #include "cli/commands.hpp"
-#include "cli/json.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/mcp/serve.hpp"
-#include "cli/places.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,7 +1,7 @@
 #include "cli/mcp/node_calls.hpp"
 
-#include "cli/http/message.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
+#include "server/http/message.hpp"
 
 #include <algorithm>
 #include <utility>

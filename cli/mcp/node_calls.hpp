@@ -11,8 +11,8 @@
 // Not thread safe: one loop owns it.
 #pragma once
 
-#include "cli/http/channel.hpp"
-#include "cli/http/lasting.hpp"
+#include "server/http/channel.hpp"
+#include "server/http/lasting.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 

@@ -1,6 +1,6 @@
 #include "cli/mcp/presence.hpp"
 
-#include "cli/ask/asking.hpp"
+#include "cli/client/asking.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -6,10 +6,10 @@
 // Not thread safe: one loop owns it.
 #pragma once
 
-#include "cli/http/channel.hpp"
-#include "cli/http/lasting.hpp"
 #include "cli/mcp/node_calls.hpp"
-#include "cli/mcp/random_name.hpp"
+#include "server/common/random_name.hpp"
+#include "server/http/channel.hpp"
+#include "server/http/lasting.hpp"
 
 #include <chrono>
 #include <memory>

@@ -1,9 +1,9 @@
 #include "cli/mcp/protocol.hpp"
 
-#include "cli/http/message.hpp"
-#include "cli/json.hpp"
-#include "cli/serve/tools.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/http/message.hpp"
+#include "server/tools/tools.hpp"
 #include <starling/version.hpp>
 
 #include <nlohmann/json.hpp>

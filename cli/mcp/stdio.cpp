@@ -1,8 +1,8 @@
-#include "cli/http/channel.hpp"
-#include "cli/json.hpp"
 #include "cli/mcp/presence.hpp"
 #include "cli/mcp/protocol.hpp"
 #include "cli/mcp/serve.hpp"
+#include "server/common/json.hpp"
+#include "server/http/channel.hpp"
 
 #include <poll.h>
 #include <unistd.h>

@@ -1,12 +1,12 @@
 #include "cli/simulate/bench.hpp"
 
 #include "cli/commands.hpp"
-#include "cli/json.hpp"
-#include "cli/show/fields.hpp"
 #include "cli/simulate/progress_line.hpp"
 #include "cli/simulate/verdict.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include "sim/plan/plan.hpp"
 #include "sim/plan/swarm.hpp"
 

@@ -13,8 +13,8 @@
 #pragma once
 
 #include "base/moment.hpp"
-#include "cli/descriptor.hpp"
 #include "cli/signals.hpp"
+#include "server/common/descriptor.hpp"
 #include <starling/error.hpp>
 
 #include <sys/types.h>

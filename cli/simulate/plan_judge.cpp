@@ -1,6 +1,6 @@
 #include "cli/simulate/plan_judge.hpp"
 
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 #include "sim/run.hpp"
 
 #include <fmt/format.h>

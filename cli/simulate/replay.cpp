@@ -1,11 +1,11 @@
 #include "cli/commands.hpp"
-#include "cli/descriptor.hpp"
-#include "cli/places.hpp"
 #include "cli/simulate/progress_line.hpp"
 #include "cli/simulate/trace.hpp"
 #include "cli/simulate/verdict.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/descriptor.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "cli/commands.hpp"
-#include "cli/places.hpp"
 #include "cli/simulate/verdict.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 #include "sim/report/page.hpp"
 #include "sim/report/text.hpp"
 

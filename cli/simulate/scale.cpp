@@ -1,14 +1,14 @@
 #include "sim/scale.hpp"
 
 #include "cli/commands.hpp"
-#include "cli/json.hpp"
-#include "cli/places.hpp"
-#include "cli/show/fields.hpp"
 #include "cli/simulate/bench.hpp"
 #include "cli/simulate/progress_line.hpp"
 #include "cli/simulate/verdict.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include "sim/plan/quantity.hpp"
 #include "sim/plan/text.hpp"
 

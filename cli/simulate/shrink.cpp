@@ -1,13 +1,13 @@
 #include "sim/shrink/shrink.hpp"
 
 #include "cli/commands.hpp"
-#include "cli/places.hpp"
 #include "cli/simulate/mutant.hpp"
 #include "cli/simulate/plan_judge.hpp"
 #include "cli/simulate/progress_line.hpp"
 #include "cli/simulate/verdict.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
 #include "sim/plan/quantity.hpp"
 #include "sim/plan/text.hpp"
 

@@ -1,8 +1,8 @@
 #include "cli/simulate/verdict.hpp"
 
-#include "cli/json.hpp"
 #include "cli/typed.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 #include "sim/plan/text.hpp"
 #include "sim/report/text.hpp"
 

@@ -148,7 +148,7 @@ struct DrainAsk {
 };
 
 // Answered with Metrics of the cores; counters of trace events are kept by the driver and added by
-// node/io.
+// runtime.
 struct MetricsAsk {
     static constexpr Call call{134, Effect::none};
     using Answer = Metrics;

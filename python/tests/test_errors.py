@@ -10,7 +10,7 @@ import pytest
 
 import starling
 
-CATALOGUE = Path(__file__).parents[2] / "cli" / "catalogue.cpp"
+CATALOGUE = Path(__file__).parents[2] / "server" / "common" / "catalogue.cpp"
 # Of commands alone: no answer of a node has these names.
 ONLY_COMMANDS = {
     "history_malformed",

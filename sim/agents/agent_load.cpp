@@ -2,7 +2,7 @@
 
 #include "base/limits.hpp"
 #include "node/calls/state.hpp"
-#include "node/questions.hpp"
+#include "node/client/questions.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -12,7 +12,7 @@
 
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
-#include "node/agent_place.hpp"
+#include "node/client/agent_place.hpp"
 #include "sim/agents/agent_ground.hpp"
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 #include "base/rng.hpp"
 #include "base/value_codec.hpp"
 #include "node/calls/work.hpp"
-#include "node/questions.hpp"
+#include "node/client/questions.hpp"
 
 #include <algorithm>
 #include <array>

@@ -12,7 +12,7 @@
 // Not thread safe.
 #pragma once
 
-#include "node/agent_place.hpp"
+#include "node/client/agent_place.hpp"
 #include "sim/agents/agent_ground.hpp"
 #include "sim/agents/agent_machine.hpp"
 #include <starling/agent.hpp>

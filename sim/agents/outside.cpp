@@ -1,7 +1,7 @@
 #include "sim/agents/outside.hpp"
 
 #include "base/value_codec.hpp"
-#include "node/agent_place.hpp"
+#include "node/client/agent_place.hpp"
 #include "sim/agents/answer_time.hpp"
 
 #include <algorithm>

@@ -15,7 +15,7 @@
 // thread safe.
 #pragma once
 
-#include "node/public_values.hpp"
+#include "node/kit/public_values.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/plan/plan.hpp"
 #include "sim/world/host_numbers.hpp"

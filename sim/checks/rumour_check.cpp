@@ -3,7 +3,7 @@
 #include "base/limits.hpp"
 #include "gossip/questions.hpp"
 #include "gossip/rings.hpp"
-#include "node/links.hpp"
+#include "node/links/links.hpp"
 
 #include <algorithm>
 

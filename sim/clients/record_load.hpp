@@ -1,4 +1,4 @@
-// Clients that change strict keys (node/strict_keys.hpp) on all nodes at once.
+// Clients that change strict keys (node/services/state/strict_keys.hpp) on all nodes at once.
 //
 //      field   patch {"f17": 17}                              a few records, each client its field
 //      count   get ──> set n + 1 if the version still stands  one record

@@ -18,7 +18,7 @@
 #include "base/effects.hpp"
 #include "base/records.hpp"
 #include "base/rng.hpp"
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 #include "sim/disk/shelf.hpp"
 #include "sim/disk/spare_batches.hpp"
 

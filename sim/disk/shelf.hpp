@@ -13,7 +13,7 @@
 #include "base/effects.hpp"
 #include "base/records.hpp"
 #include "base/rng.hpp"
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 #include "sim/disk/entries.hpp"
 #include "sim/disk/platter.hpp"
 #include "sim/disk/platter_vfs.hpp"

@@ -10,7 +10,7 @@
 #include "base/value_codec.hpp"
 #include "crdt/messages.hpp"
 #include "gossip/messages.hpp"
-#include "node/envelope.hpp"
+#include "node/links/envelope.hpp"
 #include "quorum/messages.hpp"
 #include "sim/plan/fault.hpp"
 #include "sim/world/identities.hpp"

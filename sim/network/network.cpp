@@ -1,7 +1,7 @@
 #include "sim/network/network.hpp"
 
 #include "base/assert.hpp"
-#include "node/envelope.hpp"
+#include "node/links/envelope.hpp"
 
 #include <algorithm>
 

@@ -29,7 +29,7 @@
 #include "base/blocks.hpp"
 #include "base/effects.hpp"
 #include "base/hash_index.hpp"
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 #include "sim/network/adversary.hpp"
 #include "sim/network/bodies.hpp"
 #include "sim/network/cuts.hpp"

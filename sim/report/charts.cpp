@@ -1,6 +1,6 @@
 #include "sim/report/charts.hpp"
 
-#include "node/frames.hpp"
+#include "node/core/frames.hpp"
 #include "sim/report/svg.hpp"
 
 #include <fmt/format.h>

@@ -2,8 +2,8 @@
 
 #include "base/assert.hpp"
 #include "base/limits.hpp"
-#include "node/envelope.hpp"
-#include "node/marks.hpp"
+#include "node/links/envelope.hpp"
+#include "node/links/rollback_marks.hpp"
 
 #include <algorithm>
 #include <array>

@@ -27,7 +27,7 @@
 #pragma once
 
 #include "base/effects.hpp"
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/disk/disk.hpp"
 #include "sim/disk/outbox.hpp"

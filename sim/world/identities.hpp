@@ -9,7 +9,7 @@
 #include "base/crypto.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 
 #include <cstdint>
 #include <span>

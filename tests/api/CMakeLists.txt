@@ -3,7 +3,7 @@ starling_test(api
           inbox_test.cpp named_errors_test.cpp
           stop_marks_test.cpp throwing_test.cpp value_test.cpp values_test.cpp
           winning_test.cpp
-  COMPONENTS io
+  COMPONENTS runtime
   LIBRARIES cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3 fmt::fmt
     Threads::Threads)
 

@@ -1,5 +1,5 @@
 // Claims by programs that embed a node.
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/claim.hpp>
 
 #include <catch2/catch.hpp>

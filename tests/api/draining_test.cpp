@@ -1,5 +1,5 @@
 // A node that finishes its work before it goes.
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 #include <starling/text_file.hpp>

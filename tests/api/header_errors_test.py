@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 SOURCE = Path(os.environ["STARLING_SOURCE_DIR"])
-LIBRARY = ["base", "crdt", "gossip", "quorum", "auction", "node", "journal", "sim"]
+LIBRARY = ["base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "journal", "sim"]
 COMMENT = re.compile(r"(?:^[ ]*//.*\n)+|//.*", re.M)
 # Words of such sentences that are no errors.
 OTHERS = {"data_dir", "drain_within", "on_closed", "lease_hold", "lease_acquire", "log_file"}
@@ -38,13 +38,14 @@ def quoted_in(folders):
 def main():
     names = names_in_headers()
     assert len(names) > 30, names
-    known = set(re.findall(r'\{"E\d+", "(\w+)"', (SOURCE / "cli" / "catalogue.cpp").read_text()))
+    catalogue = (SOURCE / "server" / "common" / "catalogue.cpp").read_text()
+    known = set(re.findall(r'\{"E\d+", "(\w+)"', catalogue))
     given = quoted_in(LIBRARY)
     tested = quoted_in(["tests"])
     complaints = []
     for name, header in names.items():
         if name not in known:
-            complaints.append(f"{header}: {name} is not in cli/catalogue.cpp")
+            complaints.append(f"{header}: {name} is not in server/common/catalogue.cpp")
         if name not in given:
             complaints.append(f"{header}: no code gives {name}")
         if name not in tested | UNMET:

@@ -1,5 +1,5 @@
 // What a node does to the program that runs it, and what it leaves alone.
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 #include <starling/text_file.hpp>

@@ -1,8 +1,8 @@
-#include "node/io/inbox.hpp"
+#include "runtime/api/inbox.hpp"
 
 #include "base/limits.hpp"
-#include "node/io/pending.hpp"
-#include "node/io/subscription.hpp"
+#include "runtime/api/pending.hpp"
+#include "runtime/api/subscription.hpp"
 
 #include <catch2/catch.hpp>
 #include <poll.h>

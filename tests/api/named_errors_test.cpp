@@ -1,6 +1,6 @@
 // Errors that the headers name, provoked as programs do it.  header_errors_test.py looks that each
 // name is met by some test.
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/invitation.hpp>
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>

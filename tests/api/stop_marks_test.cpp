@@ -1,5 +1,5 @@
-#include "node/io/assigned.hpp"
-#include "node/public_values.hpp"
+#include "node/kit/public_values.hpp"
+#include "runtime/api/assigned.hpp"
 
 #include <catch2/catch.hpp>
 

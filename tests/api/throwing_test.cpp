@@ -1,5 +1,5 @@
 // Handlers that throw, on a real node.
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/node.hpp>
 
 #include <catch2/catch.hpp>

@@ -1,5 +1,5 @@
 // Who has a lease or a register, told to each caller alone; and how it changes.
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/node.hpp>
 
 #include <catch2/catch.hpp>

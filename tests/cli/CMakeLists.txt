@@ -3,12 +3,10 @@ set(cli_libraries cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3
 
 starling_test(cli
   SOURCES acp_test.cpp arguments_test.cpp bench_client_test.cpp bench_history_test.cpp
-    catalogue_test.cpp
-    commands_test.cpp fields_test.cpp follow_test.cpp http_message_test.cpp http_server_test.cpp
-    lasting_test.cpp load_numbers_test.cpp load_source_test.cpp loopback_test.cpp
-    mcp_protocol_test.cpp paged_stream_test.cpp programs_test.cpp results_test.cpp routes_test.cpp
-    sim_child_test.cpp sim_commands_test.cpp sim_sweep_test.cpp simulate_test.cpp tools_test.cpp
-    words_test.cpp http_page_test.cpp new_agent_test.cpp help_test.cpp publish_test.cpp
+    catalogue_test.cpp commands_test.cpp follow_test.cpp http_server_test.cpp load_numbers_test.cpp
+    load_source_test.cpp mcp_protocol_test.cpp programs_test.cpp results_test.cpp sim_child_test.cpp
+    sim_commands_test.cpp sim_sweep_test.cpp simulate_test.cpp new_agent_test.cpp help_test.cpp
+    publish_test.cpp
   COMPONENTS cli LIBRARIES ${cli_libraries})
 
 starling_test(cli_values

@@ -1,6 +1,6 @@
 // A turn with a coding agent: what this side says to each thing that an agent may say.
 #include "cli/acp/turn.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <catch2/catch.hpp>
 

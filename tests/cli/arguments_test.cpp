@@ -2,9 +2,9 @@
 
 #include "cli/commands.hpp"
 #include "cli/option_rules.hpp"
-#include "cli/words.hpp"
+#include "server/common/words.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 #include <starling/text_file.hpp>
 
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 #include "cli/load/bench_client.hpp"
 
-#include "cli/http/server.hpp"
-#include "cli/json.hpp"
-#include "tests/cli/test_place.hpp"
+#include "server/common/json.hpp"
+#include "server/http/server.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <optional>
 

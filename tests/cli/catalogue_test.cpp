@@ -1,8 +1,8 @@
-#include "cli/catalogue.hpp"
+#include "server/common/catalogue.hpp"
 
-#include "cli/json.hpp"
-#include "cli/places.hpp"
 #include "cli/terminal.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -26,8 +26,8 @@ void collect_names(const std::string& text, std::set<std::string>& names) {
 
 std::set<std::string> names_in_tree(const fs::path& root) {
     std::set<std::string> names;
-    for (const char* folder :
-         {"base", "include", "crdt", "gossip", "quorum", "auction", "node", "journal", "sim"}) {
+    for (const char* folder : {"base", "include", "crdt", "gossip", "quorum", "auction", "node",
+                               "runtime", "journal", "sim"}) {
         for (const auto& entry : fs::recursive_directory_iterator(root / folder)) {
             const std::string kind = entry.path().extension();
             if (kind != ".cpp" && kind != ".hpp") continue;

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "cli/arguments.hpp"
-#include "cli/catalogue.hpp"
 #include "cli/terminal.hpp"
+#include "server/common/catalogue.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,11 +1,11 @@
 #include "cli/commands.hpp"
 
-#include "cli/json.hpp"
-#include "cli/show/members.hpp"
 #include "cli/terminal.hpp"
-#include "cli/words.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/members.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <algorithm>
 #include <set>

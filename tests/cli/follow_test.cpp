@@ -1,6 +1,6 @@
-#include "cli/ask/follow.hpp"
+#include "cli/client/follow.hpp"
 
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <catch2/catch.hpp>
 

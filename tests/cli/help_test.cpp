@@ -3,12 +3,12 @@
 
 #include "cli/commands.hpp"
 #include "cli/help/conventions.hpp"
-#include "cli/json.hpp"
-#include "cli/places.hpp"
-#include "cli/serve/openapi.hpp"
-#include "cli/serve/routes.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/routes/openapi.hpp"
+#include "server/routes/routes.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <fmt/format.h>
 
@@ -65,7 +65,12 @@ TEST_CASE("every variable that the sources name is explained", "[cli][help]") {
     const auto root = environment_value("STARLING_SOURCE_DIR");
     REQUIRE(root);
     const std::regex quoted("\"(STARLING_[A-Z]+(?:_[A-Z]+)*)");
-    for (const auto& entry : std::filesystem::recursive_directory_iterator(*root + "/cli")) {
+    std::vector<std::filesystem::directory_entry> entries;
+    for (const char* folder : {"/cli", "/server"}) {
+        const std::filesystem::recursive_directory_iterator files(*root + folder);
+        entries.insert(entries.end(), begin(files), end(files));
+    }
+    for (const auto& entry : entries) {
         if (entry.path().extension() != ".cpp") continue;
         const auto text = read_text(entry.path());
         REQUIRE(text);

@@ -1,12 +1,12 @@
 #include "cli/arguments.hpp"
 #include "cli/commands.hpp"
-#include "cli/descriptor.hpp"
-#include "cli/http/client.hpp"
-#include "cli/http/server.hpp"
-#include "cli/json.hpp"
-#include "cli/show/fields.hpp"
 #include "cli/terminal.hpp"
-#include "tests/cli/test_place.hpp"
+#include "server/common/descriptor.hpp"
+#include "server/common/json.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/client.hpp"
+#include "server/http/server.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <poll.h>
 #include <sys/eventfd.h>

@@ -112,7 +112,7 @@ class MetricsTest(NodeTest):
         self.assertEqual(sorted(told), sorted(types))
         bare = [name for name, help in told.items()
                 if re.sub(r"_(total|seconds)", "", name) == help.replace(" ", "_")]
-        self.assertFalse(bare, "add a line for each to cli/show/metrics.cpp")
+        self.assertFalse(bare, "add a line for each to server/documents/metrics.cpp")
 
     def test_the_sum_of_a_histogram_is_that_of_what_it_counts(self):
         self.home.told("register", "cas", "timed", "1", "--if-version", "0")

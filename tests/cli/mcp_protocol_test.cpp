@@ -1,9 +1,9 @@
-#include "cli/http/server.hpp"
-#include "cli/json.hpp"
 #include "cli/mcp/protocol.hpp"
-#include "cli/show/fields.hpp"
+#include "server/common/json.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/server.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <poll.h>
 

@@ -1,7 +1,7 @@
-#include "cli/json.hpp"
-#include "cli/places.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <cstdlib>
 #include <filesystem>

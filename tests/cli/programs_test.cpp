@@ -1,6 +1,6 @@
-#include "cli/ask/programs.hpp"
+#include "cli/exec/programs.hpp"
 
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <catch2/catch.hpp>
 #include <seccomp.h>

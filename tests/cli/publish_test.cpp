@@ -1,8 +1,8 @@
 // What `starling event publish` asks of a node, which may be older than the program.
-#include "cli/http/server.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
+#include "server/http/server.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,7 +1,7 @@
-#include "cli/ask/results.hpp"
+#include "cli/exec/results.hpp"
 
-#include "cli/json.hpp"
-#include "tests/cli/test_place.hpp"
+#include "server/common/json.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <chrono>
 #include <filesystem>

@@ -1,11 +1,11 @@
 // A value that goes into a node one way comes out of it every way: as C++, over HTTP, from words
 // and from standard input.
-#include "cli/http/client.hpp"
-#include "cli/json.hpp"
 #include "cli/typed.hpp"
+#include "server/common/json.hpp"
+#include "server/http/client.hpp"
 #include "tests/cli/any_value.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/served_alone.hpp"
+#include "tests/server/served_alone.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,11 +1,11 @@
-#include "cli/json.hpp"
-#include "cli/places.hpp"
 #include "cli/simulate/bench.hpp"
 #include "cli/simulate/plan_judge.hpp"
 #include "cli/simulate/trace.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
 #include "sim/plan/text.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <algorithm>
 #include <csignal>

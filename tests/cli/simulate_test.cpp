@@ -1,9 +1,9 @@
-#include "cli/json.hpp"
-#include "cli/places.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
 #include "sim/plan/fields.hpp"
 #include "sim/plan/text.hpp"
 #include "tests/cli/command_run.hpp"
-#include "tests/cli/test_place.hpp"
+#include "tests/server/test_place.hpp"
 
 #include <filesystem>
 #include <fstream>

@@ -1,8 +1,8 @@
 // The rules of docs/reference/values.md: what a word means, and that JSON holds every value.
-#include "cli/json.hpp"
 #include "cli/typed.hpp"
-#include "cli/words.hpp"
-#include "node/io/decimal.hpp"
+#include "runtime/json/decimal.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 #include "tests/cli/any_value.hpp"
 
 #include <catch2/catch.hpp>

@@ -17,7 +17,7 @@ endfunction()
 starling_label(cluster)
 add_dependencies(tests_cluster starling_program)
 
-starling_objects(io_objects io)
+starling_objects(io_objects runtime)
 set(io_libraries ${io_objects} cppzmq ${STARLING_HASHES} fmt::fmt SQLite::SQLite3
   Threads::Threads ${STARLING_MSGPACK})
 starling_cluster_program(slow_member

@@ -6,11 +6,11 @@
 // (some behind a proper header), frames in several parts, empty ones, and at last one over the
 // limit, which ends the connection. Prints "sent N" and ends.
 #include "base/rng.hpp"
-#include "node/envelope.hpp"
-#include "node/io/identity.hpp"
-#include "node/io/mesh_file.hpp"
-#include "node/io/zmq_socket.hpp"
-#include "tests/io/town.hpp"
+#include "node/links/envelope.hpp"
+#include "runtime/identity/identity.hpp"
+#include "runtime/identity/mesh_file.hpp"
+#include "runtime/os/zmq_socket.hpp"
+#include "tests/runtime/town.hpp"
 
 #include <algorithm>
 #include <iostream>

@@ -4,8 +4,8 @@
 //     slow MS        every later sync takes so long          "slowed"
 //     write KEY TEXT answers when the write is durable       "written"
 //     count EVENT    how often it happened since the start   a number
-#include "tests/io/town.hpp"
 #include "tests/journal/faulty_disk.hpp"
+#include "tests/runtime/town.hpp"
 
 #include <iostream>
 #include <sstream>

@@ -1,7 +1,7 @@
 // The public test suite of JSON Schema (json-schema-org/JSON-Schema-Test-Suite), as far as schemas
 // have only keywords that contracts know.
 #include "base/json_schema.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/json_schema.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <catch2/catch.hpp>
 

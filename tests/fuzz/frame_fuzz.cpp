@@ -2,7 +2,7 @@
 //
 // An input is a list of frames: size (two bytes, big-endian), kind, body.  They come over the link
 // that the member introduced, so that what is refused is refused for what it says.
-#include "node/envelope.hpp"
+#include "node/links/envelope.hpp"
 #include "tests/node/village.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // HTTP requests: bytes mean the same however they are cut into pieces on their way.
 #include "base/assert.hpp"
-#include "cli/http/message.hpp"
+#include "server/http/message.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,7 +1,7 @@
 // JSON of requests: what is read prints as a text that reads as the same value.
 #include "base/assert.hpp"
 #include "base/value_codec.hpp"
-#include "cli/json.hpp"
+#include "server/common/json.hpp"
 
 #include <cstdint>
 #include <string_view>

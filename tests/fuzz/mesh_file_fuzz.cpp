@@ -1,6 +1,6 @@
 // Mesh files: what is read prints as a file that says the same.
 #include "base/assert.hpp"
-#include "node/io/mesh_file.hpp"
+#include "runtime/identity/mesh_file.hpp"
 
 #include <cstdint>
 #include <string_view>

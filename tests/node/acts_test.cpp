@@ -1,6 +1,6 @@
 // Acts, owners and the other rules of a mesh: alike at every node, whatever fails.
 #include "node/calls/state.hpp"
-#include "node/policy.hpp"
+#include "node/policy/policy.hpp"
 #include "tests/node/ruled_mesh.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,6 +1,6 @@
 // Who is attached where, asked at any node of a mesh of NodeCores.
-#include "node/agent_service.hpp"
 #include "node/calls/work.hpp"
+#include "node/services/members/agent_service.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

@@ -3,7 +3,7 @@
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
-#include "node/policy.hpp"
+#include "node/policy/policy.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

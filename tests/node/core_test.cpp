@@ -1,9 +1,9 @@
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 
 #include "base/limits.hpp"
 #include "base/rng.hpp"
-#include "node/envelope.hpp"
-#include "node/frames.hpp"
+#include "node/core/frames.hpp"
+#include "node/links/envelope.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,4 +1,4 @@
-#include "node/envelope.hpp"
+#include "node/links/envelope.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,7 +1,7 @@
 // Idempotency keys of events that have a source, including those that earlier releases stored.
-#include "node/event_identity.hpp"
+#include "node/services/events/event_identity.hpp"
 
-#include "node/state_operations.hpp"
+#include "node/services/state/state_operations.hpp"
 #include "tests/crdt/world.hpp"
 
 #include <catch2/catch.hpp>

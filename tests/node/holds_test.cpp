@@ -1,5 +1,4 @@
-#include "node/holds.hpp"
-
+#include "node/services/agreement/lease_holds.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

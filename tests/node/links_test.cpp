@@ -1,4 +1,4 @@
-#include "node/links.hpp"
+#include "node/links/links.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,7 +1,7 @@
 // Messages: an event for one agent, confirmed once, with receipts that are true.
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
-#include "node/event_values.hpp"
+#include "node/services/events/event_values.hpp"
 #include "tests/node/village.hpp"
 #include <starling/mail.hpp>
 

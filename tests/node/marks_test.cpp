@@ -1,8 +1,7 @@
 // A disk that was put back to an earlier state is told by what others remember of it.
-#include "node/marks.hpp"
-
 #include "base/limits.hpp"
 #include "node/calls/agreement.hpp"
+#include "node/links/rollback_marks.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

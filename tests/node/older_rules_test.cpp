@@ -1,7 +1,7 @@
 // A node whose copy of the policy is out of date, and who may change the policy.
 #include "node/calls/agreement.hpp"
 #include "node/calls/state.hpp"
-#include "node/policy.hpp"
+#include "node/policy/policy.hpp"
 #include "tests/node/ruled_mesh.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,5 +1,5 @@
 // What a node has seen travels with what it says: stores whose frames the test delivers itself.
-#include "node/position.hpp"
+#include "node/kit/position.hpp"
 
 #include "tests/crdt/world.hpp"
 

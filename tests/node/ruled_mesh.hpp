@@ -2,7 +2,7 @@
 #pragma once
 
 #include "node/calls/state.hpp"
-#include "node/policy.hpp"
+#include "node/policy/policy.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,6 +1,6 @@
 // Strict keys: what every node shows of them, and what happens when nodes and links fail.
 #include "node/calls/state.hpp"
-#include "node/policy.hpp"
+#include "node/policy/policy.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>

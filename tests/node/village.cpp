@@ -1,8 +1,8 @@
 #include "tests/node/village.hpp"
 
 #include "crdt/messages.hpp"
-#include "node/envelope.hpp"
-#include "node/marks.hpp"
+#include "node/links/envelope.hpp"
+#include "node/links/rollback_marks.hpp"
 
 #include <algorithm>
 #include <array>

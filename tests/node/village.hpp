@@ -3,7 +3,7 @@
 #pragma once
 
 #include "node/calls/members.hpp"
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,13 +1,13 @@
 // Frames that the released version sent still say the same to this one.
-#include "node/frames.hpp"
+#include "node/core/frames.hpp"
 
 #include "auction/messages.hpp"
 #include "crdt/messages.hpp"
 #include "crdt/snapshot.hpp"
 #include "gossip/messages.hpp"
-#include "node/envelope.hpp"
-#include "node/event_exchange.hpp"
-#include "node/messages.hpp"
+#include "node/links/envelope.hpp"
+#include "node/links/messages.hpp"
+#include "node/services/events/event_exchange.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
 #include "tests/node/village.hpp"

@@ -1,7 +1,7 @@
 // What members and outsiders that lie achieve in a mesh: nothing that others would believe.
 #include "sim/network/adversary.hpp"
 
-#include "node/core.hpp"
+#include "node/core/core.hpp"
 #include "quorum/messages.hpp"
 #include "sim/checks/admission_check.hpp"
 #include "sim/run.hpp"

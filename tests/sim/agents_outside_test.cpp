@@ -1,5 +1,5 @@
 #include "base/rng.hpp"
-#include "node/cassette_bytes.hpp"
+#include "node/client/cassette_bytes.hpp"
 #include "sim/agents/answer_time.hpp"
 #include "tests/sim/agents_fixture.hpp"
 

@@ -4,10 +4,10 @@
 
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
-#include "node/event_values.hpp"
-#include "node/group_output.hpp"
-#include "node/mail.hpp"
-#include "node/public_values.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/events/event_values.hpp"
+#include "node/services/groups/group_output.hpp"
+#include "node/services/groups/mail.hpp"
 #include "tests/sim/desk.hpp"
 
 #include <algorithm>

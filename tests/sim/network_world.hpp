@@ -6,7 +6,7 @@
 // Not thread safe.
 #pragma once
 
-#include "node/envelope.hpp"
+#include "node/links/envelope.hpp"
 #include "sim/network/network.hpp"
 
 #include <catch2/catch.hpp>

@@ -1,6 +1,6 @@
 // Each invariant about what members say of each other is broken once on purpose, beside a case that
 // breaks nothing.
-#include "node/links.hpp"
+#include "node/links/links.hpp"
 #include "sim/checks/rumour_check.hpp"
 #include "tests/sim/talk.hpp"
 

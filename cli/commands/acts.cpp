@@ -1,0 +1,276 @@
+// What agents do about strict keys: act, activity; and what several nodes wrote at once: conflict.
+//
+//   lease act/KEY granted ──begin: the rules are asked──> program ──ended with 0──> fields written
+//                                                            └── failed: nothing is written
+#include "cli/client/asking.hpp"
+#include "cli/client/values.hpp"
+#include "cli/commands.hpp"
+#include "cli/exec/lease_keeper.hpp"
+#include "cli/exec/leased_child.hpp"
+#include "cli/exec/programs.hpp"
+#include "cli/signals.hpp"
+#include "cli/typed.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <string>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+using std::chrono::milliseconds;
+
+// One act of this process.
+class OwnAct {
+public:
+    OwnAct(const Invocation& call, const HttpClient& client) : call_(call), client_(client) {}
+
+    [[nodiscard]] const HttpClient& client() const { return client_; }
+
+    [[nodiscard]] Result<Value> tell(const std::string& action, Value value = {}) const {
+        Value::Map step{{"action", action}, {"key", call_.words[0]}, {"act", id_}};
+        if (!value.is_null()) step["value"] = std::move(value);
+        return client_.post("/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
+                                                    {"agent", call_.text("as")},
+                                                    {"reason", call_.words[1]},
+                                                    {"id", id_ + "/" + action},
+                                                    {"timeout_ms", timeout_value(call_)}});
+    }
+
+private:
+    const Invocation& call_;
+    const HttpClient& client_;
+    const std::string id_ = new_session();
+};
+
+// The fields of --set; null when there are none.
+Result<Value> changes_in(const Invocation& call) {
+    Value::Map changes;
+    for (const std::string& word : call.texts("set")) {
+        const auto sign = word.find('=');
+        if (sign == std::string::npos || sign == 0) {
+            return failure(ErrorCode::invalid, "bad_option", "--set: a field is NAME=VALUE",
+                           "starling help act");
+        }
+        auto value = value_of_word(call, word.substr(sign + 1), {});
+        if (!value) return tl::unexpected(value.error());
+        changes[word.substr(0, sign)] = std::move(*value);
+    }
+    return changes.empty() ? Value() : Value(std::move(changes));
+}
+
+// Runs the program as an act that has begun.
+Result<Exit> carry_out_act(const Invocation& call, const OwnAct& own, const LeaseKeeper& keeper,
+                           const Signals& signals, Value changes) {
+    const HttpClient& client = own.client();
+    const auto page = client.get("/v1/state/" + percent_encoded(call.words[0]));
+    if (!page) {
+        Error error = page.error();
+        if (!own.tell("fail")) error.changed = Changed::yes;  // the record still shows the act
+        return tl::unexpected(std::move(error));
+    }
+    const Value record = at(list_at(*page, "items").front(), "value");
+    const std::vector<std::string> words(call.words.begin() + 2, call.words.end());
+    const auto end =
+        run_tenant(words,
+                   {"STARLING_FENCE=" + std::to_string(keeper.fence()),
+                    "STARLING_NODE=unix:" + client.path(), "STARLING_RECORD=" + json_text(record)},
+                   keeper, signals);
+    if (!end) return tl::unexpected(end.error());
+    const bool is_done = !end->lost && !end->asked_to && end->code == 0;
+    if (end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
+    const auto told = is_done ? own.tell("end", std::move(changes)) : own.tell("fail");
+    if (is_done && !told) return tl::unexpected(told.error());
+    return verdict_of(*end, "act/" + call.words[0], words.front());
+}
+
+Result<Exit> act(const Invocation& call, Terminal& /*terminal*/) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto wait = duration_of(call, "within");
+    if (!wait) return tl::unexpected(wait.error());
+    const auto words = Programs::check({call.words.begin() + 2, call.words.end()});
+    if (!words) return tl::unexpected(words.error());
+    auto changes = changes_in(call);
+    if (!changes) return tl::unexpected(changes.error());
+    const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
+    if (!signals) return tl::unexpected(signals.error());
+    const auto* patience = wait->as<std::int64_t>();
+    const LeaseKeeper keeper(*client,
+                             {"act/" + call.words[0], call.text("as"), std::string(act_term_ms),
+                              milliseconds(patience == nullptr ? 0 : *patience), call.timeout});
+    const auto granted = wait_for_grant(keeper, *signals);
+    if (!granted) return tl::unexpected(granted.error());
+    if (!*granted) return Exit::interrupted;
+    const OwnAct own(call, *client);
+    const auto begun = own.tell("begin", *changes);
+    if (!begun) return tl::unexpected(begun.error());
+    return carry_out_act(call, own, keeper, *signals, std::move(*changes));
+}
+
+// ---- activity
+
+Value activity_of(const Value& change) {
+    return Value::Map{{"agent", at(change, "agent")},   {"what", at(change, "reason")},
+                      {"act", at(change, "act")},       {"node", at(change, "node")},
+                      {"at", at(change, "written_at")}, {"age_ms", at(change, "age_ms")}};
+}
+
+std::string activity_text(const Value& document) {
+    std::vector<std::vector<std::string>> rows{{"AGE", "AGENT", "WHAT", "ACT"}};
+    for (const Value& item : list_at(document, "items")) {
+        rows.push_back({age_at(item, "age_ms"), printable(text_at(item, "agent")),
+                        printable(text_at(item, "what")), text_at(item, "act")});
+    }
+    return rows.size() == 1 ? "nobody acted on it, as far as this node knows\n" : table_text(rows);
+}
+
+Result<Exit> activity(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto since = duration_of(call, "since");
+    if (!since) return tl::unexpected(since.error());
+    const auto* reach = since->as<std::int64_t>();
+    const std::string target = "/v1/history/" + percent_encoded(call.words[0]);
+    Value::List items;
+    std::string after;
+    for (bool more = true; more;) {
+        const auto page = client->get(target + query_of({{"after", after}}));
+        if (!page) return tl::unexpected(page.error());
+        more = flag_at(*page, "more");
+        after = text_at(*page, "last");
+        for (const Value& change : list_at(*page, "items")) {
+            if (reach != nullptr && number_at(change, "age_ms") > *reach) {
+                more = false;
+                break;
+            }
+            if (!text_at(change, "act").empty()) items.push_back(activity_of(change));
+        }
+    }
+    std::ranges::reverse(items);
+    return print_named(*client, Value(Value::Map{{"items", std::move(items)}}), terminal,
+                       activity_text);
+}
+
+// ---- conflicts
+
+Result<Value::List> contests_of(const HttpClient& client, const std::string& prefix) {
+    return all_pages(client, [&](const std::string& after) {
+        return "/v1/conflicts" + query_of({{"prefix", prefix}, {"after", after}});
+    });
+}
+
+std::string contests_text(const Value& document) {
+    std::vector<std::vector<std::string>> rows{{"KEY", "VALUE", "BY", "VERSION"}};
+    for (const Value& contest : list_at(document, "items")) {
+        for (const Value& rival : list_at(contest, "values")) {
+            const std::string agent = printable(text_at(rival, "agent"));
+            rows.push_back(
+                {printable(text_at(contest, "key")), shortened(value_line(at(rival, "value")), 60),
+                 agent.empty() ? brief_at(rival, "node") : agent, text_at(rival, "version")});
+        }
+    }
+    return rows.size() == 1 ? "no key holds concurrent values\n" : table_text(rows);
+}
+
+Result<Exit> conflict_ls(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    auto items = contests_of(*client, call.words.empty() ? "" : call.words[0]);
+    if (!items) return tl::unexpected(items.error());
+    return print_named(*client, Value(Value::Map{{"items", std::move(*items)}}), terminal,
+                       contests_text);
+}
+
+Result<Exit> conflict_resolve(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const std::string& key = call.words[0];
+    const auto items = contests_of(*client, key);
+    if (!items) return tl::unexpected(items.error());
+    for (const Value& contest : *items) {
+        if (text_at(contest, "key") != key) continue;
+        for (const Value& rival : list_at(contest, "values")) {
+            if (text_at(rival, "version") != call.text("take")) continue;
+            const std::string reason = call.text("reason");
+            Value::Map step{{"action", "set"},
+                            {"key", key},
+                            {"value", at(rival, "value")},
+                            {"type", at(contest, "type")}};
+            const auto answer = client->post(
+                "/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
+                                        {"agent", call.text("as")},
+                                        {"reason", reason.empty() ? "conflict resolved" : reason},
+                                        {"timeout_ms", timeout_value(call)}});
+            return print(answer, terminal, [&](const Value&) {
+                return fmt::format("{}  {}", printable(key), value_line(at(rival, "value")));
+            });
+        }
+    }
+    return failure(ErrorCode::not_found, "not_found",
+                   printable(key) + " holds no concurrent value of this version",
+                   "starling conflict ls " + shell_word(printable(key)));
+}
+
+const Option as_option{"as", "AGENT", "who acts (default this program)"};
+
+const std::vector<Command> act_table{
+    {.name = "act",
+     .group = "state",
+     .summary = "run a program about a strict key, while nobody else acts on it",
+     .usage = "KEY WHAT -- CMD ARGS...",
+     .words_max = 1024,
+     .options = {as_option,
+                 {"set", "FIELD=VALUE", "written when the program ended with 0", "", 0, true},
+                 {"within", "TIME", "how long to wait for its turn", "30s"}},
+     .examples = {"starling act customer/acme upsell --as sales --set last_upsell=2025-01-15 -- "
+                  "sh send_mail.sh"},
+     .notes = "The rules of the mesh are asked first. Exit code 5: it is another agent's turn or "
+              "field, and the program did not run; or another agent changed a field of --set while "
+              "it ran (error conflict), nothing is written, and the act is shown as unfinished. 1: "
+              "it ran and failed, and nothing is written. The program sees "
+              "STARLING_RECORD, the value as JSON, and STARLING_FENCE. If this machine is cut off "
+              "for 6 s the program is told to end, and the act is shown as unfinished.",
+     .run = act},
+    {.name = "activity",
+     .group = "state",
+     .summary = "who acted on a strict key, the oldest act first",
+     .usage = "KEY",
+     .options = {{"since", "TIME", "no longer ago than this"}},
+     .examples = {"starling activity customer/acme --since 5m"},
+     .run = activity},
+    {.name = "conflict ls",
+     .group = "state",
+     .summary = "shared keys that several nodes wrote at once, with all values",
+     .usage = "[PREFIX]",
+     .examples = {"starling conflict ls draft/"},
+     .notes = "The first value of a key is the one that readers get. A conflict ends with the next "
+              "write of the key. Values that a rule of the policy settles are left out: starling "
+              "help apply.",
+     .run = conflict_ls},
+    {.name = "conflict resolve",
+     .group = "state",
+     .summary = "take one of the values of a conflict",
+     .usage = "KEY",
+     .options = {{"take", "VERSION", "of the value, as conflict ls shows it"},
+                 {"reason", "TEXT", "why, for people"},
+                 as_option},
+     .examples = {"starling conflict resolve draft/plan --take 3f2a1b00.1.7 --as eva"},
+     .run = conflict_resolve},
+};
+
+}  // namespace
+
+std::span<const Command> act_commands() {
+    return act_table;
+}
+
+}  // namespace starling::cli

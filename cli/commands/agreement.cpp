@@ -1,0 +1,238 @@
+#include "cli/client/asking.hpp"
+#include "cli/client/values.hpp"
+#include "cli/commands.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+#include <optional>
+
+namespace starling::cli {
+namespace {
+
+std::string register_path(const Invocation& call) {
+    return "/v1/registers/" + percent_encoded(call.words[0]);
+}
+
+std::string decision_path(const Invocation& call) {
+    return "/v1/decisions/" + percent_encoded(call.words[0]);
+}
+
+std::string timeout_query(const Invocation& call) {
+    return fmt::format("?timeout_ms={}", call.timeout.count());
+}
+
+Result<Exit> get(const Invocation& call, Terminal& terminal, const std::string& target,
+                 std::string (*text)(const Value&)) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    return print_named(*client, client->get(target), terminal, text);
+}
+
+Result<Exit> post(const Invocation& call, Terminal& terminal, const std::string& target,
+                  Value::Map body, std::string (*text)(const Value&)) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    body["timeout_ms"] = timeout_value(call);
+    return print_named(*client, client->post(target, Value(std::move(body))), terminal, text);
+}
+
+// ---- registers
+
+// The value alone goes to standard output: an absent one has none.
+Result<Exit> register_get(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto state = client->get(register_path(call) + timeout_query(call));
+    if (!state) return tl::unexpected(state.error());
+    if (terminal.format() != Format::text) return print(state, terminal, {});
+    const bool is_present = flag_at(*state, "present");
+    if (is_present) print_value({}, at(*state, "value"), value_form(call), terminal);
+    if (is_present && call.has("raw")) return Exit::ok;
+    terminal.note(
+        fmt::format("{}version {}", is_present ? "" : "absent  ", number_at(*state, "version")));
+    return Exit::ok;
+}
+
+// Absent: whatever is there.  To write over others' words has to be asked for.
+Result<std::optional<std::int64_t>> expected_version(const Invocation& call) {
+    if (!call.has("if-version")) {
+        return failure(ErrorCode::invalid, "missing_argument",
+                       "say which version to change: --if-version N, 0 if there is none",
+                       "starling register get " + printable(call.words[0]) +
+                           ", or --if-version any to write over whatever is there");
+    }
+    if (call.text("if-version") == "any") return std::nullopt;
+    const auto version = call.number("if-version", 0, INT64_MAX);
+    if (!version) return tl::unexpected(version.error());
+    return static_cast<std::int64_t>(*version);
+}
+
+Result<Exit> register_cas(const Invocation& call, Terminal& terminal) {
+    Value::Map body;
+    const bool removes = call.has("remove");
+    if (removes == (call.words.size() == 2)) {
+        return failure(ErrorCode::invalid, "missing_argument", "give a VALUE, or --remove",
+                       "starling help register cas");
+    }
+    if (removes) {
+        body["remove"] = true;
+    } else {
+        auto value = value_of_word(call, call.words[1]);
+        if (!value) return tl::unexpected(value.error());
+        body["value"] = std::move(*value);
+    }
+    const auto expected = expected_version(call);
+    if (!expected) return tl::unexpected(expected.error());
+    if (*expected) body["expected"] = **expected;
+    if (call.has("op")) body["operation"] = call.text("op");
+    return post(call, terminal, register_path(call), std::move(body), register_text);
+}
+
+// An operation that did not happen is an answer, and no success.
+Result<Exit> register_settle(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto answer =
+        client->post(register_path(call) + "/settle",
+                     Value::Map{{"operation", call.words[1]}, {"timeout_ms", timeout_value(call)}});
+    const auto exit = print(answer, terminal, [](const Value& state) {
+        return text_at(state, "outcome") + "  " + register_text(state);
+    });
+    if (!exit) return exit;
+    const std::string outcome = text_at(*answer, "outcome");
+    if (outcome == "unknown") return Exit::timed_out;
+    return outcome == "applied" ? Exit::ok : Exit::precondition;
+}
+
+// ---- decisions
+
+Value texts(const std::vector<std::string>& lists) {
+    Value::List all;
+    for (const std::string& list : lists) {
+        for (const std::string& each : split(list, ',')) all.emplace_back(each);
+    }
+    return all;
+}
+
+Result<Exit> decide_propose(const Invocation& call, Terminal& terminal) {
+    const auto within = duration_of(call, "within");
+    if (!within) return tl::unexpected(within.error());
+    for (const char* option : {"options", "status-quo"}) {
+        if (call.has(option)) continue;
+        return failure(ErrorCode::invalid, "missing_argument",
+                       fmt::format("--{} is missing", option), "starling help decide propose");
+    }
+    return post(call, terminal, decision_path(call),
+                {{"question", call.words[1]},
+                 {"options", texts(call.texts("options"))},
+                 {"status_quo", call.text("status-quo")},
+                 {"electors", texts(call.texts("electors"))},
+                 {"within_ms", *within}},
+                decision_text);
+}
+
+Result<Exit> decide_vote(const Invocation& call, Terminal& terminal) {
+    return post(
+        call, terminal, decision_path(call) + "/votes",
+        {{"option", call.words[1]}, {"agent", call.text("as")}, {"reason", call.text("reason")}},
+        decision_text);
+}
+
+Result<Exit> decide_show(const Invocation& call, Terminal& terminal) {
+    return get(call, terminal,
+               decision_path(call) + timeout_query(call) + (call.has("wait") ? "&wait=true" : ""),
+               decision_text);
+}
+
+const std::vector<Command> agreement_table{
+    {.name = "register get",
+     .group = "agreement",
+     .summary = "what a register holds, agreed by a majority",
+     .usage = "NAME",
+     .options = options_and({}, shown_value_options),
+     .examples = {"starling register get leader", "starling register get leader --json"},
+     .notes = "The value goes to standard output, its version to standard error.",
+     .run = register_get},
+    {.name = "register cas",
+     .group = "agreement",
+     .summary = "change a register if it has the expected version",
+     .usage = "NAME [VALUE]",
+     .options = options_and(
+         {{"if-version", "N", "the version it must have; 0: absent, any: whatever is there"},
+          {"op", "NAME", "names the change: repeating it changes nothing twice"},
+          {"remove", "", "remove the value instead of writing one"}}),
+     .examples = {"starling register cas leader '\"ann\"' --if-version 0",
+                  "starling register cas leader --remove --if-version 3"},
+     .notes = "Exit code 5: another version is there. 6: too few voters. 4: settle it.",
+     .run = register_cas},
+    {.name = "register settle",
+     .group = "agreement",
+     .summary = "what became of a change that is unknown",
+     .usage = "NAME OPERATION",
+     .examples = {"starling register settle leader hex:0011aabb"},
+     .notes = "Its answer is final: what did not happen will not happen later.",
+     .run = register_settle},
+    {.name = "register ls",
+     .group = "agreement",
+     .summary = "registers that exist, with what they hold",
+     .usage = "[PREFIX]",
+     .options = {{"limit", "N", "the first so many (default all)"}},
+     .examples = {"starling register ls", "starling register ls shop/ -o name"},
+     .notes = "From any node, whatever it was told before. Strict keys are state: starling ls.",
+     .run = register_ls},
+    {.name = "decide propose",
+     .group = "agreement",
+     .summary = "ask the electors",
+     .usage = "NAME QUESTION",
+     .options = {{"options", "A,B,..", "what may be voted for", "", 0, true},
+                 {"status-quo", "A", "the option that holds without a majority"},
+                 {"electors", "NAME,..",
+                  "names of agents, or node ids (default the voters of the mesh)", "", 0, true},
+                 {"within", "TIME", "how long it stays open, at most 24h", "1h"}},
+     .examples = {"starling decide propose ship 'ship it today?' --options yes,no --status-quo no",
+                  "starling decide propose refund 'refund o-17?' --options yes,no --status-quo no "
+                  "--electors risk,support,finance"},
+     .notes = "Each elector has one vote: an agent wherever it votes, a node whoever votes there.",
+     .run = decide_propose},
+    {.name = "decide vote",
+     .group = "agreement",
+     .summary = "vote, once for each elector",
+     .usage = "NAME OPTION",
+     .options = {{"as", "AGENT", "who votes; if it is no elector the vote is the asked node's"},
+                 {"reason", "TEXT", "why, for people"}},
+     .examples = {"starling decide vote ship yes --node dev-2 --reason 'tests pass'",
+                  "starling decide vote refund no --as risk"},
+     .notes = "Exit code 5: this elector voted before.",
+     .run = decide_vote},
+    {.name = "decide show",
+     .group = "agreement",
+     .summary = "votes and outcome of a decision",
+     .usage = "NAME",
+     .options = {{"wait", "", "until it is closed or --timeout passed"}},
+     .examples = {"starling decide show ship --wait --timeout 1m"},
+     .notes = "Shows the newest decision with this name, for 400 days after it closed.",
+     .run = decide_show},
+    {.name = "decide ls",
+     .group = "agreement",
+     .summary = "decisions that are open, or were closed within a day",
+     .usage = "[PREFIX]",
+     .options = {{"limit", "N", "the first so many (default all)"},
+                 {"all", "", "also list older decisions, which are retained for 400 days"}},
+     .examples = {"starling decide ls", "starling decide ls refund --all --json"},
+     .notes = "A decision whose name was proposed again is listed as NAME@TIME, with the time of\n"
+              "its closing. Pass that name to starling decide show.",
+     .run = decide_ls},
+};
+
+}  // namespace
+
+std::span<const Command> agreement_commands() {
+    return agreement_table;
+}
+
+}  // namespace starling::cli

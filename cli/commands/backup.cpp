@@ -1,0 +1,93 @@
+// `starling backup` and `starling journal check`: copies of a journal, and whether it is whole.
+#include "cli/client/asking.hpp"
+#include "cli/commands.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+#include <starling/journal.hpp>
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+
+namespace starling::cli {
+namespace {
+
+// A disk may take its time for some gigabytes.
+constexpr std::chrono::hours copied_within{1};
+
+Result<Exit> backup(const Invocation& call, Terminal& terminal) {
+    const auto node = client_for(call);
+    if (!node) return tl::unexpected(node.error());
+    const HttpClient client(node->path(),
+                            std::max<std::chrono::milliseconds>(call.timeout, copied_within));
+    std::error_code ignored;
+    const std::string file = std::filesystem::absolute(call.words[0], ignored).string();
+    const auto answer = client.post("/v1/backup", Value(Value::Map{{"file", file}}));
+    return print(answer, terminal, [&](const Value&) {
+        return fmt::format("{}: put it back as journal.db, beside the keys of its node\n",
+                           printable(file));
+    });
+}
+
+std::string text_of(const JournalCheck& found, const std::string& directory) {
+    if (found.without_sum == 0) return fmt::format("whole: {} pages\n", found.pages);
+    if (found.mended) {
+        return fmt::format("mended: {} of {} pages have new sums\n", found.without_sum,
+                           found.pages);
+    }
+    return fmt::format(
+        "{} of {} pages are not as the node wrote them, and SQLite's own check finds nothing "
+        "wrong.\n"
+        "If another program such as sqlite3 opened the file: starling journal check --mend --dir "
+        "{}\n"
+        "Else the disk may have changed bits inside of values, which nobody will notice after "
+        "that.\n",
+        found.without_sum, found.pages, shell_word(printable(directory)));
+}
+
+Result<Exit> check(const Invocation& call, Terminal& terminal) {
+    const auto directory = call.has("dir") ? call.text("dir") : state_dir("node");
+    if (!directory) return tl::unexpected(directory.error());
+    const auto found = check_journal(*directory, call.has("mend"));
+    if (!found) return tl::unexpected(found.error());
+    terminal.result({{"directory", *directory},
+                     {"pages", static_cast<std::int64_t>(found->pages)},
+                     {"without_sum", static_cast<std::int64_t>(found->without_sum)},
+                     {"mended", found->mended}},
+                    [&] { return text_of(*found, *directory); });
+    return found->without_sum == 0 || found->mended ? Exit::ok : Exit::failed;
+}
+
+const std::vector<Command> backup_table{
+    {.name = "backup",
+     .group = "run",
+     .summary = "copy what a node keeps to a new file, while it runs",
+     .usage = "FILE",
+     .examples = {"starling backup ann.db", "starling backup /backups/monday.db --node ann"},
+     .notes =
+         "The file is a whole journal.db, written by the node itself. To go back to it, stop the "
+         "node, put the file in the place of journal.db in its data directory, remove "
+         "journal.db-wal, and start it: what the others know is newer, it takes from them. The "
+         "keys in that directory never change: copy them once.",
+     .run = backup},
+    {.name = "journal check",
+     .group = "run",
+     .summary = "whether the journal of a node that does not run is whole",
+     .options = {{"dir", "DIR", "data directory of the node (default STATE/starling/node)"},
+                 {"mend", "", "accept what another program such as sqlite3 wrote"}},
+     .examples = {"starling journal check",
+                  "starling journal check --mend --dir /var/lib/starling"},
+     .notes =
+         "A node refuses a journal that is not as it wrote it. A program that only reads the file "
+         "after a crash changes it, too. What SQLite's own check finds wrong is never accepted.",
+     .run = check},
+};
+
+}  // namespace
+
+std::span<const Command> backup_commands() {
+    return backup_table;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,116 @@
+#include "server/documents/events.hpp"
+
+#include "cli/client/asking.hpp"
+#include "cli/client/values.hpp"
+#include "cli/commands.hpp"
+#include "server/common/json.hpp"
+#include "server/common/moments.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/http/lasting.hpp"
+
+#include <fmt/format.h>
+
+#include <thread>
+
+namespace starling::cli {
+namespace {
+
+Result<Exit> publish(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    auto data = value_of_word(call, call.words[1]);
+    if (!data) return tl::unexpected(data.error());
+    const auto within = duration_of(call, "within");
+    if (!within) return tl::unexpected(within.error());
+    Value::Map body{{"type", call.words[0]},           {"data", std::move(*data)},
+                    {"subject", call.text("subject")}, {"id", call.text("id")},
+                    {"agent", call.text("as")},        {"reason", call.text("reason")},
+                    {"trace", call.text("trace")},     {"timeout_ms", timeout_value(call)}};
+    if (call.has("seen-by")) {  // earlier nodes refuse what they do not know
+        Value::List groups;
+        for (const std::string& group : split(call.text("seen-by"), ',')) {
+            groups.emplace_back(group);
+        }
+        body["seen_by"] = std::move(groups);
+    }
+    if (call.has("within")) body["within_ms"] = *within;
+    const auto answer = client->post("/v1/events", Value(std::move(body)));
+    return print(answer, terminal, [](const Value& published) { return text_at(published, "id"); });
+}
+
+// Page after page.  The place of the last event is at hand when the node restarts meanwhile.
+Result<Exit> tail(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const std::string type = call.words.empty() ? "*" : call.words[0];
+    const std::string wait = call.has("once") ? "" : std::to_string(call.timeout.count());
+    std::string after;
+    Pauses pauses;
+    bool is_away = false;
+    while (terminal.has_reader()) {
+        const auto page = client->get("/v1/events/list" + query_of({{"type", type},
+                                                                    {"from", call.text("from")},
+                                                                    {"after", after},
+                                                                    {"wait_ms", wait}}));
+        if (!page && (call.has("once") || !passes(page.error()))) {
+            return tl::unexpected(page.error());
+        }
+        if (!page) {
+            if (!std::exchange(is_away, true)) {
+                terminal.note("lost the node at unix:" + client->path() + "; waiting for it");
+            }
+            std::this_thread::sleep_for(pauses.next());
+            continue;
+        }
+        if (std::exchange(is_away, false)) terminal.note("the node is back");
+        pauses.reset();
+        after = text_at(*page, "last");
+        for (const Value& event : list_at(*page, "items")) {
+            terminal.item(map_of(event), [&] { return event_text(event); });
+        }
+        if (call.has("once") && !flag_at(*page, "more")) return Exit::ok;
+    }
+    return Exit::ok;
+}
+
+const std::vector<Command> event_table{
+    {.name = "event publish",
+     .group = "events",
+     .summary = "tell everybody who listens that something happened",
+     .usage = "TYPE DATA",
+     .options = options_and({{"subject", "TEXT", "what it is about"},
+                             {"id", "ID",
+                              "names it: the same type and id again within an hour has no second "
+                              "effect"},
+                             {"reason", "TEXT", "why, for people"},
+                             {"seen-by", "GROUP[,GROUP]", "wait until each has handled it"},
+                             {"within", "TIME", "how long to wait for them (default 1s)"},
+                             {"as", "AGENT", "who acts (default this program)"},
+                             {"trace", "ID", "W3C trace id"}}),
+     .examples = {"starling event publish log.raw 'ERROR disk full' --subject host1",
+                  "starling event publish order.paid '{\"sum\": 12}' --id o-17"},
+     .notes = "Prints the id once two nodes have the event. Exit code 4: this node is alone; it "
+              "keeps the event, which spreads once the others are back.",
+     .run = publish},
+    {.name = "event tail",
+     .group = "events",
+     .summary = "events as they come",
+     .usage = "[TYPE]",
+     .options = {{"from", "TIME", "begin there: start, or a time such as 10:00 or 5m ago", "now"},
+                 {"once", "", "end when all that is there was shown"}},
+     .examples = {"starling event tail 'log.*'",
+                  "starling event tail log.raw --from 10:00 -o jsonl",
+                  "starling event tail --from start --once"},
+     .notes = "TYPE is a type, or the beginning of several with * behind it. Each event is a line "
+              "with -o jsonl: a CloudEvent. Nodes keep events for a day.",
+     .run = tail},
+};
+
+}  // namespace
+
+std::span<const Command> event_commands() {
+    return event_table;
+}
+
+}  // namespace starling::cli

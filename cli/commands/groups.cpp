@@ -1,0 +1,120 @@
+#include "cli/client/asking.hpp"
+#include "cli/commands.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace starling::cli {
+namespace {
+
+std::string groups_text(const Value& list) {
+    std::vector<std::vector<std::string>> rows{
+        {"GROUP", "TYPE", "LAG", "OLDEST", "MEMBERS", "REPEATED", "DEAD"}};
+    for (const Value& group : list_at(list, "items")) {
+        const auto number = [&](std::string_view field) {
+            return std::to_string(number_at(group, field));
+        };
+        rows.push_back({printable(text_at(group, "group")), printable(text_at(group, "type")),
+                        number("lag"), age_at(group, "oldest_ms"), number("members"),
+                        number("repeated"), number("dead")});
+    }
+    return rows.size() == 1 ? "no groups\n" : table_text(rows);
+}
+
+Result<Exit> group_ls(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto groups = client->get("/v1/groups");
+    auto exit = print(groups, terminal, groups_text);
+    if (!exit) return exit;
+    for (const Value& group : list_at(*groups, "items")) {
+        const std::string name = printable(text_at(group, "group"));
+        if (const auto dropped = number_at(group, "dropped"); dropped > 0) {
+            terminal.note(fmt::format(
+                "{} rejected {} older events, too: starling group reset has it handle them again",
+                name, dropped));
+        }
+        if (!flag_at(group, "alarm")) continue;
+        terminal.note(fmt::format(
+            "alarm: events of {} wait for longer than max_lag: start more members", name));
+        if (call.has("check")) exit = Exit::failed;
+    }
+    return exit;
+}
+
+// How many events would be handled again.
+Result<std::size_t> events_since(const HttpClient& client, const std::string& group,
+                                 const std::string& from) {
+    const auto groups = client.get("/v1/groups");
+    if (!groups) return tl::unexpected(groups.error());
+    const auto& all = list_at(*groups, "items");
+    const auto known = std::ranges::find_if(
+        all, [&](const Value& each) { return text_at(each, "group") == group; });
+    if (known == all.end()) {
+        return failure(ErrorCode::not_found, "group_missing",
+                       "there is no group " + printable(group), "starling group ls shows them");
+    }
+    const auto events = all_pages(client, [&](const std::string& after) {
+        return "/v1/events/list" +
+               query_of({{"type", text_at(*known, "type")}, {"from", from}, {"after", after}});
+    });
+    if (!events) return tl::unexpected(events.error());
+    return events->size();
+}
+
+Result<Exit> group_reset(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    if (!call.has("to")) {
+        return failure(ErrorCode::invalid, "missing_argument", "--to is missing",
+                       "starling help group reset");
+    }
+    const std::string& group = call.words[0];
+    const auto events = events_since(*client, group, call.text("to"));
+    if (!events) return tl::unexpected(events.error());
+    if (!call.has("dry-run")) {
+        const auto reset = client->post("/v1/groups/" + percent_encoded(group) + "/reset",
+                                        Value::Map{{"from", call.text("to")}});
+        if (!reset) return tl::unexpected(reset.error());
+    }
+    terminal.result(
+        {{"group", group}, {"events", number_value(*events)}, {"reset", !call.has("dry-run")}},
+        [&] {
+            return fmt::format("{}: {} events {} handled again", printable(group), *events,
+                               call.has("dry-run") ? "would be" : "are");
+        });
+    return Exit::ok;
+}
+
+const std::vector<Command> group_table{
+    {.name = "group ls",
+     .group = "events",
+     .summary = "consumer groups, and how far each is",
+     .options = {{"check", "", "exit code 1 if events wait for longer than max_lag of the policy"}},
+     .examples = {"starling group ls", "starling group ls --json | jq '.items[].lag'"},
+     .notes = "LAG: events that are not done; REPEATED: those that may have been handled twice; "
+              "DEAD: rejected ones, which starling dead ls shows.",
+     .run = group_ls},
+    {.name = "group reset",
+     .group = "events",
+     .summary = "have a group handle events again",
+     .usage = "GROUP",
+     .options = {{"to", "TIME", "events since then: start, or a time such as 10:00"},
+                 {"dry-run", "", "only say how many they are"}},
+     .examples = {"starling group reset summarize --to 10:00 --dry-run"},
+     .notes = "What its handlers give out then is new, and comes beside what they gave out before.",
+     .run = group_reset},
+};
+
+}  // namespace
+
+std::span<const Command> group_commands() {
+    return group_table;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,168 @@
+#include "cli/client/asking.hpp"
+#include "cli/commands.hpp"
+#include "cli/exec/lease_keeper.hpp"
+#include "cli/local_nodes.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <thread>
+
+namespace starling::cli {
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::milliseconds;
+using Clock = std::chrono::steady_clock;
+
+// One request waits so long at most: a node learns late that its client is gone.
+constexpr milliseconds wait_of_one_request = 5s;
+constexpr milliseconds ask_again_after = 200ms;
+
+std::string lease_path(const Invocation& call) {
+    return "/v1/leases/" + percent_encoded(call.words[0]);
+}
+
+// Whether who waits for a lease asks again after this.
+bool may_pass(const Error& error) {
+    constexpr std::array names{"not_applied", "no_quorum",       "overloaded",      "timed_out",
+                               "unknown",     "connection_lost", "node_unreachable"};
+    return std::ranges::find(names, error.name) != names.end();
+}
+
+// A lost answer does no harm: every request names the same session.
+Result<Exit> lease_acquire(const Invocation& call, Terminal& terminal) {
+    const auto term = duration_of(call, "term");
+    const auto wait = duration_of(call, "wait");
+    if (!term || !wait) return tl::unexpected(term ? wait.error() : term.error());
+    const auto socket = node_socket(call);
+    if (!socket) return tl::unexpected(socket.error());
+    const auto* patience = wait->as<std::int64_t>();
+    const auto until = Clock::now() + milliseconds(patience == nullptr ? 0 : *patience);
+    const std::string session = new_session();
+    while (true) {
+        const auto left = std::chrono::ceil<milliseconds>(until - Clock::now());
+        const milliseconds now = std::clamp(left, 0ms, wait_of_one_request);
+        const HttpClient client(*socket, call.timeout + now + 500ms);
+        const auto answer = client.post(lease_path(call) + "/acquire",
+                                        Value::Map{{"holder", call.text("as")},
+                                                   {"session", session},
+                                                   {"term_ms", *term},
+                                                   {"wait_ms", std::int64_t{now.count()}},
+                                                   {"timeout_ms", timeout_value(call)}});
+        if (answer || Clock::now() >= until || !may_pass(answer.error())) {
+            return print_named(client, answer, terminal, lease_text);
+        }
+        std::this_thread::sleep_for(ask_again_after);
+    }
+}
+
+// Renews or releases.
+Result<Exit> change_lease(const Invocation& call, Terminal& terminal, const std::string& action,
+                          Value::Map body) {
+    const auto fence = parse_number(call.words[1]);
+    if (!fence || *fence > INT64_MAX) {
+        return failure(ErrorCode::invalid, "invalid", printable(call.words[1]) + " is no fence",
+                       "starling lease show " + printable(call.words[0]));
+    }
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    body["fence"] = static_cast<std::int64_t>(*fence);
+    body["timeout_ms"] = timeout_value(call);
+    const auto answer = client->post(lease_path(call) + "/" + action, Value(std::move(body)));
+    return print_named(*client, answer, terminal, lease_text);
+}
+
+Result<Exit> lease_renew(const Invocation& call, Terminal& terminal) {
+    const auto term = duration_of(call, "term");
+    if (!term) return tl::unexpected(term.error());
+    return change_lease(call, terminal, "renew", {{"term_ms", *term}});
+}
+
+Result<Exit> lease_release(const Invocation& call, Terminal& terminal) {
+    return change_lease(call, terminal, "release", {});
+}
+
+Result<Exit> lease_show(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto answer =
+        client->get(fmt::format("{}?timeout_ms={}", lease_path(call), call.timeout.count()));
+    return print_named(*client, answer, terminal, lease_text);
+}
+
+constexpr Option as_option{"as", "AGENT", "who acts, for people"};
+constexpr Option wait_option{"wait", "TIME", "how long to wait for it to come free"};
+
+const std::vector<Command> lease_table{
+    {.name = "lease run",
+     .group = "agreement",
+     .summary = "run a program while holding a lease",
+     .usage = "NAME -- CMD ARGS...",
+     .words_max = 1024,
+     .options = {{"term", "TIME", "how long it stands if this machine is gone, 100ms to 1h", "15s"},
+                 wait_option,
+                 as_option},
+     .examples = {"starling lease run nightly -- sh backup.sh",
+                  "starling lease run deploy --wait 10m -- make deploy"},
+     .notes =
+         "The program sees STARLING_FENCE, which rises with every holder. The lease is renewed "
+         "while it runs, released when it ends, and survives a restart of the node. If it is "
+         "lost the program gets SIGTERM, and SIGKILL 2 s later. Exit code 5: somebody else "
+         "holds the lease, the program did not run. 1: it ran and failed, its own code is in "
+         "the message.",
+     .run = lease_run},
+    {.name = "lease acquire",
+     .group = "agreement",
+     .summary = "hold a name for a while",
+     .usage = "NAME",
+     .options = {{"term", "TIME", "how long, 100ms to 1h", "10s"}, wait_option, as_option},
+     .examples = {"starling lease acquire printer --term 30s --as press-1",
+                  "starling lease acquire printer --wait 1m"},
+     .notes = "Each call is a holder of its own: the second one is refused, exit code 5, until the "
+              "term of the first has passed or it was released. Renew with the fence. Give the "
+              "fence to whatever you write to, too: it rises with every holder.",
+     .run = lease_acquire},
+    {.name = "lease renew",
+     .group = "agreement",
+     .summary = "hold it for another term",
+     .usage = "NAME FENCE",
+     .options = {{"term", "TIME", "how long (default as before)"}},
+     .examples = {"starling lease renew printer 4"},
+     .run = lease_renew},
+    {.name = "lease release",
+     .group = "agreement",
+     .summary = "let others hold it",
+     .usage = "NAME FENCE",
+     .examples = {"starling lease release printer 4"},
+     .run = lease_release},
+    {.name = "lease show",
+     .group = "agreement",
+     .summary = "who holds a name",
+     .usage = "NAME",
+     .examples = {"starling lease show printer"},
+     .run = lease_show},
+    {.name = "lease ls",
+     .group = "agreement",
+     .summary = "leases that are held, and by whom",
+     .usage = "[PREFIX]",
+     .options = {{"limit", "N", "the first so many (default all)"}},
+     .examples = {"starling lease ls", "starling lease ls nightly/ --json"},
+     .notes = "LEFT is known of leases of the asked node. Those of acts and claims are shown by "
+              "starling lease ls act/ and claim/.",
+     .run = lease_ls},
+};
+
+}  // namespace
+
+std::span<const Command> lease_commands() {
+    return lease_table;
+}
+
+}  // namespace starling::cli

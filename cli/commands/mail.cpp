@@ -1,0 +1,117 @@
+// Messages between agents.
+#include "server/documents/mail.hpp"
+
+#include "cli/client/asking.hpp"
+#include "cli/client/values.hpp"
+#include "cli/commands.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+namespace starling::cli {
+namespace {
+
+constexpr Option owner_option{"as", "AGENT", "whose mail it is"};
+
+tl::unexpected<Error> nobody(std::string_view command) {
+    return failure(ErrorCode::invalid, "missing_argument", "--as is missing: whose mail is it?",
+                   fmt::format("starling help {}", command));
+}
+
+Result<Exit> send(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    if (!call.has("as")) return nobody("send");
+    auto data = value_of_word(call, call.words[1]);
+    if (!data) return tl::unexpected(data.error());
+    const auto keep = duration_of(call, "keep");
+    if (!keep) return tl::unexpected(keep.error());
+    const Value body = Value::Map{{"to", call.words[0]},
+                                  {"data", std::move(*data)},
+                                  {"agent", call.text("as")},
+                                  {"id", call.text("id")},
+                                  {"reply_to", call.text("reply-to")},
+                                  {"keep_ms", *keep},
+                                  {"reason", call.text("reason")},
+                                  {"trace", call.text("trace")},
+                                  {"timeout_ms", timeout_value(call)}};
+    return print(client->post("/v1/mail", body), terminal,
+                 [](const Value& sent) { return text_at(sent, "id"); });
+}
+
+Result<Exit> mail_ls(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    if (!call.has("as")) return nobody("mail ls");
+    const auto mail =
+        client->get("/v1/mail" + query_of({{"agent", call.text("as")},
+                                           {"unread", call.has("unread") ? "true" : ""}}));
+    return print(mail, terminal, mailbox_text);
+}
+
+Result<Exit> mail_read(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    if (!call.has("as")) return nobody("mail read");
+    return print(client->post("/v1/mail/" + percent_encoded(call.words[0]) + "/read",
+                              Value::Map{{"agent", call.text("as")}}),
+                 terminal, message_text);
+}
+
+Result<Exit> mail_show(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    return print(client->get("/v1/mail/" + percent_encoded(call.words[0]) +
+                             query_of({{"agent", call.text("as")}})),
+                 terminal, message_text);
+}
+
+const std::vector<Command> mail_table{
+    {.name = "send",
+     .group = "events",
+     .summary = "send a message to an agent, wherever and whenever it is",
+     .usage = "AGENT MESSAGE",
+     .options = options_and({{"as", "AGENT", "who sends it"},
+                             {"id", "ID", "names it: sending it again has no second effect"},
+                             {"reply-to", "ID", "the message that it answers"},
+                             {"keep", "TIME", "then it is undeliverable, such as 7d", "30d"},
+                             {"reason", "TEXT", "why, for people"},
+                             {"trace", "ID", "W3C trace id"}}),
+     .examples = {"starling send reviewer 'please look at 42' --as ann"},
+     .notes = "Prints the id once two nodes have the message. It waits for its agent, also for one "
+              "that was never there, and comes once and in the order of its sender. Exit code 4: "
+              "this node is alone; it keeps the message, which spreads once the others are back.",
+     .run = send},
+    {.name = "mail ls",
+     .group = "events",
+     .summary = "messages to an agent, with what became of them",
+     .options = {owner_option, {"unread", "", "only those that nobody has done with"}},
+     .examples = {"starling mail ls --as reviewer", "starling mail ls --as reviewer --unread"},
+     .notes = "STATE: kept, delivered to a program that thinks about it, read, answered, or "
+              "undeliverable.",
+     .run = mail_ls},
+    {.name = "mail read",
+     .group = "events",
+     .summary = "show a message, which counts as read then",
+     .usage = "ID",
+     .options = {owner_option},
+     .examples = {"starling mail read 4k2j9dxw0p --as reviewer"},
+     .run = mail_read},
+    {.name = "mail show",
+     .group = "events",
+     .summary = "show a message and what became of it",
+     .usage = "ID",
+     .options = {{"as", "AGENT", "whose mail it is, if several have this id"}},
+     .examples = {"starling mail show 4k2j9dxw0p"},
+     .run = mail_show},
+};
+
+}  // namespace
+
+std::span<const Command> mail_commands() {
+    return mail_table;
+}
+
+}  // namespace starling::cli

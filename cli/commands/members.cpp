@@ -1,0 +1,170 @@
+#include "server/documents/members.hpp"
+
+#include "cli/client/asking.hpp"
+#include "cli/client/follow.hpp"
+#include "cli/commands.hpp"
+#include "cli/commands/policy.hpp"
+#include "cli/local_nodes.hpp"
+#include "cli/terminal.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/http/client.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+namespace starling::cli {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using std::chrono::milliseconds;
+
+constexpr milliseconds listens_again{50};
+
+Result<HttpClient> client_of(const Invocation& call) {
+    auto socket = node_socket(call);
+    if (!socket) return tl::unexpected(socket.error());
+    return HttpClient(*socket, call.timeout);
+}
+
+// A node that has just started may not listen yet.
+Result<Value> status_once_ready(const HttpClient& client, milliseconds timeout) {
+    const auto until = Clock::now() + timeout;
+    while (true) {
+        const auto left = std::chrono::duration_cast<milliseconds>(until - Clock::now());
+        auto answer = client.get(
+            fmt::format("/v1/ready?timeout_ms={}", std::max<std::int64_t>(0, left.count())));
+        if (answer || answer.error().name != "node_unreachable" || left <= listens_again) {
+            return answer;
+        }
+        std::this_thread::sleep_for(listens_again);
+    }
+}
+
+Result<Exit> show_status(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto answer =
+        call.has("wait") ? status_once_ready(*client, call.timeout) : client->get("/v1/status");
+    return print(answer, terminal, [&](const Value& status) {
+        const auto policy = standing_policy(*client);
+        return status_text(status, policy ? rules_text(policy->version, policy->rules) : "unknown");
+    });
+}
+
+Result<Exit> show_members(const Invocation& call, Terminal& terminal) {
+    const auto client = client_of(call);
+    if (!client) return tl::unexpected(client.error());
+    if (call.has("watch")) return follow_members(call, *client, terminal);
+    const auto status = client->get("/v1/status");
+    if (!status) return tl::unexpected(status.error());
+    auto all = all_members(*client);
+    if (!all) return tl::unexpected(all.error());
+    const Value::List items = std::move(*all);
+    terminal.result({{"items", items},
+                     {"mesh", text_at(*status, "mesh")},
+                     {"mesh_name", text_at(*status, "mesh_name")},
+                     {"node", text_at(*status, "id")}},
+                    [&] { return members_text(items, *status); });
+    return Exit::ok;
+}
+
+// starling_links_up 2, or starling_events_total{event="node.ready"} 1.
+Value sample_of(const std::string& line) {
+    const std::size_t space = line.rfind(' ');
+    const auto number = json_value(line.substr(space + 1));
+    return Value::Map{{"name", line.substr(0, space)}, {"value", number.value_or(Value())}};
+}
+
+Result<Exit> show_metrics(const Invocation& call, Terminal& terminal) {
+    const auto client = client_of(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto text = client->text("/metrics?old=false");
+    if (!text) return tl::unexpected(text.error());
+    Value::List items;
+    for (const std::string& line : split(*text, '\n')) {
+        if (!line.starts_with('#')) items.push_back(sample_of(line));
+    }
+    terminal.result({{"items", std::move(items)}}, [&] { return *text; });
+    return Exit::ok;
+}
+
+Result<Exit> show_agents(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    bool partial = false;
+    const auto agents = all_pages(
+        *client,
+        [](const std::string& after) {
+            return "/v1/agents" + query_of({{"after", after}});
+        },
+        [&](const Value& page) { partial = partial || flag_at(page, "partial"); });
+    if (!agents) return tl::unexpected(agents.error());
+    const auto members = all_members(*client);
+    if (!members) return tl::unexpected(members.error());
+    terminal.result({{"items", *agents}, {"partial", partial}},
+                    [&] { return agents_text(*agents, *members); });
+    if (partial) terminal.note("some agents are missing: a node did not answer");
+    return Exit::ok;
+}
+
+Result<Exit> ask_to_leave(const Invocation& call, Terminal& terminal) {
+    const auto client = client_of(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto answer = client->post("/v1/leave", Value(Value::Map{}));
+    if (!answer) return tl::unexpected(answer.error());
+    terminal.result(map_of(*answer),
+                    [&] { return text_at(*answer, "id").substr(0, 8) + " left its mesh\n"; });
+    return Exit::ok;
+}
+
+const std::vector<Command> member_table{
+    {.name = "leave",
+     .group = "run",
+     .summary = "have a node leave its mesh and end",
+     .examples = {"starling leave", "starling leave --node dev-2"},
+     .notes = "The others see the node as left, not dead, and take over what it runs. As Ctrl-C or "
+              "SIGTERM where the node runs. Started again it is a member as before.",
+     .run = ask_to_leave},
+    {.name = "members",
+     .group = "look",
+     .summary = "who is in the mesh, as a node sees it",
+     .options = {{"watch", "", "go on with every change until interrupted", "", 'w'}, once_option},
+     .examples = {"starling members", "starling members --json | jq -r '.items[].state'",
+                  "starling members --watch --node dev-2"},
+     .run = show_members},
+    {.name = "status",
+     .group = "look",
+     .summary = "how a node is doing",
+     .options = {{"wait", "", "until it is ready, or --timeout has passed"}},
+     .examples = {"starling status", "starling status --node dev-2 --json",
+                  "starling status --wait --timeout 1m"},
+     .notes = "A node is ready once it has joined its mesh and has the mesh's state.",
+     .run = show_status},
+    {.name = "metrics",
+     .group = "look",
+     .summary = "numbers about a node, as Prometheus reads them",
+     .examples = {"starling metrics", "starling metrics | promtool check metrics",
+                  "starling metrics --json | jq '.items[] | select(.name == "
+                  "\"starling_links_up\").value'"},
+     .notes = "Prometheus itself gets them at /metrics of the node's local interface.",
+     .run = show_metrics},
+    {.name = "agents",
+     .group = "look",
+     .summary = "which agents are attached where, with their skills",
+     .examples = {"starling agents", "starling agents --json | jq -r '.items[].agent'"},
+     .notes = "An agent is a program that is attached to a node: a client of the Python package, "
+              "starling run. It is gone from the list when it ends.",
+     .run = show_agents},
+};
+
+}  // namespace
+
+std::span<const Command> member_commands() {
+    return member_table;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,90 @@
+// `starling new`: an agent in Python, with the text that `python -m starling new` writes.
+#include "cli/commands.hpp"
+#include "cli/exec/programs.hpp"
+#include "cli/terminal.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <filesystem>
+#include <optional>
+#include <system_error>
+
+namespace starling::cli {
+
+extern const std::string_view new_agent_text;  // CMakeLists.txt makes it
+
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+
+constexpr std::string_view placeholder = "NAME";
+constexpr const char* own = "agents/bin/python3";
+constexpr const char* has_package =
+    "try:\n from starling import connect\nexcept Exception:\n raise SystemExit(1)";
+
+Result<std::string> text_for(const std::string& path) {
+    const std::string name = fs::path(path).stem();
+    if (first_broken(name) != std::string_view::npos) {
+        return failure(ErrorCode::invalid, "text_not_utf8",
+                       printable(path) + ": the agent is called like its file, in UTF-8",
+                       "another name");
+    }
+    std::string text(new_agent_text);
+    return text.replace(text.find(placeholder), placeholder.size(), json_text(name));
+}
+
+// A Python that has the package: that of PATH, the one beside this program, as in a venv, or the
+// one that the note about a missing package tells to make.
+std::optional<std::string> python_with_package() {
+    std::error_code unknown;
+    const fs::path here = fs::read_symlink("/proc/self/exe", unknown).parent_path();
+    for (const std::string& python :
+         {std::string("python3"), (here / "python3").string(), std::string(own)}) {
+        Programs probe({python, "-c", has_package}, 1);
+        const ProgramEnd end = probe.run("", {}, 5s);
+        if (end.how == ProgramEnd::How::exited && end.number == 0) return python;
+    }
+    return std::nullopt;
+}
+
+Result<Exit> new_agent(const Invocation& call, Terminal& terminal) {
+    const std::string& path = call.words.front();
+    const auto text = text_for(path);
+    if (!text) return tl::unexpected(text.error());
+    const auto written = write_new_text(path, *text);
+    if (!written) return tl::unexpected(written.error());
+    const auto python = python_with_package();
+    terminal.result({{"path", path}, {"python", python ? Value(*python) : Value()}},
+                    [&] { return "wrote " + printable(path); });
+    if (!python) {
+        terminal.note(
+            "missing: the Python package; in a checkout of Starling: "
+            "python3 -m venv agents && agents/bin/pip install ./python");
+    }
+    terminal.note(fmt::format("next: starling dev, in another terminal; then {} {}",
+                              shell_word(python.value_or(own)), shell_word(printable(path))));
+    return Exit::ok;
+}
+
+const std::vector<Command> new_agent_table{
+    {.name = "new",
+     .group = "work",
+     .summary = "write an agent in Python that runs",
+     .usage = "PATH",
+     .examples = {"starling new agent.py"},
+     .notes = "The agent is called like its file. A file that is there stays as it is.",
+     .run = new_agent},
+};
+
+}  // namespace
+
+std::span<const Command> new_agent_commands() {
+    return new_agent_table;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,198 @@
+// The rules of the mesh: apply, show, diff.
+#include "cli/commands/policy.hpp"
+
+#include "cli/client/asking.hpp"
+#include "cli/commands.hpp"
+#include "cli/typed.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/policy.hpp"
+#include "server/http/message.hpp"
+#include <starling/mesh.hpp>
+
+#include <fmt/format.h>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::string_view policy_key = "starling/policy";
+
+const Option file_option{"file", "FILE", "the policy as JSON; - reads standard input", "-", 'f'};
+
+const Option applier_option{"as", "AGENT", "who acts (default this program)"};
+const Option root_key_option{"root-key", "FILE",
+                             "the mesh's root key: it may apply whatever may_apply says"};
+
+// The document of --file.  The output of `policy show --json` is accepted too.
+Result<Value> policy_in(const Invocation& call) {
+    auto policy = written_text(call.text("file")).and_then(json_value);
+    if (!policy || at(*policy, "apiVersion") != Value("starling/v1")) return policy;
+    Value::Map rules = map_of(*policy);
+    rules.erase("apiVersion");
+    return rules;
+}
+
+// A policy that is about to replace the one in the mesh.
+struct PolicyProposal {
+    StandingPolicy present;
+    Value policy;
+    std::string signature{};  // by the root key; empty: none
+};
+
+Result<PolicyProposal> policy_proposal(const Invocation& call, const HttpClient& client) {
+    auto present = standing_policy(client);
+    if (!present) return tl::unexpected(present.error());
+    auto policy = policy_in(call);
+    if (!policy) return tl::unexpected(policy.error());
+    PolicyProposal proposal{std::move(*present), std::move(*policy)};
+    if (!call.has("root-key")) return proposal;
+    auto signature = sign_policy(proposal.policy, proposal.present.version, call.text("root-key"));
+    if (!signature) return tl::unexpected(signature.error());
+    proposal.signature = std::move(*signature);
+    return proposal;
+}
+
+// Prints the warnings as notes, and returns them for the JSON result.
+Value::List warn_about(const Value& policy, Terminal& terminal) {
+    Value::List warnings = policy_warning_items(policy);
+    for (const Value& each : warnings) {
+        terminal.note(fmt::format("warning: {}: {}", printable(text_at(each, "field")),
+                                  printable(text_at(each, "message"))));
+    }
+    return warnings;
+}
+
+std::string applied_text(const Value& applied) {
+    std::string text = fmt::format("policy {}  on {} nodes\n", text_at(applied, "version"),
+                                   number_at(applied, "copies"));
+    const Value::List& removed = list_at(applied, "removed");
+    for (const Value& each : removed) {
+        text += fmt::format("removed {}: {}\n", printable(text_at(each, "field")),
+                            json_text(at(each, "before")));
+    }
+    for (const Value& each : list_at(applied, "changes")) {
+        if (at(each, "before").is_null() || at(each, "after").is_null()) continue;
+        text += "changed " + policy_changes_text({each});
+    }
+    return text;
+}
+
+Result<Value> write_policy(const Invocation& call, const HttpClient& client,
+                           const PolicyProposal& proposal) {
+    Value::Map step{{"action", "set"},
+                    {"key", std::string(policy_key)},
+                    {"value", proposal.policy},
+                    {"if_version", proposal.present.version}};
+    return client.post("/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
+                                               {"agent", call.text("as")},
+                                               {"reason", call.text("reason")},
+                                               {"root_signature", proposal.signature},
+                                               {"timeout_ms", timeout_value(call)}});
+}
+
+Result<Exit> apply(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto proposal = policy_proposal(call, *client);
+    if (!proposal) return tl::unexpected(proposal.error());
+    const Value::List changes = policy_changes(proposal->present.rules, proposal->policy);
+    Value::Map applied{{"version", proposal->present.version}};
+    if (changes.empty()) {
+        terminal.note("the mesh has this policy already");
+    } else {
+        const auto written = write_policy(call, *client, *proposal);
+        if (!written) return tl::unexpected(written.error());
+        applied = map_of(*written);
+    }
+    applied["changes"] = changes;
+    applied["removed"] = policy_removals(changes);
+    applied["warnings"] = warn_about(proposal->policy, terminal);
+    terminal.result(applied, [&] { return changes.empty() ? "" : applied_text(applied); });
+    return Exit::ok;
+}
+
+Result<Exit> show(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto present = standing_policy(*client);
+    if (!present) return tl::unexpected(present.error());
+    warn_about(present->rules, terminal);
+    return print(present->rules, terminal, json_pages);
+}
+
+Result<Exit> diff(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto proposal = policy_proposal(call, *client);
+    if (!proposal) return tl::unexpected(proposal.error());
+    const Value::List changes = policy_changes(proposal->present.rules, proposal->policy);
+    if (!changes.empty()) {
+        const auto checked =
+            client->post("/v1/policy/check", Value::Map{{"policy", proposal->policy},
+                                                        {"agent", call.text("as")},
+                                                        {"root_signature", proposal->signature}});
+        if (!checked && checked.error().name != "route_unknown") {
+            return tl::unexpected(checked.error());
+        }
+        if (!checked) terminal.note("warning: this node is too old to validate a policy");
+    }
+    terminal.result(
+        {{"items", changes},
+         {"removed", policy_removals(changes)},
+         {"warnings", warn_about(proposal->policy, terminal)}},
+        [&] { return changes.empty() ? "no difference" : policy_changes_text(changes); });
+    return Exit::ok;
+}
+
+constexpr std::string_view policy_notes =
+    "The file replaces the whole policy, and the output lists the rules that this removes. A new "
+    "rule that can have no effect is rejected. "
+    "{\"records\": {\"stock/\": {\"strict\": true}}} makes every key under stock/ strict: it has "
+    "one history, on which a majority of the voters agrees. Other keys are shared: each node "
+    "writes them at once, cut off or not. The longest prefix counts, and a prefix changes its kind "
+    "only while it is empty. A prefix may have \"owners\", \"defer\", a \"contract\" (starling "
+    "help contract push) and \"conflicts\": {\"merge\": latest, max, min, union or owner}. A type "
+    "under \"events\" may have \"contract\", \"keep\", \"notify\" and \"max_lag\". "
+    "docs/reference/policy.md "
+    "explains each field.";
+
+const std::vector<Command> policy_table{
+    {.name = "apply",
+     .group = "state",
+     .summary = "give the mesh its rules",
+     .options =
+         {file_option, {"reason", "TEXT", "why, for people"}, applier_option, root_key_option},
+     .examples = {"starling apply -f mesh.json"},
+     .notes = policy_notes,
+     .run = apply},
+    {.name = "policy show",
+     .group = "state",
+     .summary = "the rules of the mesh, as this node has them",
+     .examples = {"starling policy show > mesh.json"},
+     .run = show},
+    {.name = "policy diff",
+     .group = "state",
+     .summary = "what apply would change",
+     .options = {file_option, applier_option, root_key_option},
+     .examples = {"starling policy diff -f mesh.json"},
+     .notes = "The node validates the policy exactly as for apply, including may_apply, and the "
+              "command fails with the same error. Nothing is written.",
+     .run = diff},
+};
+
+}  // namespace
+
+Result<StandingPolicy> standing_policy(const HttpClient& client) {
+    const auto answer = client.get("/v1/state/" + percent_encoded(policy_key));
+    if (!answer && answer.error().name == "key_missing") return StandingPolicy{};
+    if (!answer) return tl::unexpected(answer.error());
+    const auto& items = list_at(*answer, "items");
+    if (items.empty()) return StandingPolicy{};
+    return StandingPolicy{at(items.front(), "value"), text_at(items.front(), "version")};
+}
+
+std::span<const Command> policy_commands() {
+    return policy_table;
+}
+
+}  // namespace starling::cli

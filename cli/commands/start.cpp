@@ -1,0 +1,311 @@
+#include "cli/commands.hpp"
+#include "cli/door.hpp"
+#include "cli/local_nodes.hpp"
+#include "cli/signals.hpp"
+#include "cli/terminal.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/members.hpp"
+#include "server/http/server.hpp"
+#include "server/routes/port.hpp"
+#include "server/routes/routes.hpp"
+#include <starling/mesh.hpp>
+#include <starling/node.hpp>
+
+#include <fmt/format.h>
+#include <sys/resource.h>
+
+#include <array>
+#include <chrono>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <optional>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint64_t history_min = 1024ULL * 1024;
+
+Result<LogLevel> log_level_of(const Invocation& call) {
+    constexpr std::array levels{LogLevel::debug, LogLevel::info, LogLevel::warn, LogLevel::error,
+                                LogLevel::off};
+    for (const LogLevel level : levels) {
+        if (name_of(level) == call.text("log")) return level;
+    }
+    return failure(ErrorCode::invalid, "bad_option",
+                   "--log must be debug, info, warn, error or off", "starling help node");
+}
+
+Result<Options> node_options_of(const Invocation& call) {
+    const auto level = log_level_of(call);
+    if (!level) return tl::unexpected(level.error());
+    Options options;
+    auto directory = call.has("dir") ? call.text("dir") : state_dir("node");
+    if (!directory) return tl::unexpected(directory.error());
+    options.data_dir = std::move(*directory);
+    options.mesh_file = call.text("mesh");
+    options.bind = call.text("bind");
+    options.advertise = call.texts("advertise");
+    options.name = call.text("name");
+    for (const std::string& list : call.texts("join")) {
+        for (const std::string& address : split(list, ',')) options.join.push_back(address);
+    }
+    options.log_level = *level;
+    options.log_file = call.text("log-file");
+    if (call.has("history-size")) {
+        const auto bytes = parse_size(call.text("history-size"));
+        if (!bytes || *bytes < history_min) {
+            return failure(ErrorCode::invalid, "bad_option",
+                           "--history-size " + printable(call.text("history-size")) +
+                               ": not a size of at least 1M, such as 256M or 2G",
+                           "starling help node");
+        }
+        options.history_bytes = *bytes;
+    }
+    for (const auto& [option, age] : {std::pair{"history-age", &options.history_age},
+                                      std::pair{"events-age", &options.events_age}}) {
+        if (!call.has(option)) continue;
+        const auto given = parse_duration(call.text(option));
+        if (!given) {
+            return failure(ErrorCode::invalid, "bad_option",
+                           fmt::format("--{} {}: not a time such as 36h or 720h", option,
+                                       printable(call.text(option))),
+                           "starling help node");
+        }
+        *age = *given;
+    }
+    return options;
+}
+
+// What the program says when its node closed by itself.
+std::string last_words(const Error& why, const std::string& directory) {
+    if (why.name == "node_stalled") {
+        return fmt::format("starling: {}; this is a bug, the process ends\n", why.message);
+    }
+    if (why.name == "node_superseded") {
+        return fmt::format(
+            "starling: error {}: {}; this one ends. Give each node a data directory of its own.\n",
+            why.name, why.message);
+    }
+    const auto identity = read_identity(directory);
+    const std::string hint = why.hint.empty() ? "" : fmt::format("starling: {}\n", why.hint);
+    return fmt::format(
+        "starling: node {}: {}; the node ends, since it must not promise what it cannot keep\n{}",
+        identity ? identity->id.substr(0, 8) : "", why.message, hint);
+}
+
+// Whoever watches the program starts it again.
+[[noreturn]] void end_program(const Error& why, const std::string& directory) {
+    std::fputs(last_words(why, directory).c_str(), stderr);
+    if (why.name == "node_stalled") std::abort();
+    std::_Exit(static_cast<int>(Exit::failed));
+}
+
+// As many open files as the system lets it have.
+void raise_descriptor_limit() {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= limit.rlim_max) return;
+    limit.rlim_cur = limit.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+// Where the local interface listens: --http, or a socket named after the node.
+Result<std::string> socket_path_of(const Invocation& call, const Node& node) {
+    const std::string given = call.text("http");
+    if (given.starts_with("unix:")) return given.substr(5);
+    if (!given.empty() && given.find(':') != std::string::npos) {
+        return failure(ErrorCode::invalid, "address_unsupported",
+                       "--http " + printable(given) + ": the local interface is a Unix socket",
+                       "--http unix:PATH");
+    }
+    if (!given.empty()) return given;
+    const auto directory = runtime_dir();
+    if (!directory) return directory;
+    return fmt::format("{}/node-{}.sock", *directory, node.id().substr(0, 8));
+}
+
+// Where programs reach it.
+struct Doors {
+    std::string socket;
+    Value url;  // of the port, if there is one
+};
+
+// What a starting node says about itself, once.
+void introduce(const Invocation& call, Node& node, const Status& status, const Doors& doors,
+               Terminal& terminal) {
+    Value::Map document = document_of(status);
+    document["socket"] = doors.socket;
+    document["url"] = doors.url;
+    const auto file = node.mesh_file().wait(call.timeout);
+    const auto mesh = file ? read_mesh(*file) : Result<MeshSummary>(MeshSummary{});
+    const bool alone = mesh && mesh->members.size() < 2;
+    terminal.result(std::move(document), [&] {
+        const std::string id = status.id.substr(0, 8);
+        const std::string name = printable(status.name);
+        return fmt::format(
+            "node {} of mesh {}{}\nlistening on {}, for programs at unix:{}\n"
+            "next: starling members --node {}\n",
+            name.empty() ? id : fmt::format("{} ({})", name, id), status.mesh.substr(0, 8),
+            alone ? ", a mesh of one: starling invite lets others in" : "", status.bound,
+            doors.socket, name.empty() ? id : shell_word(name));
+    });
+}
+
+// The port of --tcp, for the document of a start; null without one.
+Result<Value> open_port(const Invocation& call, HttpServer& server, const std::string& directory,
+                        std::string& token, Terminal& terminal) {
+    if (!call.has("tcp")) return Value();
+    auto made = port_token(directory);
+    if (!made) return tl::unexpected(made.error());
+    token = std::move(*made);
+    auto address = server.also_listen(call.text("tcp"));
+    if (!address) return tl::unexpected(address.error());
+    terminal.note(fmt::format("programs with the token in {}/http.token reach it at http://{}",
+                              printable(directory), *address));
+    return Value("http://" + *address);
+}
+
+// When the program stops serving: after a SIGTERM once the work in hand is done, or its time is
+// over; after anything else at once.
+class Stop {
+public:
+    Stop(Node& node, std::chrono::milliseconds drain_within, Terminal& terminal)
+        : node_(node), drain_within_(drain_within), terminal_(terminal) {}
+
+    void on_signal(int number) {
+        if (number != SIGTERM || drain_within_ == 0ms || until_) return now();
+        until_ = Clock::now() + drain_within_;
+        node_.drain().then([this](const Result<Unit>&) { now(); });
+    }
+
+    void now() { is_now_ = true; }
+
+    // Says what it waits for, once.
+    void tell() {
+        if (!until_ || is_now_ || std::exchange(is_told_, true)) return;
+        terminal_.note("finishing the work in hand; Ctrl-C ends the node at once");
+    }
+
+    [[nodiscard]] bool is_due() const { return is_now_ || (until_ && Clock::now() >= *until_); }
+
+private:
+    using Clock = std::chrono::steady_clock;
+
+    Node& node_;
+    std::chrono::milliseconds drain_within_;
+    Terminal& terminal_;
+    std::optional<Clock::time_point> until_;
+    bool is_now_ = false;
+    bool is_told_ = false;
+};
+
+Result<std::chrono::milliseconds> drain_time_of(const Invocation& call) {
+    const auto given = parse_duration(call.text("drain"));
+    if (given) return *given;
+    return failure(
+        ErrorCode::invalid, "bad_option",
+        fmt::format("--drain {}: not a time such as 30s or 5m", printable(call.text("drain"))),
+        "starling help node");
+}
+
+Result<Exit> serve(const Invocation& call, Node& node, const std::string& directory,
+                   const Signals& signals, Terminal& terminal) {
+    const auto path = socket_path_of(call, node);
+    if (!path) return tl::unexpected(path.error());
+    const auto drain_within = drain_time_of(call);
+    if (!drain_within) return tl::unexpected(drain_within.error());
+    Stop stop(node, *drain_within, terminal);
+    const Served served{&node, [&] { stop.now(); }, call.has("trials")};
+    std::string token;
+    auto server =
+        HttpServer::listen(*path, [&](const HttpRequest& request, const Exchange& exchange) {
+            const auto refused =
+                request.is_from_port ? refusal_on_port(request, token) : std::nullopt;
+            if (refused) return exchange.fail(*refused);
+            dispatch(routes(), served, request, exchange);
+        });
+    if (!server) return tl::unexpected(server.error());
+    const auto port = open_port(call, *server, directory, token, terminal);
+    if (!port) return tl::unexpected(port.error());
+    server->watch(node.event_fd(), [&] { node.poll(0ms); });
+    server->watch(signals.fd(), [&] {
+        while (const auto number = signals.take()) stop.on_signal(*number);
+    });
+    const auto status = node.status().wait(call.timeout);
+    if (!status) return tl::unexpected(status.error());
+    Door door(*server, {status->name, status->id, *path}, terminal);
+    introduce(call, node, *status, {*path, *port}, terminal);
+    while (!stop.is_due()) {
+        server->turn(100ms);
+        stop.tell();
+        door.look();
+    }
+    terminal.note("leaving the mesh");
+    const auto closed = node.close();
+    if (!closed) terminal.note(closed.error().message);
+    return Exit::ok;
+}
+
+Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
+    auto options = node_options_of(call);
+    if (!options) return tl::unexpected(options.error());
+    const auto signals = Signals::block({SIGINT, SIGTERM});  // before the node's threads
+    if (!signals) return tl::unexpected(signals.error());
+    const std::string directory = options->data_dir;
+    options->on_closed = [directory](const Error& why) { end_program(why, directory); };
+    if (options->log_file.empty()) {
+        options->log = [](const LogRecord& record) {
+            std::fprintf(stderr, "%s\n", record.line().c_str());
+        };
+    }
+    raise_descriptor_limit();
+    auto node = Node::open(std::move(*options));
+    if (!node) return tl::unexpected(node.error());
+    return serve(call, *node, directory, *signals, terminal);
+}
+
+const std::vector<Command> node_table{
+    {.name = "node",
+     .group = "run",
+     .summary = "run one node until it is interrupted",
+     .options =
+         {{"config", "FILE", "options of this command as lines KEY = VALUE; flags win"},
+          {"mesh", "FILE", "mesh file; without one the node makes its own mesh of one"},
+          {"dir", "DIR", "keys and journal of the node (default STATE/starling/node)"},
+          {"bind", "HOST:PORT", "where to listen for other nodes (default as in the mesh file)"},
+          {"advertise", "HOST:PORT", "where others dial this node (default as bound)", "", 0, true},
+          {"join", "HOST:PORT,..", "members that moved since the mesh file was written", "", 0,
+           true},
+          {"name", "NAME", "for people"},
+          {"http", "unix:PATH",
+           "where programs reach the node (default RUNTIME/starling/node-ID.sock)"},
+          {"tcp", "HOST:PORT",
+           "a port of this machine, too, for programs with the token in DIR/http.token"},
+          {"trials", "", "lets programs cut and slow its links: starling dev cut"},
+          {"history-size", "SIZE",
+           "changes of the state that it keeps, for history and for nodes that were away", "256M"},
+          {"history-age", "TIME", "keeps them for so long at most (default: no limit)"},
+          {"events-age", "TIME", "keeps events for so long (default: 24h)"},
+          {"drain", "TIME", "how long SIGTERM waits for the work in hand; 0s: not at all", "8s"},
+          {"log", "LEVEL", "debug, info, warn, error or off", "info"},
+          {"log-file", "FILE", "where the log goes (default standard error)"}},
+     .examples = {"starling node --mesh mesh.json",
+                  "starling node --mesh mesh.json --dir /var/lib/starling --bind 0.0.0.0:7847"},
+     .notes =
+         "Ctrl-C or SIGHUP leaves the mesh and ends the node within 2 s. SIGTERM first lets the "
+         "tasks and events that run at this node finish; it takes no new ones meanwhile. A file "
+         "of --config has lines such as bind = 0.0.0.0:7847; # begins a comment.",
+     .run = run_node},
+};
+
+}  // namespace
+
+std::span<const Command> node_commands() {
+    return node_table;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,333 @@
+#include "cli/client/asking.hpp"
+#include "cli/client/follow.hpp"
+#include "cli/client/node_names.hpp"
+#include "cli/client/values.hpp"
+#include "cli/commands.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::uint64_t changes_page_max = 32;
+
+const std::vector<Option> write_options{
+    {"reason", "TEXT", "why, for people"},
+    {"as", "AGENT", "who acts (default this program)"},
+    {"trace", "ID", "W3C trace id"},
+    {"copies", "K",
+     "answer once K nodes have it on disk; with 1 it is lost if this node's disk dies before the "
+     "others heard of it",
+     "1"},
+    {"id", "ID", "names the write: repeating it within an hour has no second effect"},
+};
+
+const Option if_version_option{"if-version", "N",
+                               "only if a strict key still has this version, as get prints it"};
+
+std::vector<Option> write_options_and(std::initializer_list<Option> more) {
+    std::vector<Option> all = write_options;
+    all.insert(all.end(), more);
+    return all;
+}
+
+Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto copies = call.number("copies", 1, 65'535);
+    if (!copies) return tl::unexpected(copies.error());
+    step["key"] = call.words[0];
+    const Value body = Value::Map{{"steps", Value::List{std::move(step)}},
+                                  {"agent", call.text("as")},
+                                  {"reason", call.text("reason")},
+                                  {"trace", call.text("trace")},
+                                  {"id", call.text("id")},
+                                  {"copies", static_cast<std::int64_t>(*copies)},
+                                  {"timeout_ms", timeout_value(call)}};
+    const auto answer = client->post("/v1/state", body);
+    return print(answer, terminal, [&](const Value& written) {
+        // Only a strict key has numbers for versions.
+        const std::string version = text_at(written, "version");
+        if (version.find_first_not_of("0123456789") == std::string::npos) {
+            return fmt::format("{}  agreed, version {}", printable(call.words[0]), version);
+        }
+        const auto count = number_at(written, "copies");
+        return fmt::format("{}  durable on {} node{}", printable(call.words[0]), count,
+                           count == 1 ? "" : "s");
+    });
+}
+
+Result<Exit> set(const Invocation& call, Terminal& terminal) {
+    if (call.text("type") != "lww" && call.text("type") != "mv") {
+        return failure(ErrorCode::invalid, "bad_option", "--type: must be lww or mv",
+                       "starling help set");
+    }
+    auto value = value_of_word(call, call.words[1]);
+    if (!value) return tl::unexpected(value.error());
+    Value::Map step{{"action", "set"}, {"value", std::move(*value)}, {"type", call.text("type")}};
+    if (call.has("if-version")) step["if_version"] = call.text("if-version");
+    return write(call, terminal, std::move(step));
+}
+
+Result<Exit> update(const Invocation& call, Terminal& terminal) {
+    auto patch = value_of_word(call, call.words[1]);
+    if (!patch) return tl::unexpected(patch.error());
+    Value::Map step{{"action", "patch"}, {"value", std::move(*patch)}};
+    if (call.has("if")) step["if"] = call.text("if");
+    if (call.has("if-version")) step["if_version"] = call.text("if-version");
+    return write(call, terminal, std::move(step));
+}
+
+Result<Exit> del(const Invocation& call, Terminal& terminal) {
+    const bool has_prefix = !call.text("prefix").empty();
+    if (has_prefix == !call.words.empty()) {
+        return failure(ErrorCode::invalid, "missing_argument", "give a KEY, or --prefix P",
+                       "starling help del");
+    }
+    if (has_prefix) return remove_all(call, terminal);
+    return write(call, terminal, {{"action", "del"}});
+}
+
+Result<Exit> add(const Invocation& call, Terminal& terminal) {
+    const std::string& word = call.words[1];
+    std::int64_t amount = 0;
+    const char* last = word.data() + word.size();
+    const auto [end, error] = std::from_chars(word.data(), last, amount);
+    if (error != std::errc{} || end != last) {
+        return failure(ErrorCode::invalid, "invalid", printable(word) + " is no whole number",
+                       "starling help add");
+    }
+    return write(call, terminal, {{"action", "add"}, {"amount", amount}});
+}
+
+Result<Exit> change_set(const Invocation& call, Terminal& terminal, const char* action) {
+    auto element = value_of_word(call, call.words[1]);
+    if (!element) return tl::unexpected(element.error());
+    return write(call, terminal, {{"action", action}, {"value", std::move(*element)}});
+}
+
+Result<Exit> insert(const Invocation& call, Terminal& terminal) {
+    return change_set(call, terminal, "insert");
+}
+
+Result<Exit> remove(const Invocation& call, Terminal& terminal) {
+    return change_set(call, terminal, "remove");
+}
+
+// Of several keys all entries, or the error of the first that is missing.
+Result<Value> entries_of(const Invocation& call, const HttpClient& client) {
+    Value::Map whole;
+    Value::List items;
+    const std::string query = call.has("latest")
+                                  ? query_of({{"latest", "true"},
+                                              {"type", call.text("type")},
+                                              {"timeout_ms", timeout_value(call).json()}})
+                                  : query_of({{"type", call.text("type")}});
+    for (const std::string& key : call.words) {
+        auto answer = client.get("/v1/state/" + percent_encoded(key) + query);
+        if (!answer) return answer;
+        whole = map_of(*answer);
+        const auto& entries = list_at(*answer, "items");
+        items.insert(items.end(), entries.begin(), entries.end());
+    }
+    whole["items"] = std::move(items);
+    return whole;
+}
+
+Result<Exit> get(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto answer = entries_of(call, *client);
+    if (!answer) return tl::unexpected(answer.error());
+    if (terminal.format() != Format::text) return print(answer, terminal, {});
+    const auto printed = print_entries(*answer, value_form(call), terminal);
+    if (!printed) return tl::unexpected(printed.error());
+    if (call.has("raw")) return Exit::ok;  // on a screen a note would stand in the value's line
+    NodeNames names(*client);
+    for (const Value& entry : list_at(*answer, "items")) {
+        const std::string key = printable(text_at(entry, "key"));
+        terminal.note((call.words.size() > 1 ? key + "  " : "") + provenance_text(names.in(entry)));
+    }
+    return Exit::ok;
+}
+
+Result<Exit> ls(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto most = call.has("limit") ? call.number("limit", 1, INT64_MAX) : UINT64_MAX;
+    if (!most) return tl::unexpected(most.error());
+    const auto found = entries_under(*client, call.words.empty() ? "" : call.words[0], *most);
+    if (!found) return tl::unexpected(found.error());
+    const Value document = Value::Map{{"items", found->items}, {"more", found->more}};
+    auto exit = print_named(*client, document, terminal, entries_text);
+    if (found->more) terminal.note("there are more keys behind these");
+    return exit;
+}
+
+// Pages until there are enough changes, or no more.
+Result<Exit> history(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto most = call.number("max", 1, INT64_MAX);
+    if (!most) return tl::unexpected(most.error());
+    const std::string target = "/v1/history/" + percent_encoded(call.words[0]);
+    Value::Map whole{{"since_at", Value()}};
+    Value::List items;
+    std::string after;
+    do {
+        const auto wanted = std::min<std::uint64_t>(*most - items.size(), changes_page_max);
+        const auto page =
+            client->get(target + query_of({{"after", after}, {"max", std::to_string(wanted)}}));
+        if (!page) return tl::unexpected(page.error());
+        const auto& changes = list_at(*page, "items");
+        items.insert(items.end(), changes.begin(), changes.end());
+        after = text_at(*page, "last");
+        if (whole["since_at"].is_null()) whole["since_at"] = at(*page, "since_at");
+        whole["more"] = flag_at(*page, "more");
+    } while (flag_at(Value(whole), "more") && items.size() < *most);
+    std::ranges::reverse(items);
+    whole["items"] = std::move(items);
+    const Value document = std::move(whole);
+    auto exit = print_named(*client, document, terminal, history_text);
+    const bool only_items = terminal.format() == Format::jsonl || terminal.format() == Format::name;
+    if (only_items && flag_at(document, "more")) {
+        terminal.note("older changes are not shown: raise --max");
+    }
+    return exit;
+}
+
+Result<Exit> watch(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const std::string prefix = call.words.empty() ? "" : call.words[0];
+    return follow_state(call, *client, prefix, terminal);
+}
+
+const std::vector<Command> state_table{
+    {.name = "get",
+     .group = "state",
+     .summary = "the value of a key, as this node holds it",
+     .usage = "KEY [KEY...]",
+     .words_max = 1024,
+     .options =
+         options_and({{"type", "TYPE", "lww, mv, counter or set (default all under this name)"},
+                      {"latest", "", "of a strict key: ask a majority"}},
+                     shown_value_options),
+     .examples = {"starling get stock/sku-42", "starling get price --node dev-2 --json",
+                  "starling get price/sku-1 price/sku-2", "starling get logo --raw > logo.png"},
+     .notes = "The value goes to standard output, who wrote it to standard error. A text goes out "
+              "as it is and a newline behind it; of several values each takes a line. Of several "
+              "keys all "
+              "are there, or nothing is printed.",
+     .run = get},
+    {.name = "set",
+     .aliases = {"put"},
+     .group = "state",
+     .summary = "give a key a value",
+     .usage = "KEY VALUE",
+     .options = options_and(write_options_and({
+         {"type", "TYPE", "lww: the last writer wins; mv: concurrent values stay side by side",
+          "lww"},
+         if_version_option,
+     })),
+     .examples = {"starling set stock/sku-42 6 --reason 'recount' --as picker-1",
+                  "starling set page - < page.json", "starling set logo - --bytes < logo.png"},
+     .notes = value_notes,
+     .run = set},
+    {.name = "update",
+     .group = "state",
+     .summary = "change fields of a value",
+     .usage = "KEY PATCH",
+     .options = options_and(write_options_and({
+         {"if", "CONDITION", "only if this holds of the value, else exit code 5"},
+         if_version_option,
+     })),
+     .examples = {"starling update plan/sku-42 '{\"price\":\"keep\"}' --if .reorder",
+                  "starling update stock/sku-42 '{\"left\":5}' --if '.left == 6 and .open'"},
+     .notes =
+         "PATCH is a JSON merge patch: fields that it does not name stay, null removes one. A "
+         "condition is .path, or .path with ==, !=, <, <=, > or >= and a JSON value; several are "
+         "joined by and. .path alone asks for anything but null and false.",
+     .run = update},
+    {.name = "del",
+     .aliases = {"delete", "rm"},
+     .group = "state",
+     .summary = "remove a key, or all under a prefix",
+     .usage = "[KEY]",
+     .options = write_options_and({
+         {"prefix", "P", "every key that begins with P, in place of KEY"},
+         {"yes", "", "remove them without a question", "", 'y'},
+     }),
+     .examples = {"starling del stock/sku-42 --reason 'sold out'",
+                  "starling del --prefix test/ --yes"},
+     .notes = "With --prefix, keys that are written meanwhile may stay, and counters do.",
+     .run = del},
+    {.name = "add",
+     .group = "state",
+     .summary = "add to a counter",
+     .usage = "KEY NUMBER",
+     .options = write_options,
+     .examples = {"starling add sold/sku-42 1", "starling add sold/sku-42 -1"},
+     .run = add},
+    {.name = "insert",
+     .group = "state",
+     .summary = "put an element into a set",
+     .usage = "KEY ELEMENT",
+     .options = options_and(write_options),
+     .examples = {"starling insert tags/sku-42 fragile"},
+     .notes = value_notes,
+     .run = insert},
+    {.name = "remove",
+     .group = "state",
+     .summary = "take an element out of a set",
+     .usage = "KEY ELEMENT",
+     .options = options_and(write_options),
+     .examples = {"starling remove tags/sku-42 fragile"},
+     .notes =
+         "A concurrent insert of the same element wins. ELEMENT is read as by starling insert.",
+     .run = remove},
+    {.name = "ls",
+     .aliases = {"list", "keys"},
+     .group = "state",
+     .summary = "keys and values that begin with a prefix",
+     .usage = "[PREFIX]",
+     .options = {{"limit", "N", "the first so many (default all)"}},
+     .examples = {"starling ls stock/", "starling ls -o name", "starling ls stock/ --limit 20"},
+     .run = ls},
+    {.name = "history",
+     .aliases = {"log"},
+     .group = "state",
+     .summary = "who changed a key, when and why, the oldest change first",
+     .usage = "KEY",
+     .options = {{"max", "N", "the newest so many changes", "100"}},
+     .examples = {"starling history stock/sku-42",
+                  "starling history stock/sku-42 --json | jq -r '.items[].reason'"},
+     .notes =
+         "It comes from the log of the node that is asked, and the first line says how far that "
+         "goes back.",
+     .run = history},
+    {.name = "watch",
+     .group = "state",
+     .summary = "values under a prefix, then every change",
+     .usage = "[PREFIX]",
+     .options = {once_option},
+     .examples = {"starling watch stock/", "starling watch --json | jq -c .entry.value"},
+     .notes = "Goes on until it is interrupted. When its node restarts it waits for it, and shows "
+              "what changed meanwhile.",
+     .run = watch},
+};
+
+}  // namespace
+
+std::span<const Command> state_commands() {
+    return state_table;
+}
+
+}  // namespace starling::cli

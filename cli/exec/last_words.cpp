@@ -1,0 +1,62 @@
+#include "cli/exec/last_words.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <climits>
+#include <utility>
+
+namespace starling::cli {
+
+LastWords::LastWords(Descriptor from) : from_(std::move(from)) {
+    ::fcntl(from_.get(), F_SETFL, ::fcntl(from_.get(), F_GETFL) | O_NONBLOCK);
+}
+
+pollfd LastWords::awaited() const {
+    if (!pending_.empty()) return {STDERR_FILENO, POLLOUT, 0};
+    return {from_.is_open() ? from_.get() : -1, POLLIN, 0};
+}
+
+// A pipe that can be written takes PIPE_BUF bytes at once, so that this never blocks.
+void LastWords::go_on() {
+    if (!pending_.empty()) {
+        const auto count = ::write(STDERR_FILENO, pending_.data(), pending_.size());
+        if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
+        pending_.erase(0, count < 0 ? pending_.size() : static_cast<std::size_t>(count));
+        return;
+    }
+    if (!from_.is_open()) return;
+    std::array<char, PIPE_BUF> buffer{};
+    const auto count = ::read(from_.get(), buffer.data(), buffer.size());
+    if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    if (count <= 0) {
+        from_ = Descriptor();
+        return;
+    }
+    pending_.assign(buffer.data(), static_cast<std::size_t>(count));
+    keep(pending_);
+}
+
+void LastWords::finish() {
+    constexpr int patience_ms = 100;
+    while (true) {
+        pollfd polled = awaited();
+        const bool writes = !pending_.empty();
+        if (polled.fd < 0 || ::poll(&polled, 1, writes ? patience_ms : 0) <= 0) return;
+        go_on();
+    }
+}
+
+void LastWords::keep(std::string_view text) {
+    for (const char each : text) {
+        if (each == '\n' || each == '\r') {
+            if (!next_.empty()) last_ = std::exchange(next_, {});
+        } else if (next_.size() < line_max) {
+            next_ += each;
+        }
+    }
+}
+
+}  // namespace starling::cli

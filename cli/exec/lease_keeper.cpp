@@ -1,0 +1,172 @@
+#include "cli/exec/lease_keeper.hpp"
+
+#include "cli/client/asking.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/http/message.hpp"
+#include "server/http/server.hpp"
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::milliseconds;
+
+constexpr milliseconds dial_again_after = 100ms;
+
+milliseconds boot_clock_ms() {
+    timespec now{};
+    ::clock_gettime(CLOCK_BOOTTIME, &now);
+    return std::chrono::ceil<milliseconds>(std::chrono::seconds(now.tv_sec) +
+                                           std::chrono::nanoseconds(now.tv_nsec));
+}
+
+void ring(const Descriptor& bell) {
+    const std::uint64_t one = 1;
+    if (::write(bell.get(), &one, sizeof one) < 0) return;  // full: it rings already
+}
+
+Error refused(const std::string& name, const Value& lease) {
+    const std::string shown = shell_word(printable(name));
+    return {ErrorCode::conflict, "not_applied",
+            fmt::format("lease {}: {} holds it, fence {}", shown, holder_text(lease),
+                        number_at(lease, "fence")),
+            "wait for it: --wait 1m; who holds it: starling lease show " + shown, Changed::no};
+}
+
+Error lost(const std::string& name) {
+    return {ErrorCode::failed, "lease_lost",
+            fmt::format("lease {} was lost while the program ran", shell_word(printable(name))),
+            "see starling status; what checks the fence is safe", Changed::unknown};
+}
+
+}  // namespace
+
+std::string new_session() {
+    std::array<unsigned char, 16> random{};
+    static_cast<void>(::getrandom(random.data(), random.size(), 0));
+    std::string text;
+    for (const unsigned char each : random) text += fmt::format("{:02x}", each);
+    return text;
+}
+
+LeaseKeeper::LeaseKeeper(HttpClient client, LeaseWish wish)
+    : client_(std::move(client)),
+      wish_(std::move(wish)),
+      news_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      thread_([this] { keep(); }) {}
+
+LeaseKeeper::~LeaseKeeper() {
+    ring(stop_);
+    thread_.join();
+    if (fence_ == 0) return;
+    // The node does so too once it misses the stream; who comes next should find the lease free.
+    const Value fence = static_cast<std::int64_t>(fence_);
+    static_cast<void>(client_.post("/v1/leases/" + percent_encoded(wish_.name) + "/release",
+                                   Value::Map{{"fence", fence}}));
+}
+
+void LeaseKeeper::take_news() const {
+    std::uint64_t count = 0;
+    if (::read(news_.get(), &count, sizeof count) < 0) return;  // none
+}
+
+std::uint64_t LeaseKeeper::fence() const {
+    const std::scoped_lock locked(lock_);
+    return fence_;
+}
+
+bool LeaseKeeper::held() const {
+    const std::scoped_lock locked(lock_);
+    return fence_ != 0 && !over_ && boot_clock_ms() < until_;  // I1
+}
+
+milliseconds LeaseKeeper::remaining() const {
+    const std::scoped_lock locked(lock_);
+    return std::max(until_ - boot_clock_ms(), 0ms);
+}
+
+std::optional<Error> LeaseKeeper::over() const {
+    const std::scoped_lock locked(lock_);
+    return over_;
+}
+
+void LeaseKeeper::end(Error error) {
+    over_ = std::move(error);
+    ring(news_);
+}
+
+std::string LeaseKeeper::target() const {
+    const std::scoped_lock locked(lock_);
+    const auto waited = std::chrono::duration_cast<milliseconds>(Clock::now() - began_);
+    const milliseconds wait = std::max(wish_.wait - waited, 0ms);
+    return "/v1/holds/" + percent_encoded(wish_.name) +
+           query_of({{"session", session_},
+                     {"holder", wish_.holder},
+                     {"term_ms", wish_.term_ms},
+                     {"wait_ms", std::to_string(wait.count())},
+                     {"timeout_ms", std::to_string(wish_.timeout.count())},
+                     {"fence", fence_ == 0 ? "" : std::to_string(fence_)}});  // I2
+}
+
+void LeaseKeeper::keep() {
+    while (true) {
+        const auto ended = client_.stream(
+            target(),
+            [this](std::string_view event, const Value& document) { return take(event, document); },
+            stop_.get());
+        if (ended || !goes_on(ended.error()) || stopped_within(dial_again_after)) return;
+    }
+}
+
+bool LeaseKeeper::stopped_within(milliseconds time) const {
+    pollfd polled{stop_.get(), POLLIN, 0};
+    return ::poll(&polled, 1, static_cast<int>(time.count())) > 0;
+}
+
+bool LeaseKeeper::take(std::string_view event, const Value& document) {
+    const std::scoped_lock locked(lock_);
+    if (event == "held") {
+        fence_ = static_cast<std::uint64_t>(number_at(document, "fence"));
+        until_ = milliseconds(number_at(document, "until_boot_ms"));
+        ring(news_);
+        return true;
+    }
+    if (event == "over") {
+        end(fence_ == 0 ? refused(wish_.name, document) : lost(wish_.name));
+    } else if (event == "error") {
+        end(error_of_problem(json_text(document)));
+    }
+    return event != "over" && event != "error";
+}
+
+// The stream ended.  A node that restarts comes back: until the lease is lost, or as long as
+// whoever waits for it is patient.
+bool LeaseKeeper::goes_on(const Error& ended) {
+    const std::scoped_lock locked(lock_);
+    if (over_) return false;
+    const bool may_come_back = ended.name == "connection_lost" || ended.name == "node_unreachable";
+    const bool in_time =
+        fence_ == 0 ? Clock::now() < began_ + wish_.wait : boot_clock_ms() < until_;
+    if (may_come_back && in_time) return true;
+    if (fence_ != 0)
+        end(lost(wish_.name));
+    else
+        end(ended);
+    return false;
+}
+
+}  // namespace starling::cli

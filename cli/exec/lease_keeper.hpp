@@ -1,0 +1,82 @@
+// Holds a lease at a node while this process runs: a stream in a thread of its own, opened again
+// when the node comes back from a restart.
+//
+//   waiting ──granted──> held ──renewed──> held ──lost──> over
+//      └── refused, or no node ──────────────────────────> over
+//
+// Invariants:
+//   I1  held() is true only while the node that granted the lease may count on it, by the clock of
+//       this machine: also when the node is gone, and when this process stood still.
+//   I2  A fence is given out once: a node that comes back goes on with it, or the lease is over.
+//
+// Thread safe.
+#pragma once
+
+#include "server/common/descriptor.hpp"
+#include "server/http/client.hpp"
+#include <starling/error.hpp>
+#include <starling/value.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+namespace starling::cli {
+
+// 32 hexadecimal digits that nobody else has.
+[[nodiscard]] std::string new_session();
+
+struct LeaseWish {
+    std::string name;
+    std::string holder;
+    std::string term_ms;
+    std::chrono::milliseconds wait{};  // for it to come free
+    std::chrono::milliseconds timeout{};
+};
+
+class LeaseKeeper {
+public:
+    LeaseKeeper(HttpClient client, LeaseWish wish);
+    LeaseKeeper(const LeaseKeeper&) = delete;
+    LeaseKeeper& operator=(const LeaseKeeper&) = delete;
+    ~LeaseKeeper();  // releases the lease, if the node answers in time
+
+    // Readable when something changed since the last look at it.
+    [[nodiscard]] int fd() const { return news_.get(); }
+
+    void take_news() const;
+
+    [[nodiscard]] std::uint64_t fence() const;  // 0: not granted yet
+    [[nodiscard]] bool held() const;
+    [[nodiscard]] std::chrono::milliseconds remaining() const;
+
+    // Why it is over: refused, or lost.
+    [[nodiscard]] std::optional<Error> over() const;
+
+private:
+    using Clock = std::chrono::steady_clock;
+
+    void keep();
+    [[nodiscard]] std::string target() const;
+    [[nodiscard]] bool take(std::string_view event, const Value& document);
+    [[nodiscard]] bool goes_on(const Error& ended);
+    void end(Error error);  // the lock is held
+    [[nodiscard]] bool stopped_within(std::chrono::milliseconds time) const;
+
+    const HttpClient client_;
+    const LeaseWish wish_;
+    const std::string session_ = new_session();
+    const Clock::time_point began_ = Clock::now();
+    Descriptor news_;
+    Descriptor stop_;
+    mutable std::mutex lock_;
+    std::uint64_t fence_ = 0;
+    std::chrono::milliseconds until_{};  // by CLOCK_BOOTTIME
+    std::optional<Error> over_;
+    std::thread thread_;
+};
+
+}  // namespace starling::cli

@@ -1,0 +1,54 @@
+#include "node/client/questions.hpp"
+
+#include "base/limits.hpp"
+
+#include <algorithm>
+
+namespace starling::detail {
+namespace {
+
+std::optional<Error> fault_in(const ServeOptions& options) {
+    const auto bad = [](const std::string& skill) {
+        return skill.empty() || skill.size() > limits::name_bytes;
+    };
+    const bool skills = !options.skills.empty() && options.skills.size() <= limits::skills_per_node;
+    if (!skills || std::ranges::any_of(options.skills, bad)) {
+        return Error{ErrorCode::invalid, "worker_refused",
+                     "a worker serves 1 to 64 skills of 1 to 256 bytes", "", Changed::no};
+    }
+    if (options.slots >= 1 && options.slots <= limits::list_entries) return std::nullopt;
+    return Error{ErrorCode::invalid, "worker_refused", "a worker has 1 to 256 slots", "",
+                 Changed::no};
+}
+
+}  // namespace
+
+std::optional<Error> too_many(std::size_t items, bool are_steps) {
+    if (items <= limits::page_items) return std::nullopt;
+    const std::string count = std::to_string(items);
+    if (!are_steps) {
+        return Error{ErrorCode::invalid, "invalid", "a list has " + count + " entries",
+                     "give fewer: no call takes more than 1000", Changed::no};
+    }
+    return Error{ErrorCode::invalid, "too_many_operations", "a write has " + count + " steps",
+                 "split it: 256 are atomic together", Changed::no};
+}
+
+std::optional<Error> too_large(std::size_t bytes) {
+    if (bytes <= limits::codec_bytes) return std::nullopt;
+    return Error{ErrorCode::invalid, "batch_too_large",
+                 "a call has " + std::to_string(bytes) + " bytes",
+                 "split it: 128 KiB are written together", Changed::no};
+}
+
+Error node_closed() {
+    return Error{ErrorCode::failed, "node_closed", "the node is closed", "open it again",
+                 Changed::unknown};
+}
+
+Result<node::TaskServeAsk> serve_request(const ServeOptions& options) {
+    if (auto error = fault_in(options)) return tl::unexpected<Error>(std::move(*error));
+    return node::TaskServeAsk{options};
+}
+
+}  // namespace starling::detail

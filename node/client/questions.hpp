@@ -1,0 +1,132 @@
+// Questions of a program to a node, and how answers are read: one way for every call, used by Node
+// and, in a simulated mesh as on a real one, by agents (node/client/agent_place.hpp).
+//
+//   ask (node/calls/) ──question_of──> Question{request bytes, how to read the answer} | error
+//
+// Invariants:
+//   I1  What is too long to be read is an error here, and nothing is asked.
+//   I2  One place reads each answer: who asks makes no difference.
+//
+// Pure functions and values, thread safe.
+#pragma once
+
+#include "base/bytes.hpp"
+#include "base/codec.hpp"
+#include "base/moment.hpp"
+#include "node/calls/agreement.hpp"
+#include "node/calls/members.hpp"
+#include "node/calls/state.hpp"
+#include "node/calls/work.hpp"
+#include "node/kit/public_values.hpp"
+
+#include <functional>
+#include <optional>
+#include <utility>
+
+namespace starling::detail {
+
+using node::Effect;
+
+template <class T>
+struct Question {
+    // The answer as it counts for who reads it at this time: a lease runs on meanwhile.
+    using Read = std::function<Result<T>(ByteView body, BootTime now)>;
+
+    Bytes request;
+    Effect effect{};
+    Read read;
+};
+
+template <class T>
+using Asked = Result<Question<T>>;
+
+// How long a value in an ask may be.
+template <class Ask>
+[[nodiscard]] constexpr std::size_t value_max_of() {
+    if constexpr (requires { Ask::value_max; })
+        return Ask::value_max;
+    else
+        return limits::value_bytes;
+}
+
+// What no node could read: a list over limits::page_items, and a call over limits::codec_bytes.
+[[nodiscard]] std::optional<Error> too_many(std::size_t items, bool are_steps);
+[[nodiscard]] std::optional<Error> too_large(std::size_t bytes);
+
+// The first part of an ask that is too long.
+template <class Part>
+[[nodiscard]] std::optional<Error> fault_of(const Part& part, std::size_t most) {
+    std::optional<Error> fault;
+    const auto look = [&](const auto& inner) {
+        if (!fault) fault = fault_of(inner, most);
+    };
+    if constexpr (std::same_as<Part, Value>) {
+        fault = fault_in(part, most);
+    } else if constexpr (IsVector<Part>::value) {
+        constexpr bool are_steps = std::same_as<typename Part::value_type, WriteStep>;
+        if constexpr (!std::same_as<Part, Bytes>) fault = too_many(part.size(), are_steps);
+        for (const auto& each : part) look(each);
+    } else if constexpr (IsOptional<Part>::value) {
+        if (part) look(*part);
+    } else if constexpr (Described<Part>) {
+        each_field(part, [&](std::string_view, const auto& field) { look(field); });
+    }
+    if constexpr (std::same_as<Part, WriteStep>) {
+        if (fault) fault->message = part.key + ": " + fault->message;
+    }
+    return fault;
+}
+
+// An answer that is read now, as the API gives it.
+template <class Answer>
+[[nodiscard]] auto given(Answer answer, BootTime now) {
+    if constexpr (requires { answer.as_of(now); })
+        return answer.as_of(now);
+    else
+        return answer;
+}
+
+// `complete` makes what the API gives of the answer.
+template <class Ask, class Complete>
+[[nodiscard]] auto question_of(const Ask& ask, Complete complete) {
+    using Answer = typename Ask::Answer;
+    using Given = decltype(complete(given(Answer{}, BootTime{})));
+    std::optional<Error> fault;
+    ask.each([&](const auto& field) {
+        if (!fault) fault = fault_of(field, value_max_of<Ask>());
+    });
+    if (fault) return Asked<Given>(tl::unexpected<Error>(std::move(*fault)));
+    Bytes request = node::request_bytes(ask);
+    if (auto large = too_large(request.size())) return Asked<Given>(tl::unexpected<Error>(*large));
+    const auto read = [complete](ByteView bytes, BootTime now) -> Result<Given> {
+        Decoder decoder;
+        auto answer = node::answer_from<Answer>(decoder, bytes);
+        if (!answer) return tl::unexpected<Error>(std::move(answer.error()));
+        return complete(given(std::move(*answer), now));
+    };
+    return Asked<Given>(Question<Given>{std::move(request), Ask::call.effect, read});
+}
+
+template <class Ask>
+[[nodiscard]] auto question_of(const Ask& ask) {
+    return question_of(ask, [](auto answer) { return answer; });
+}
+
+// An item of a stream.  No bytes: the reader was too slow.  Nothing: malformed.
+template <class Item>
+[[nodiscard]] std::optional<Item> item_of(ByteView body) {
+    Item lagged{};
+    lagged.phase = Phase::lagged;
+    if (body.empty()) return lagged;
+    Decoder decoder;
+    auto item = node::answer_from<Item>(decoder, body);
+    if (!item) return std::nullopt;
+    return std::move(*item);
+}
+
+[[nodiscard]] Error node_closed();
+
+// worker_refused: skills or slots out of range.
+[[nodiscard]] Result<node::TaskServeAsk> serve_request(const ServeOptions& options);
+
+}  // namespace starling::detail

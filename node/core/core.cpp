@@ -1,0 +1,471 @@
+#include "node/core/core.hpp"
+
+#include "base/mutant.hpp"
+#include "base/probes.hpp"
+#include "node/core/frames.hpp"
+#include "node/core/parts.hpp"
+#include "node/core/requests.hpp"
+#include "node/kit/latency.hpp"
+#include "node/links/envelope.hpp"
+#include "node/links/messages.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration protocol_told_period = 60s;
+constexpr Duration reject_period = 1s;  // between two REJECTs to one sender
+
+// Most frames are gossip's, and end there unless a member changed.
+bool is_gossip(Kind kind) {
+    return is_heartbeat(kind) || kind == Kind::cells || kind == Kind::table_digest ||
+           kind == Kind::table_entries;
+}
+
+gossip::Setup gossip_setup(const Setup& setup) {
+    return {.key = setup.key,
+            .genesis = setup.genesis,
+            .certificate = setup.certificate,
+            .boot = setup.boot,
+            .addresses = setup.addresses,
+            .name = setup.name,
+            .contacts = setup.contacts,
+            .seeds = setup.seeds,
+            .random_seed = setup.random_seed,
+            .commons = setup.commons};
+}
+
+// Those that all cores of this process share, if they share any.
+crdt::EventLog::Budget event_budget(const Setup& setup) {
+    const std::uint64_t share = setup.history_bytes / limits::event_bytes_part;
+    return {setup.events_bytes == 0 ? share : setup.events_bytes, setup.events_age};
+}
+
+std::shared_ptr<NodeInterner> numbers_of(const Setup& setup) {
+    if (setup.commons == nullptr) return nullptr;
+    return {setup.commons, &setup.commons->numbers};
+}
+
+template <class... S>
+std::tuple<S...> services_of(const Cores& cores, const std::tuple<S...>* /*list*/) {
+    return std::tuple<S...>(std::conditional_t<true, const Cores&, S>(cores)...);
+}
+
+}  // namespace
+
+NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const RecordSource& records,
+                       Moment now, Effects& out)
+    : setup(std::move(setup_in)),
+      began(now.boot_time),
+      verifier(verifier_in),
+      gossip(gossip_setup(setup), verifier, records, now, out),
+      links(*this, Rng(setup.random_seed, 1)),
+      marks(setup.journal, setup.boot, records, now),
+      store({.key = setup.key,
+             .boot = setup.boot,
+             .log_bytes = setup.history_bytes,
+             .log_age = setup.history_age,
+             .random_seed = setup.random_seed,
+             .events = event_budget(setup)},
+            verifier, records, now),
+      rules(gossip),
+      quorum({.self = {setup.key.id(), setup.journal},
+              .boot = setup.boot,
+              .voters = setup.genesis.voters,
+              .random_seed = setup.random_seed},
+             records, now, out),
+      auctions({.self = setup.key.id(),
+                .boot = setup.boot,
+                .random_seed = setup.random_seed,
+                .timing = {},
+                .numbers = numbers_of(setup),
+                .may_have_forgotten = setup.journal != setup.certificate.journal,
+                .voters = quorum.registers().voter_nodes()},
+               records, now),
+      members(gossip, setup.genesis, quorum.registers()),
+      services(
+          services_of(Cores{setup, gossip, store, quorum, auctions, rules, verifier, records, now},
+                      static_cast<Services*>(nullptr))),
+      quota(setup.random_seed) {
+    // What the table kept over a restart is no change: tell it once.
+    for (const gossip::MemberView& view : gossip.members()) {
+        if (view.id == self()) continue;
+        if (view.state == gossip::MemberState::alive) {
+            auctions.on_member_alive(view.id, view.boot(), now, out);
+        } else if (view.state == gossip::MemberState::dead) {
+            auctions.on_member_gone(view.id, auction::Leaving::dead, now, out);
+        } else if (view.state == gossip::MemberState::left) {
+            auctions.on_member_gone(view.id, auction::Leaving::left, now, out);
+        }
+    }
+    tell_reachable();
+    out.trace(Event::node_started, self().prefix(), setup.boot.value, gossip.known_count());
+    settle(now, out);
+}
+
+std::optional<Route> NodeCore::Parts::route_to(const NodeId& peer) const {
+    const auto contact = gossip.contact(peer);
+    if (!contact || contact->addresses.empty()) return std::nullopt;
+    return Route{contact->certificate.curve, contact->addresses};
+}
+
+NodeFacts NodeCore::Parts::facts(BootTime now) const {
+    return {setup.boot,        setup.name,         ready, health, the<StateService>().as_of(now),
+            store.log_bytes(), setup.history_bytes};
+}
+
+void NodeCore::Parts::settle(Moment now, Effects& out) {
+    gossip.set_state_root(store.root());
+    if (!gossip.has_news() && !links.has_changes() && overlay == gossip.overlay_changes()) return;
+    services_touched = true;
+    for (const auto& certificate : gossip.take_certificates()) {
+        members.on_certified(certificate->node, turn(now, out));
+        out.admit(certificate->node, certificate->curve);
+        out.trace(Event::certificate_learned, certificate->node.prefix(),
+                  certificate->curve.prefix());
+    }
+    on_member_changes(now, out);
+    for (const auto& [peer, behind] : gossip.take_lag_changes()) {
+        auctions.on_member_lag(peer, behind, now, out);
+    }
+    for (const NodeId& peer : gossip.take_dials()) links.want(peer, now, out);
+    settle_links(now, out);
+    for (const NodeId& peer : gossip.take_reconcile()) {
+        store.on_reconcile(peer, now, out);
+    }
+    gossip.set_state_root(store.root());
+}
+
+void NodeCore::Parts::on_member_changes(Moment now, Effects& out) {
+    const auto changes = gossip.take_changes();
+    if (changes.empty()) return;
+    for (const gossip::MemberChange& change : changes) {
+        on_member_change(change, now, out);
+        each_service([&](auto& service) { service.on_member(change, turn(now, out)); });
+    }
+    tell_reachable();
+    members.on_changes(changes, turn(now, out));
+}
+
+void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Moment now,
+                                       Effects& out) {
+    if (change.node == self()) return;
+    switch (change.to) {
+        case gossip::MemberState::introduced:
+            return;
+        case gossip::MemberState::alive:
+        case gossip::MemberState::suspect:
+            auctions.on_member_alive(change.node, change.boot, now, out);
+            return;
+        case gossip::MemberState::dead:
+            auctions.on_member_gone(change.node, auction::Leaving::dead, now, out);
+            return;
+        case gossip::MemberState::left:
+            auctions.on_member_gone(change.node, auction::Leaving::left, now, out);
+            return;
+    }
+}
+
+void NodeCore::Parts::tell_reachable() {
+    reachable = gossip.present_count();
+    std::vector<NodeId> voters;
+    std::ranges::copy_if(quorum.registers().voter_nodes(), std::back_inserter(voters),
+                         [&](const NodeId& voter) { return gossip.may_answer(voter); });
+    quorum.on_reachable(voters);
+}
+
+// Silence is no news: who waits for it, or for its end, has to look.
+void NodeCore::Parts::look_who_answers() {
+    const quorum::Registers& registers = quorum.registers();
+    if (gossip.misses_anybody() || registers.reachable() < registers.voters()) tell_reachable();
+}
+
+void NodeCore::Parts::settle_links(Moment now, Effects& out) {
+    const std::uint64_t current = gossip.overlay_changes();
+    const bool moved = overlay != current;
+    overlay = current;
+    bool relinked = false;
+    if (moved && kept != gossip.neighbours()) {
+        relinked = true;
+        kept = gossip.neighbours();
+        links.keep(kept, now, out);
+    }
+    const auto changes = links.take_changes();
+    for (const LinkChanged& changed : changes) on_link_changed(changed, now, out);
+    if (relinked || !changes.empty()) settle_floods(now, out);
+    if (moved) tell_reachable();
+    if (moved || !changes.empty()) {
+        settle_relays();
+    }
+    store.on_reach(flooded.size() + 1 >= reachable ? crdt::Reach::all : crdt::Reach::some);
+}
+
+// HELLO is on its way before anything is flooded over a new link.
+void NodeCore::Parts::settle_floods(Moment now, Effects& out) {
+    const std::vector<NodeId> before = std::exchange(flooded, {});
+    std::ranges::set_intersection(links.linked(), kept, std::back_inserter(flooded));
+    for (const NodeId& peer : before) {
+        if (!std::ranges::binary_search(flooded, peer)) auctions.on_link_down(peer);
+    }
+    for (const NodeId& peer : flooded) {
+        if (!std::ranges::binary_search(before, peer)) auctions.on_link_up(peer, now, out);
+    }
+}
+
+// Every member hears from each of its observers: K copies, and ways around K - 1 of them.  While
+// somebody is missing or silent, all neighbours hear everything.
+void NodeCore::Parts::settle_relays() {
+    relays = flooded;
+    const bool all_there = flooded.size() == kept.size() && !gossip.accuses_anybody();
+    if (!all_there) return;
+    std::erase_if(relays, [&](const NodeId& peer) { return !gossip.observes(peer); });
+}
+
+void NodeCore::Parts::on_link_changed(const LinkChanged& changed, Moment now, Effects& out) {
+    switch (changed.change) {
+        case LinkChange::up:
+            greet(changed.peer, out);
+            gossip.on_link_up(changed.peer, now, out);
+            return;
+        case LinkChange::lost:
+            gossip.on_link_lost(changed.peer, now);
+            store.on_peer_lost(changed.peer);
+            return;
+        case LinkChange::refused:
+            gossip.on_refused(changed.peer);
+            return;
+        case LinkChange::denied:
+            out.trace(Event::peer_refused, changed.peer.prefix(),
+                      static_cast<unsigned>(RejectReason::foreign_mesh), changed.detail);
+            gossip.on_denied(now);
+            return;
+        case LinkChange::failed:
+            return;
+    }
+}
+
+void NodeCore::Parts::trace_health(const DriverHealth& now, Effects& out) const {
+    const auto ms = [](Duration time) { return static_cast<std::uint64_t>(time / 1ms); };
+    if (now.is_degraded() != health.is_degraded()) {
+        out.trace(now.is_degraded() ? Event::node_degraded : Event::node_recovered,
+                  ms(now.oldest_batch), ms(now.last_turn));
+    }
+    if (now.is_disk_low() && !health.is_disk_low()) out.trace(Event::disk_low, now.free_bytes);
+}
+
+void NodeCore::Parts::settle_refusals() {
+    // Records of tasks are taken by a slow disk too: where few nodes are left, late is better than
+    // never.  So they are by a node that finishes its work.
+    const bool full = health.is_disk_low() || members.is_leaving();
+    const bool is_draining = STARLING_MUTANT(180, members.is_draining(), false);
+    const bool busy = full || health.is_degraded() || is_draining;
+    if (std::pair(full, busy) == refused) return;
+    refused = {full, busy};
+    touch();
+    auctions.refuse_custody(full);
+    auctions.refuse_work(busy);
+}
+
+void NodeCore::Parts::fill_metrics(Metrics& answer) const {
+    std::map<gossip::MemberState, std::uint64_t> states;
+    for (const gossip::MemberView& view : gossip.members()) ++states[view.state];
+    using gossip::MemberState;
+    const quorum::Acceptor* voter = quorum.registers().acceptor();
+    answer.gauges = {
+        {"members_alive", states[MemberState::alive]},
+        {"members_suspect", states[MemberState::suspect]},
+        {"members_dead", states[MemberState::dead]},
+        {"members_left", states[MemberState::left]},
+        {"members_absent", states[MemberState::introduced]},
+        {"links_up", links.linked().size()},
+        {"state_values", store.values().rows()},
+        {"state_values_staged", store.staged()},
+        {"state_log_bytes", store.log_bytes()},
+        {"state_batches_waiting", store.waiting()},
+        {"voters_reachable", quorum.registers().reachable()},
+        {"register_names", voter == nullptr ? 0 : voter->size()},
+        {"register_bytes", voter == nullptr ? 0 : voter->bytes()},
+    };
+    const auto ns = [](Duration time) { return static_cast<std::uint64_t>(time.count()); };
+    const auto heartbeat = gossip.round_trip();
+    answer.gauges.insert(answer.gauges.end(),
+                         {{"heartbeat_round_trip_ns", ns(heartbeat.typical)},
+                          {"heartbeat_deviation_ns", ns(heartbeat.deviation)}});
+    const auction::Gauges work = auctions.gauges();
+    answer.gauges.insert(answer.gauges.end(), {{"tasks_open", work.auctions_open},
+                                               {"tasks_waiting", work.tasks_waiting},
+                                               {"tasks_running", work.tasks_running},
+                                               {"results_offered", work.results_offered},
+                                               {"tasks_in_custody", work.custody_unfinished},
+                                               {"tasks_finished_kept", work.custody_finished}});
+    answer.counters = {
+        {"frames_refused", frames_refused},
+        {"state_conflicts", store.values().losses()},
+    };
+    const auction::Counters& done = auctions.counters();
+    answer.counters.insert(answer.counters.end(), {{"tasks_offered", done.offered},
+                                                   {"tasks_completed", done.completed},
+                                                   {"tasks_completed_twice", done.completed_twice},
+                                                   {"tasks_dead_lettered", done.dead_lettered},
+                                                   {"tasks_cancelled", done.cancelled},
+                                                   {"tasks_reassigned", done.reassigned},
+                                                   {"tasks_retried", done.retried},
+                                                   {"tasks_adopted", done.adopted},
+                                                   {"tasks_executed", done.executed},
+                                                   {"results_refused_stale", done.refused_stale},
+                                                   {"task_messages", done.messages}});
+    answer.histograms = {histogram_of("staleness", the<StateService>().staleness_counts()),
+                         histogram_of("award", the<TaskService>().award_counts()),
+                         histogram_of("decision", the<AgreementService>().latency_counts())};
+    each_service([&](const auto& service) { service.measure(answer); });
+}
+
+NodeCore::NodeCore(Setup setup, const Verifier& verifier, const RecordSource& records, Moment now,
+                   Effects& out)
+    : parts_(std::make_unique<Parts>(std::move(setup), verifier, records, now, out)) {}
+
+NodeCore::~NodeCore() = default;
+
+FrameVerdict NodeCore::on_frame(const NodeId& from, ByteView frame, Moment now, Effects& out) {
+    const auto header = read_header(frame);
+    if (!header || !is_gossip(header->kind)) parts_->deadline.reset();
+    const FrameVerdict verdict =
+        header ? open(from, *header, body_of(frame), now, out) : FrameVerdict::malformed;
+    if (verdict != FrameVerdict::handled) {
+        parts_->gossip.on_refused_frame(from, now);
+        ++parts_->frames_refused;
+        out.trace(Event::frame_refused, from.prefix(),
+                  header ? static_cast<unsigned>(header->kind) : 0U, static_cast<unsigned>(verdict),
+                  frame.size());
+    }
+    parts_->settle(now, out);
+    return verdict;
+}
+
+FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteView body,
+                            Moment now, Effects& out) {
+    if (header.version != protocol) return refuse_protocol(from, header, now, out);
+    const FrameRow* row = row_of(header.kind);
+    if (row == nullptr) return FrameVerdict::unknown_kind;
+    if (body.size() > row->body_bytes) return FrameVerdict::malformed;
+    if (from != id()) {
+        // Who greeted over this link was known then, and no member is ever quite forgotten.
+        const bool greeted = parts_->links.check(from, header.link) == Incoming::newest;
+        if (!greeted && !parts_->gossip.knows(from)) return FrameVerdict::not_admitted;
+        if (!parts_->quota.take(from, now.boot_time)) return FrameVerdict::over_quota;
+        const FrameVerdict link = check_link(from, header, now, out);
+        if (link != FrameVerdict::handled) return link;
+    }
+    Reader reader = parts_->decoder.parse(body);
+    if (!reader.ok()) return FrameVerdict::malformed;
+    if (!is_gossip(header.kind)) parts_->touch();
+    const bool told = STARLING_MUTANT(64, parts_->marks.is_vouched_for(), true);
+    const bool early = !told && asks_for_memory(header.kind);
+    if (early) STARLING_PROBE(asked_before_vouched_for);
+    const FrameVerdict verdict =
+        early ? FrameVerdict::handled : row->handle(*parts_, {from, header, now}, reader, out);
+    if (verdict == FrameVerdict::handled && from != id()) parts_->gossip.on_heard(from, now, out);
+    return verdict;
+}
+
+// Both nodes name both numbers, once a minute: this one in its log, the other one when the answer
+// reaches it.
+FrameVerdict NodeCore::refuse_protocol(const NodeId& from, const FrameHeader& header, Moment now,
+                                       Effects& out) {
+    if (!parts_->gossip.knows(from)) return FrameVerdict::not_admitted;
+    auto [told, first] = parts_->differing.try_emplace(from, now.boot_time);
+    if (!first && now.boot_time - told->second < protocol_told_period) {
+        return FrameVerdict::unknown_version;
+    }
+    told->second = now.boot_time;
+    out.trace(Event::protocol_differs, from.prefix(), header.version, protocol);
+    if (header.kind != Kind::reject) out.send(from, Reject{RejectReason::refused});
+    return FrameVerdict::unknown_version;
+}
+
+FrameVerdict NodeCore::check_link(const NodeId& from, const FrameHeader& header, Moment now,
+                                  Effects& out) {
+    if (header.kind == Kind::hello || header.kind == Kind::reject) return FrameVerdict::handled;
+    switch (parts_->links.check(from, header.link)) {
+        case Incoming::newest:
+            return FrameVerdict::handled;
+        case Incoming::old:
+            STARLING_PROBE(frame_of_old_link);
+            return FrameVerdict::old_link;
+        case Incoming::unknown:
+            break;
+    }
+    auto [last, first] = parts_->rejected.try_emplace(from, now.boot_time);
+    if (first || now.boot_time - last->second >= reject_period) {
+        last->second = now.boot_time;
+        STARLING_PROBE(frame_before_hello);
+        out.send(from, Reject{RejectReason::hello});
+    }
+    return FrameVerdict::unknown_link;
+}
+
+void NodeCore::on_link(const LinkEvent& event, Moment now, Effects& out) {
+    parts_->touch();
+    parts_->links.on_event(event, now, out);
+    parts_->settle(now, out);
+}
+
+void NodeCore::on_call(CallId call, ByteView request, Moment now, Effects& out) {
+    parts_->touch();
+    parts_->look_who_answers();
+    serve(*parts_, call, request, parts_->turn(now, out));
+    parts_->settle(now, out);
+}
+
+void NodeCore::on_call_ended(CallId call) {
+    parts_->touch();
+    parts_->members.on_call_ended(call);
+    parts_->each_service([&](auto& service) { service.on_call_ended(call); });
+    std::erase_if(parts_->early_offers, [&](const auto& offer) { return offer.first == call; });
+}
+
+void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, Moment now,
+                          Effects& out) {
+    parts_->touch();
+    bool taken = false;
+    parts_->each_service([&](auto& service) {
+        taken = taken || service.on_fetched(tag, records, parts_->turn(now, out));
+    });
+    if (!taken) {
+        std::vector<ByteView> values;
+        for (const FetchedRecord& record : records) values.emplace_back(record.value);
+        if (!parts_->auctions.on_fetched(tag, values, now, out)) {
+            (void)parts_->store.on_fetched(tag, values, out);
+        }
+    }
+    parts_->settle(now, out);
+}
+
+void NodeCore::on_health(const DriverHealth& health, Effects& out) {
+    parts_->trace_health(health, out);
+    parts_->health = health;
+    parts_->settle_refusals();
+    parts_->gossip.set_health(health.oldest_batch, health.last_turn);
+    if (parts_->store.on_disk(health.handed, health.durable)) parts_->touch();
+}
+
+const NodeId& NodeCore::id() const {
+    return parts_->self();
+}
+
+std::optional<Boot> NodeCore::superseded() const {
+    auto told = std::max(parts_->gossip.superseded(), parts_->used_before);
+    if (told) told->value += limits::boots_missed;
+    return told;
+}
+
+bool NodeCore::ready() const {
+    return parts_->ready;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,167 @@
+// Time: what a turn of the node ends with.
+#include "base/probes.hpp"
+#include "node/core/core.hpp"
+#include "node/core/parts.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <span>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration services_rest = std::chrono::seconds{10};  // see Parts
+
+}  // namespace
+
+void NodeCore::Parts::want_receivers(Moment now, Effects& out) {
+    for (std::size_t i = 0; i < out.outgoing().size(); ++i) {
+        const NodeId to = out.outgoing()[i].to;
+        if (to != self()) links.want(to, now, out);
+    }
+}
+
+void NodeCore::Parts::catch_up(Moment now, Effects& out) {
+    std::vector<NodeId> greeted;
+    std::ranges::copy_if(flooded, std::back_inserter(greeted),
+                         [&](const NodeId& peer) { return gossip.has_greeted(peer); });
+    // Those who start together with this node have no state either: whoever has some may be the
+    // last to be linked.
+    std::span<const NodeId> neighbours = flooded;
+    if (now.boot_time - began < limits::alone_after) neighbours = kept;
+    if (!gossip.joined(now.boot_time)) neighbours = {};
+    store.catch_up(neighbours, greeted, now, out);
+    if (store.has_caught_up()) touch();
+}
+
+void NodeCore::Parts::check_ready(Moment now, Effects& out) {
+    if (ready) return;
+    if (!store.has_caught_up()) catch_up(now, out);
+    if (!gossip.joined(now.boot_time)) return;
+    if (gossip.is_alone()) store.begin_alone();
+    if (!store.has_caught_up()) return;
+    ready = true;
+    touch();
+    out.trace(Event::node_ready, self().prefix(), gossip.alive_count());
+    for (const auto& [call, ask] : std::exchange(early_offers, {})) {
+        STARLING_PROBE(offer_waited_for_join);
+        the<TaskService>().on(call, ask, turn(now, out));
+    }
+}
+
+bool NodeCore::Parts::are_services_due(BootTime now) const {
+    return services_touched || now - services_looked >= services_rest ||
+           (services_due && now >= *services_due);
+}
+
+void NodeCore::Parts::tick_services(Moment now, Effects& out) {
+    services_touched = false;
+    services_looked = now.boot_time;
+    look_who_answers();
+    quorum.on_tick(now, out);
+    auctions.on_round_trip(gossip.farthest());
+    auctions.on_tick(now, out);
+    each_service([&](auto& service) { service.on_tick(turn(now, out)); });
+    settle_groups(now, out);
+    members.tell_ready(facts(now.boot_time), turn(now, out));
+    if (members.is_draining()) members.tell_drained(is_busy(), turn(now, out));
+}
+
+bool NodeCore::Parts::is_busy() const {
+    bool busy = false;
+    each_service([&](const auto& service) { busy = busy || service.is_busy(); });
+    return busy;
+}
+
+// Groups write strict keys as programs do, and hear what becomes of it.
+void NodeCore::Parts::settle_groups(Moment now, Effects& out) {
+    auto& groups = the<GroupService>();
+    auto& state = the<StateService>();
+    std::size_t heard = 0;
+    const auto hear = [&] {
+        for (; heard < out.answers().size(); ++heard) {
+            const Answer answer = out.answers()[heard];
+            groups.on_answer(answer.call, out.view(answer.body), now.boot_time);
+        }
+    };
+    for (const auto& copy : state.take_group_copies()) groups.on_copy(copy, turn(now, out));
+    for (const auto& [call, seen, written] : state.take_notifying()) {
+        groups.await(call, seen, written, turn(now, out));
+    }
+    hear();
+    for (const auto& [call, ask] : groups.act(turn(now, out))) state.on(call, ask, turn(now, out));
+    hear();
+}
+
+// Whoever is away may come back and need what the log has.
+void NodeCore::Parts::tell_even(BootTime now, Effects& out) {
+    const auto moment = gossip.as_of(now);
+    if (moment && gossip.present_count() == gossip.known_count()) store.on_even(*moment, out);
+}
+
+void NodeCore::Parts::retire_origins(Moment now, Effects& out) {
+    if (!ready || !store.may_retire(now.boot_time)) return;
+    crdt::Membership all{gossip.ids_after(std::nullopt, limits::members), {}};
+    std::ranges::copy_if(all.members, std::back_inserter(all.present),
+                         [&](const NodeId& id) { return gossip.is_alive(id); });
+    store.retire_origins(all, flooded, now, out);
+}
+
+std::optional<BootTime> NodeCore::Parts::services_deadline() const {
+    std::optional<BootTime> next = store.next_deadline();
+    next = earlier(next, quorum.next_deadline());
+    next = earlier(next, auctions.next_deadline());
+    next = earlier(next, members.next_deadline());
+    each_service([&](const auto& service) { next = earlier(next, service.next_deadline()); });
+    return next;
+}
+
+std::optional<BootTime> NodeCore::Parts::next_deadline() const {
+    const auto next = earlier(gossip.next_deadline(), links.next_deadline());
+    return earlier(earlier(next, services_deadline()), marks.next_deadline());
+}
+
+void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
+    const auto input = backlog == Backlog::left ? gossip::Input::left : gossip::Input::drained;
+    Parts& parts = *parts_;
+    const bool quiet = parts.is_quiet(now.boot_time, out) && parts.gossip.on_beat(now, input, out);
+    if (quiet) parts.want_receivers(now, out);
+    if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
+    parts.deadline = earlier(parts.others_due, parts.gossip.next_beat());
+    parts.gossip.on_sleep(*parts.deadline);
+}
+
+// Only gossip came in, if anything, and only heartbeats may be due.
+bool NodeCore::Parts::is_quiet(BootTime now, const Effects& out) const {
+    const bool settled = deadline && ready && marks.is_vouched_for() && out.links().empty();
+    return settled && !are_services_due(now) && !(others_due && now >= *others_due);
+}
+
+void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
+    if (are_services_due(now.boot_time)) store.on_tick(flooded, now, out);
+    gossip.on_tick(now, input, out);
+    settle(now, out);
+    check_ready(now, out);
+    const bool due = are_services_due(now.boot_time);
+    if (due) tick_services(now, out);
+    if (due) retire_origins(now, out);
+    store.seal(out);
+    if (due) tell_even(now.boot_time, out);
+    members.on_tick(turn(now, out));
+    look_for_vouchers(now);
+    marks.on_tick(setup.key, links.linked(), now, out);
+    want_receivers(now, out);
+    links.on_tick(now, out);
+    settle(now, out);
+    if (due || services_touched) services_due = services_deadline();
+    const auto next = earlier(gossip.next_but_beats(), links.next_deadline());
+    others_due = earlier(earlier(next, services_due), marks.next_deadline());
+}
+
+std::optional<BootTime> NodeCore::next_deadline() const {
+    return parts_->deadline ? *parts_->deadline : parts_->next_deadline();
+}
+
+}  // namespace starling::node

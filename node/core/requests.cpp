@@ -1,0 +1,203 @@
+#include "node/core/requests.hpp"
+
+#include "node/calls/state.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/events/event_identity.hpp"
+
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <string>
+#include <tuple>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+using Parts = NodeCore::Parts;
+
+constexpr Duration longest_wait = std::chrono::hours{24};
+
+// One call with everything its handler may need.
+struct Request {
+    Parts& parts;
+    CallId call;
+    const Turn& turn;
+};
+
+void refuse(const Request& request, std::string name, std::string message, std::string hint) {
+    request.turn.out.answer(request.call,
+                            Failed{Error{ErrorCode::invalid, std::move(name), std::move(message),
+                                         std::move(hint), Changed::no}});
+}
+
+void refuse_for_lack_of_room(const Request& request) {
+    request.turn.out.answer(
+        request.call,
+        Failed{Error{ErrorCode::overloaded, "disk_low",
+                     "the disk of the data directory has less than 64 MiB free",
+                     "free space there; this node takes writes again by itself", Changed::no}});
+}
+
+template <class S, class Ask>
+constexpr bool takes = requires(S& service, CallId call, const Ask& ask, const Turn& turn) {
+    service.on(call, ask, turn);
+};
+
+// Most calls go to the service that takes them; those below need something of the whole node.
+template <class Ask>
+void on(const Request& request, const Ask& ask) {
+    if constexpr (takes<MemberService, Ask>) {
+        request.parts.members.on(request.call, ask, request.turn);
+    } else {
+        request.parts.each_service([&]<class S>(S& service) {
+            if constexpr (takes<S, Ask>) service.on(request.call, ask, request.turn);
+        });
+    }
+}
+
+void on(const Request& request, const StatusAsk&) {
+    const auto& [parts, call, turn] = request;
+    turn.out.answer(call, Ok{parts.members.status(parts.facts(turn.now.boot_time), turn)});
+}
+
+void on(const Request& request, const ReadyAsk& ask) {
+    const BootTime now = request.turn.now.boot_time;
+    request.parts.members.wait_for_ready(request.call, now + std::min(ask.timeout, longest_wait));
+}
+
+void on(const Request& request, const LeaveAsk& ask) {
+    request.parts.auctions.drain(request.turn.now, request.turn.out);
+    request.parts.members.on(request.call, ask, request.turn);
+}
+
+void on(const Request& request, const DrainAsk&) {
+    request.parts.each_service([](auto& service) { service.drain(); });
+    request.parts.members.drain(request.call, request.turn);
+    request.parts.settle_refusals();
+}
+
+void on(const Request& request, const MetricsAsk&) {
+    Metrics answer;
+    request.parts.fill_metrics(answer);
+    request.turn.out.answer(request.call, Ok{std::move(answer)});
+}
+
+// No electors stand for all voters of the mesh.
+void on(const Request& request, const DecideProposeAsk& ask) {
+    DecideProposeAsk named = ask;
+    if (named.proposal.electors.empty()) {
+        for (const Voter& voter : request.parts.setup.genesis.voters) {
+            named.proposal.electors.push_back(voter.node.hex());
+        }
+    }
+    request.parts.the<AgreementService>().on(request.call, named, request.turn);
+}
+
+void on(const Request& request, const WriteAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (!is_sourced_event(ask)) return parts.the<StateService>().on(call, ask, turn);
+    auto id = sourced_id(ask, parts.store, turn.now);
+    if (!id) return turn.out.answer(call, Failed{id.error()});
+    WriteAsk sourced = ask;
+    sourced.options.id = std::move(*id);
+    parts.the<StateService>().on(call, sourced, turn);
+}
+
+// An output or a reply is stored inside an event, which takes one more level than the value has.
+void on(const Request& request, const GroupReportAsk& ask) {
+    const auto fault = detail::fault_in(Value::List{ask.report.output.value_or(Value())});
+    if (fault && fault->name == "value_too_deep") {
+        return refuse(request, fault->name, "the output has more than 14 levels of lists and maps",
+                      fault->hint);
+    }
+    request.parts.the<GroupService>().on(request.call, ask, request.turn);
+}
+
+// A register under a strict prefix is the record itself.
+void on(const Request& request, const RegisterCasAsk& ask) {
+    if (request.parts.the<StateService>().has_rules(ask.name, request.turn)) {
+        return refuse(request, "strict_key",
+                      "'" + ask.name + "' is a record that the rules of the mesh guard",
+                      "starling set and starling update ask the rules");
+    }
+    request.parts.the<AgreementService>().on(request.call, ask, request.turn);
+}
+
+// A node that has not met the others would name itself as the only custodian: offers wait for that.
+void on(const Request& request, const TaskOfferAsk& ask) {
+    if (request.parts.ready) {
+        request.parts.the<TaskService>().on(request.call, ask, request.turn);
+    } else if (request.parts.early_offers.size() < limits::list_entries) {
+        request.parts.early_offers.emplace_back(request.call, ask);
+    } else {
+        request.turn.out.answer(
+            request.call, Failed{Error{ErrorCode::overloaded, "not_ready",
+                                       "this node has not met the others of its mesh yet",
+                                       "wait until it is ready, then offer again", Changed::no}});
+    }
+}
+
+void on(const Request& request, const TaskServeAsk& ask) {
+    TaskService& tasks = request.parts.the<TaskService>();
+    tasks.on(request.call, ask, request.turn);
+    if (!tasks.is_serving(request.call)) return;  // refused
+    request.parts.the<AgentService>().on_serving(request.call, ask.options);
+}
+
+struct RequestRow {
+    std::uint8_t number = 0;
+    void (*serve)(const Request& request, ByteView bytes) = nullptr;
+};
+
+template <class Ask>
+void decode_and_serve(const Request& request, ByteView bytes) {
+    const auto ask = request_from<Ask>(request.parts.decoder, bytes);
+    if (!ask) {
+        refuse(request, "call_malformed", "the call's bytes do not decode",
+               "use the client of the same version as the node");
+        return;
+    }
+    const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
+    if (needs_room && request.parts.health.is_disk_low()) {
+        refuse_for_lack_of_room(request);
+        return;
+    }
+    on(request, *ask);
+}
+
+template <class... Asks>
+constexpr auto rows_of(const std::tuple<Asks...>*) {
+    return std::array{RequestRow{Asks::call.number, decode_and_serve<Asks>}...};
+}
+
+template <class... S>
+auto asks_of(const std::tuple<S...>*)
+    -> decltype(std::tuple_cat(std::declval<MemberAsks>(), std::declval<typename S::Asks>()...));
+
+using AllAsks = decltype(asks_of(static_cast<const Services*>(nullptr)));
+
+constexpr auto request_rows = [] {
+    auto rows = rows_of(static_cast<const AllAsks*>(nullptr));
+    std::ranges::sort(rows, {}, &RequestRow::number);
+    return rows;
+}();
+
+// No number is given twice.
+static_assert(std::ranges::is_sorted(request_rows, std::ranges::less_equal{}, &RequestRow::number));
+
+}  // namespace
+
+void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
+    const Request request{parts, call, turn};
+    const std::uint8_t number = bytes.empty() ? std::uint8_t{0} : bytes.front();
+    const auto* found = std::ranges::find(request_rows, number, &RequestRow::number);
+    if (found == request_rows.end()) {
+        refuse(request, "call_unknown", "this node does not know such a call",
+               "use the client of the same version as the node");
+        return;
+    }
+    found->serve(request, bytes);
+}
+
+}  // namespace starling::node

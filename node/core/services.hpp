@@ -1,0 +1,25 @@
+// The services of a node, in the order of their turns.  A new one is a line here.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/services/agreement/agreement_service.hpp"
+#include "node/services/events/event_exchange.hpp"
+#include "node/services/events/event_service.hpp"
+#include "node/services/groups/event_sweeper.hpp"
+#include "node/services/groups/group_service.hpp"
+#include "node/services/groups/group_status.hpp"
+#include "node/services/members/agent_service.hpp"
+#include "node/services/state/history_service.hpp"
+#include "node/services/state/state_service.hpp"
+#include "node/services/tasks/task_service.hpp"
+
+#include <tuple>
+
+namespace starling::node {
+
+using Services =
+    std::tuple<StateService, HistoryService, EventService, EventExchange, EventSweeper,
+               GroupService, SurveyService, AgreementService, TaskService, AgentService>;
+
+}  // namespace starling::node

@@ -1,0 +1,148 @@
+#include "node/kit/public_values.hpp"
+
+#include "base/limits.hpp"
+#include "base/value_codec.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <string_view>
+
+namespace starling::detail {
+namespace {
+
+// Of a text the contents count against the limit, not how they are written.
+std::size_t size_of(const Value& value, const Bytes& bytes) {
+    if (const auto* text = value.as<std::string>()) return text->size();
+    if (const auto* raw = value.as<Value::Bytes>()) return raw->size();
+    return bytes.size();
+}
+
+template <class Number>
+bool take_number(std::string_view& text, Number& number) {
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (error != std::errc{}) return false;
+    text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+    return true;
+}
+
+bool take_dot(std::string_view& text) {
+    if (!text.starts_with('.')) return false;
+    text.remove_prefix(1);
+    return true;
+}
+
+bool take_node(std::string_view& text, NodeId& node) {
+    const auto parsed = NodeId::from_hex(text.substr(0, 2 * NodeId::size));
+    if (!parsed) return false;
+    node = *parsed;
+    text.remove_prefix(2 * NodeId::size);
+    return true;
+}
+
+constexpr std::size_t head_bytes = limits::encoded_value_bytes - limits::value_bytes;
+constexpr std::size_t levels_max = limits::codec_depth - 1;  // it is written in a list of its own
+
+// Whether more than `depth` lists and maps stand in each other.
+bool is_deeper(const Value& value, std::size_t depth) {
+    const auto* list = value.as<Value::List>();
+    const auto* map = value.as<Value::Map>();
+    if (list == nullptr && map == nullptr) return false;
+    if (depth == 0) return true;
+    const auto goes_on = [&](const Value& inner) { return is_deeper(inner, depth - 1); };
+    if (list != nullptr) return std::any_of(list->begin(), list->end(), goes_on);
+    return std::any_of(map->begin(), map->end(),
+                       [&](const auto& entry) { return goes_on(entry.second); });
+}
+
+}  // namespace
+
+Result<Bytes> packed(const Value& value, std::size_t most) {
+    if (is_deeper(value, levels_max)) {
+        return failure(ErrorCode::invalid, "value_too_deep",
+                       "the value has more than " + std::to_string(levels_max) +
+                           " lists and maps in each other",
+                       "make it flatter, or keep the inner part as a text");
+    }
+    Bytes bytes = value_bytes(value);
+    const std::size_t size = size_of(value, bytes);
+    if (size > most || bytes.size() > most + head_bytes) {
+        return failure(ErrorCode::invalid, "value_too_long",
+                       "the value has " + std::to_string(size) + " bytes, at most " +
+                           std::to_string(most) + " are allowed",
+                       "store it elsewhere and keep its address here");
+    }
+    return bytes;
+}
+
+std::optional<Error> fault_in(const Value& value, std::size_t most) {
+    const auto* text = value.as<std::string>();
+    if (text != nullptr && text->size() <= most) return std::nullopt;
+    auto bytes = packed(value, most);
+    if (bytes) return std::nullopt;
+    return std::move(bytes.error());
+}
+
+Value unpacked(const Bytes& bytes) {
+    auto value = value_from(bytes);
+    return value ? std::move(*value) : Value(bytes);
+}
+
+std::vector<Value> unpacked(const std::vector<Bytes>& values) {
+    std::vector<Value> all;
+    for (const Bytes& bytes : values) all.push_back(unpacked(bytes));
+    return all;
+}
+
+std::string text_of(const VersionToken& version) {
+    return version.node.hex() + "." + std::to_string(version.boot.value) + "." +
+           std::to_string(version.counter);
+}
+
+std::string text_of(const EpochToken& epoch) {
+    return std::to_string(epoch.round) + "." + epoch.granter.hex() + "." +
+           std::to_string(epoch.boot.value) + "." + std::to_string(epoch.term);
+}
+
+std::optional<VersionToken> version_of(const std::string& text) {
+    VersionToken version;
+    std::string_view rest = text;
+    const bool fine = take_node(rest, version.node) && take_dot(rest) &&
+                      take_number(rest, version.boot.value) && take_dot(rest) &&
+                      take_number(rest, version.counter) && rest.empty();
+    if (!fine) return std::nullopt;
+    return version;
+}
+
+Result<EpochToken> epoch_of(const std::string& text) {
+    EpochToken epoch;
+    std::string_view rest = text;
+    const bool fine = take_number(rest, epoch.round) && take_dot(rest) &&
+                      take_node(rest, epoch.granter) && take_dot(rest) &&
+                      take_number(rest, epoch.boot.value) && take_dot(rest) &&
+                      take_number(rest, epoch.term) && rest.empty();
+    if (fine) return epoch;
+    return failure(ErrorCode::invalid, "award_malformed", "this is no epoch of a task",
+                   "give the epoch that came with the assignment");
+}
+
+Result<TaskId> task_of(const std::string& text) {
+    if (const auto id = TaskId::from_hex(text)) return *id;
+    return failure(ErrorCode::invalid, "task_malformed",
+                   "this is no id of a task: one has " + std::to_string(2 * TaskId::size) +
+                       " hexadecimal digits",
+                   "starling task ls shows the ids");
+}
+
+Result<NodeId> node_of(const std::string& text) {
+    if (const auto id = NodeId::from_hex(text)) return *id;
+    return failure(ErrorCode::invalid, "node_malformed",
+                   "this is no id of a node: one has 64 hexadecimal digits",
+                   "starling members --json shows the ids");
+}
+
+std::string text_or_nothing(const NodeId& node) {
+    return node.is_zero() ? std::string{} : node.hex();
+}
+
+}  // namespace starling::detail

@@ -1,0 +1,96 @@
+// A service answers local programs, hears frames of other nodes and waits for time.  It is a class
+// of its own and a line in node/core/services.hpp:
+//
+//   class SeenService : public Service {
+//   public:
+//       using Asks = std::tuple<SeenAsk>;  // void on(CallId call, const SeenAsk& ask, const Turn&)
+//       using Frames = std::tuple<Seen>;   // void on(const NodeId& from, const Seen& seen, ..)
+//       explicit SeenService(const Cores& cores);
+//       void on_tick(const Turn& turn);    // whatever it needs of the functions below
+//   };
+//
+// Invariants:
+//   I1  After each input of the node, but for bare heartbeats and tables of members, every service
+//       gets a tick; else when its deadline is due.  A tick may come early, or for nothing.
+//   I2  Services do not know each other.  What one needs of the whole node is in
+//       node/core/requests.cpp.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/records.hpp"
+#include "gossip/gossip.hpp"
+#include "node/core/core.hpp"
+#include "node/kit/turn.hpp"
+#include <starling/status.hpp>
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <tuple>
+
+namespace starling::crdt {
+class Store;
+}
+
+namespace starling::quorum {
+class Quorum;
+}
+
+namespace starling::auction {
+class Auctions;
+}
+
+namespace starling::node {
+
+class StandingRules;
+
+// The parts of a node that a service is built on.  All but `records` outlive it.
+struct Cores {
+    const Setup& setup;
+    gossip::Gossip& gossip;
+    crdt::Store& store;
+    quorum::Quorum& quorum;
+    auction::Auctions& auctions;
+    StandingRules& rules;
+    const Verifier& verifier;
+    const RecordSource& records;
+    Moment now;
+};
+
+// The defaults.
+class Service {
+public:
+    using Asks = std::tuple<>;
+    using Frames = std::tuple<>;  // each with a kind, a name and body_bytes
+
+    // Another node came, went, or is doubted.
+    static void on_member(const gossip::MemberChange& /*change*/, const Turn& /*turn*/) {}
+
+    // The caller is gone: its streams and waits end without an answer.
+    static void on_call_ended(CallId /*call*/) {}
+
+    // Records that a service asked for; false: not this one.
+    static bool on_fetched(std::uint64_t /*tag*/, std::span<const FetchedRecord> /*records*/,
+                           const Turn& /*turn*/) {
+        return false;
+    }
+
+    static void on_tick(const Turn& /*turn*/) {}
+
+    [[nodiscard]] static std::optional<BootTime> next_deadline() { return std::nullopt; }
+
+    // The node is about to stop: what was taken on is finished, and nothing new begins.
+    static void drain() {}
+
+    // Whether something that was taken on is still to be finished.
+    [[nodiscard]] static bool is_busy() { return false; }
+
+    // Adds its numbers for monitoring.
+    static void measure(Metrics& /*metrics*/) {}
+
+protected:
+    ~Service() = default;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,444 @@
+#include "node/policy/policy.hpp"
+
+#include "base/durations.hpp"
+#include "base/value_codec.hpp"
+#include "crdt/operation.hpp"
+#include "node/services/groups/group_records.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::string_view own_prefix = "starling/";  // always strict
+constexpr std::size_t rules_max = 4096;
+constexpr std::size_t id_digits = 8;                      // so many name a node
+constexpr Duration notice_max = std::chrono::seconds{3};  // clients give up a little later
+
+tl::unexpected<Error> wrong(const std::string& field, const std::string& what) {
+    return failure(ErrorCode::invalid, "policy_malformed", field + ": " + what,
+                   "see starling help apply");
+}
+
+// Whether it begins keys: a key, or one that ends with '/'.
+bool is_prefix(std::string_view text) {
+    if (text.ends_with('/')) text.remove_suffix(1);
+    return crdt::is_key(text);
+}
+
+const Value& field_of(const Value& value, const std::string& field) {
+    static const Value none;
+    if (field.empty()) return value;
+    const auto* fields = value.as<Value::Map>();
+    if (fields == nullptr) return none;
+    const auto found = fields->find(field);
+    return found == fields->end() ? none : found->second;
+}
+
+// The place of a field, for people.
+std::string below(std::string place, std::string_view field) {
+    place += '.';
+    place += field;
+    return place;
+}
+
+bool has(const std::vector<std::string>& names, std::string_view name) {
+    return std::ranges::find(names, name) != names.end();
+}
+
+// That of the type itself, else of log.*, lo*, ..; null: none.  The mesh's own types have none.
+template <class Rule>
+const Rule* rule_for(const std::map<std::string, Rule, std::less<>>& rules, std::string_view type) {
+    if (rules.empty() || type.starts_with(own_prefix)) return nullptr;
+    auto found = rules.find(type);
+    for (std::size_t size = type.size() + 1; found == rules.end() && size-- > 0;) {
+        found = rules.find(std::string(type.substr(0, size)) + '*');
+    }
+    return found == rules.end() ? nullptr : &found->second;
+}
+
+}  // namespace
+
+// Keeps the first thing that is wrong.
+class Policy::Parser {
+public:
+    Result<Policy> parse(const Value& document) {
+        const auto* parts = map_at("the policy", document);
+        if (parts == nullptr) return tl::unexpected(*fault_);
+        for (const auto& [name, part] : *parts) {
+            if (name == "records") {
+                take_records(part);
+            } else if (name == "agents") {
+                take_agents(part);
+            } else if (name == "may_apply") {
+                policy_.may_apply_ = names_at(name, part);
+            } else if (name == "events") {
+                take_governed(name, part, Governed::events);
+            } else if (name == "skills") {
+                take_governed(name, part, Governed::tasks);
+            } else if (name == "results") {
+                take_governed(name, part, Governed::results);
+            } else {
+                unknown(name);
+            }
+        }
+        if (fault_) return tl::unexpected(*fault_);
+        return std::move(policy_);
+    }
+
+private:
+    void fault(const std::string& field, const std::string& what) {
+        if (!fault_) fault_ = wrong(field, what).value();
+    }
+
+    void unknown(const std::string& field) { fault(field, "this version knows no such field"); }
+
+    const Value::Map* map_at(const std::string& place, const Value& value) {
+        const auto* map = value.as<Value::Map>();
+        if (map == nullptr) fault(place, "it is an object such as {}");
+        if (map != nullptr && map->size() > rules_max)
+            fault(place, "it has more than 4,096 fields");
+        return fault_ ? nullptr : map;
+    }
+
+    std::string name_at(const std::string& place, const Value& value) {
+        const auto* name = value.as<std::string>();
+        if (name == nullptr || name->empty()) fault(place, "it is the name of an agent");
+        return name == nullptr ? std::string() : *name;
+    }
+
+    std::vector<std::string> names_at(const std::string& place, const Value& value) {
+        std::vector<std::string> names;
+        const auto* list = value.as<Value::List>();
+        if (list == nullptr) return {name_at(place, value)};
+        for (const Value& each : *list) names.push_back(name_at(place, each));
+        return names;
+    }
+
+    void take_agents(const Value& part) {
+        const auto* agents = map_at("agents", part);
+        if (agents == nullptr) return;
+        for (const auto& [agent, rules] : *agents) {
+            const std::string place = "agents." + agent;
+            const auto* fields = map_at(place, rules);
+            if (fields == nullptr) return;
+            for (const auto& [field, value] : *fields) {
+                if (field != "nodes") return unknown(below(place, field));
+                policy_.speakers_[agent] = names_at(below(place, field), value);
+            }
+        }
+    }
+
+    std::string contract_at(const std::string& place, const Value& value) {
+        const auto* name = value.as<std::string>();
+        if (name == nullptr || !ContractName::parse(*name)) {
+            fault(place, "it names a contract and its version, such as \"customer/2\"");
+            return {};
+        }
+        policy_.contracts_.emplace(*name, place);
+        return *name;
+    }
+
+    void take_governed(const std::string& section, const Value& part, Governed what) {
+        const auto* names = map_at(section, part);
+        if (names == nullptr) return;
+        for (const auto& [name, rules] : *names) {
+            const std::string place = below(section, name);
+            if (name.empty()) return fault(section, "a name is missing");
+            const auto* fields = map_at(place, rules);
+            if (fields == nullptr) return;
+            for (const auto& [field, value] : *fields) {
+                if (field == "contract") {
+                    policy_.governed_[what][name] = contract_at(below(place, field), value);
+                } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
+                    unknown(below(place, field));
+                }
+            }
+        }
+    }
+
+    Duration time_at(const std::string& place, const Value& value) {
+        const auto* text = value.as<std::string>();
+        const auto time = text == nullptr ? std::nullopt : parse_duration(*text);
+        if (time && time->count() > 0) return *time;
+        fault(place, R"(it is a time such as "30s", "12h" or "7d", at most a year)");
+        return {};
+    }
+
+    // False: events have no such field.
+    bool take_event_rule(const std::string& type, const std::string& field, const Value& rules) {
+        const std::string place = below("events." + type, field);
+        if (field == "keep") {
+            policy_.keeps_[type] = time_at(place, rules[field]);
+        } else if (field == "max_lag") {
+            policy_.max_lags_[type] = time_at(place, rules[field]);
+        } else if (field == "notify") {
+            const auto& groups = policy_.notices_[type].groups = names_at(place, rules[field]);
+            if (!std::ranges::all_of(groups, is_group_name))
+                fault(place, "it names consumer groups");
+        } else if (field == "within") {
+            const Duration within = policy_.notices_[type].within = time_at(place, rules[field]);
+            if (rules["notify"].is_null()) fault(place, R"(it goes with "notify")");
+            if (within > notice_max)
+                fault(place, "it is at most 3s: seen_by of a publisher waits longer");
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    void take_records(const Value& part) {
+        const auto* records = map_at("records", part);
+        if (records == nullptr) return;
+        for (const auto& [prefix, rules] : *records) {
+            const std::string place = "records." + prefix;
+            if (!is_prefix(prefix)) return fault(place, "no key begins so");
+            if (prefix.starts_with(own_prefix)) {
+                return fault(place, "this prefix is the mesh's own");
+            }
+            const auto* fields = map_at(place, rules);
+            if (fields == nullptr) return;
+            policy_.records_[prefix] = records_in(place, *fields);
+        }
+    }
+
+    Records records_in(const std::string& place, const Value::Map& fields) {
+        Records records;
+        for (const auto& [field, value] : fields) {
+            const std::string where = below(place, field);
+            if (field == "strict") {
+                const auto* flag = value.as<bool>();
+                if (flag == nullptr) fault(where, "it is true or false");
+                records.strict = flag != nullptr && *flag;
+            } else if (field == "owners") {
+                take_owners(where, value, records);
+            } else if (field == "defer") {
+                take_deferrals(where, value, records);
+            } else if (field == "conflicts") {
+                take_conflicts(where, value, records);
+            } else if (field == "contract") {
+                records.contract = contract_at(where, value);
+            } else {
+                unknown(where);
+            }
+        }
+        if (records.strict) return records;
+        if (fields.contains("defer")) {
+            fault(below(place, "defer"), "only strict records have it: add \"strict\": true");
+        }
+        if (!records.owners.empty() && !records.owners.contains("")) {
+            fault(below(place, "owners"),
+                  "only fields of strict records have owners: add \"strict\": true, or name one "
+                  "agent for the whole prefix");
+        }
+        return records;
+    }
+
+    void take_owners(const std::string& place, const Value& value, Records& records) {
+        if (value.as<std::string>() != nullptr) {
+            records.owners[""] = name_at(place, value);
+            return;
+        }
+        const auto* owners = map_at(place, value);
+        if (owners == nullptr) return;
+        for (const auto& [field, owner] : *owners) {
+            if (field.empty()) return fault(place, "a field has a name");
+            records.owners[field] = name_at(below(place, field), owner);
+        }
+    }
+
+    void take_deferrals(const std::string& place, const Value& value, Records& records) {
+        const auto* list = value.as<Value::List>();
+        if (list == nullptr) return fault(place, "it is a list of rules");
+        for (const Value& each : *list) {
+            const auto* fields = map_at(place, each);
+            if (fields == nullptr) return;
+            Deferral rule;
+            for (const auto& [field, what] : *fields) {
+                const std::string where = below(place, field);
+                if (field == "agents") {
+                    if (what != Value("*")) rule.agents = names_at(where, what);
+                } else if (field == "to") {
+                    rule.to = name_at(where, what);
+                } else if (field == "while") {
+                    const auto* text = what.as<std::string>();
+                    const auto condition = Condition::parse(text == nullptr ? "" : *text);
+                    if (!condition) return fault(where, condition.error().message);
+                    rule.text = *text;
+                    rule.condition = *condition;
+                } else {
+                    return unknown(where);
+                }
+            }
+            if (rule.to.empty() || rule.text.empty()) {
+                return fault(place, "a rule says to whom, and while what holds");
+            }
+            records.deferrals.push_back(std::move(rule));
+        }
+    }
+
+    void take_conflicts(const std::string& place, const Value& value, Records& records) {
+        const auto* fields = map_at(place, value);
+        if (fields == nullptr) return;
+        for (const auto& [field, what] : *fields) {
+            const std::string where = below(place, field);
+            if (field == "merge") {
+                records.conflicts.merge = merge_at(where, what);
+            } else if (field == "owner") {
+                records.conflicts.winner = name_at(where, what);
+            } else if (field == "escalate") {
+                name_at(where, what);
+            } else {
+                unknown(where);
+            }
+        }
+        if ((records.conflicts.merge == Merge::owner) == records.conflicts.winner.empty()) {
+            fault(below(place, "owner"),
+                  R"(it goes with "merge": "owner", and names the agent that wins)");
+        }
+    }
+
+    Merge merge_at(const std::string& place, const Value& value) {
+        if (value == Value("latest")) return Merge::latest;
+        if (value == Value("max")) return Merge::max;
+        if (value == Value("min")) return Merge::min;
+        if (value == Value("union")) return Merge::unite;
+        if (value == Value("owner")) return Merge::owner;
+        fault(place, "it is latest, max, min, union or owner");
+        return Merge::none;
+    }
+
+    Policy policy_;
+    std::optional<Error> fault_;
+};
+
+Result<Policy> Policy::parse(const Value& document) {
+    return Parser().parse(document);
+}
+
+const Policy::Records* Policy::records_of(std::string_view key) const {
+    if (records_.empty()) return nullptr;
+    for (std::size_t size = key.size(); size > 0; --size) {
+        const auto found = records_.find(key.substr(0, size));
+        if (found != records_.end()) return &found->second;
+    }
+    return nullptr;
+}
+
+bool Policy::is_strict(std::string_view key) const {
+    if (key.starts_with(own_prefix)) return true;
+    const Records* records = records_of(key);
+    return records != nullptr && records->strict;
+}
+
+std::vector<std::string> Policy::changed_kinds(const Policy& other) const {
+    std::vector<std::string> changed;
+    for (const Policy* one : {this, &other}) {
+        for (const auto& [prefix, rules] : one->records_) {
+            if (is_strict(prefix) == other.is_strict(prefix)) continue;
+            if (std::ranges::find(changed, prefix) == changed.end()) changed.push_back(prefix);
+        }
+    }
+    return changed;
+}
+
+std::optional<std::pair<std::string, std::string>> Policy::foreign_change(
+    std::string_view key, std::string_view agent, const Value& before, const Value& after) const {
+    const Records* records = records_of(key);
+    if (records == nullptr) return std::nullopt;
+    for (const auto& owned : records->owners) {
+        const auto& [field, owner] = owned;
+        if (owner == agent) continue;
+        // Compare encodings: NaN does not equal itself, and 0.0 equals -0.0.
+        if (value_bytes(field_of(before, field)) != value_bytes(field_of(after, field))) {
+            return owned;
+        }
+    }
+    return std::nullopt;
+}
+
+ConflictRule Policy::conflict_rule(std::string_view key) const {
+    const Records* records = records_of(key);
+    ConflictRule rule = records == nullptr ? ConflictRule() : records->conflicts;
+    rule.owner = owner_of(key);
+    return rule;
+}
+
+std::string Policy::owner_of(std::string_view key) const {
+    const Records* records = records_of(key);
+    if (records == nullptr) return {};
+    const auto whole = records->owners.find("");
+    return whole == records->owners.end() ? std::string() : whole->second;
+}
+
+bool Policy::has_owners(std::string_view key) const {
+    const Records* records = records_of(key);
+    return records != nullptr && !records->owners.empty();
+}
+
+// Whom a rule lets go first is not bound by it.
+bool Policy::Deferral::binds(std::string_view agent) const {
+    return agent != to && (agents.empty() || has(agents, agent));
+}
+
+const Policy::Deferral* Policy::deferral(std::string_view key, std::string_view agent,
+                                         const Value& value) const {
+    const Records* records = records_of(key);
+    if (records == nullptr) return nullptr;
+    for (const Deferral& rule : records->deferrals) {
+        if (rule.binds(agent) && rule.condition.holds(value)) return &rule;
+    }
+    return nullptr;
+}
+
+bool Policy::may_speak(const std::string& agent, std::string_view node_name,
+                       std::string_view node_id) const {
+    const auto found = speakers_.find(agent);
+    if (found == speakers_.end()) return true;
+    return std::ranges::any_of(found->second, [&](const std::string& node) {
+        return node == node_name || (node.size() >= id_digits && node_id.starts_with(node));
+    });
+}
+
+Bytes signed_part(const Value& policy, const std::string& replaces) {
+    return value_bytes(Value::List{policy, replaces});
+}
+
+bool Policy::may_apply(std::string_view agent) const {
+    return !may_apply_ || has(*may_apply_, agent);
+}
+
+const std::string* Policy::contract_of(Governed what, std::string_view name) const {
+    if (contracts_.empty() || name.starts_with(own_prefix)) return nullptr;
+    if (what == Governed::records) {
+        const Records* records = records_of(name);
+        return records == nullptr || records->contract.empty() ? nullptr : &records->contract;
+    }
+    const auto names = governed_.find(what);
+    if (names == governed_.end()) return nullptr;
+    if (what == Governed::events) return rule_for(names->second, name);
+    const auto found = names->second.find(name);
+    return found == names->second.end() ? nullptr : &found->second;
+}
+
+const Duration* Policy::keep_of(std::string_view type) const {
+    return rule_for(keeps_, type);
+}
+
+const Duration* Policy::max_lag_of(std::string_view type) const {
+    return rule_for(max_lags_, type);
+}
+
+const Policy::Notice* Policy::notice_of(std::string_view type) const {
+    return rule_for(notices_, type);
+}
+
+std::optional<Duration> Policy::longest_keep() const {
+    std::optional<Duration> longest;
+    for (const auto& [type, keep] : keeps_) longest = std::max(longest.value_or(keep), keep);
+    return longest;
+}
+
+}  // namespace starling::node

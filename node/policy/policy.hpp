@@ -1,0 +1,144 @@
+// The rules of a mesh, which its users write as one document and every node keeps a copy of:
+//
+//   {"records": {"customer/": {"strict": true,
+//                              "owners": {"deal_stage": "sales", "ticket": "support"},
+//                              "defer": [{"agents": "*", "to": "support", "while": ".ticket"}]},
+//                "note/": {"strict": false, "contract": "note/2"}},
+//    "events": {"log.raw": {"contract": "line/1"}, "order.*": {"contract": "order/4"}},
+//    "skills": {"discount": {"contract": "order/4"}},
+//    "results": {"discount": {"contract": "discount/1"}},
+//    "agents": {"auditor": {"nodes": ["dev-1"]}},
+//    "may_apply": ["human:eva"]}
+//
+//   strict     one history, on which a majority of the voters agrees; the others are shared
+//   owners     who alone changes the whole record, or a field of a strict one
+//   defer      whose turn it is while a condition holds: others begin no act
+//   conflicts  how concurrent values end (node/policy/conflicts.hpp); strict keys have none
+//   contract   what values look like: of a key, an event, a task, its result
+//   (node/policy/contracts.hpp) keep       how long events of a type stay notify     the groups for
+//   which a publisher waits, and `within` how long max_lag    how long an event may wait for a
+//   group until the group's alarm is on agents     which nodes an agent speaks from, by name or id
+//   may_apply  who changes the rules beside the mesh's root key; without it everybody
+//
+// The longest prefix counts.  The document is itself a strict value, under policy_key.
+//
+// Values, thread safe to read.
+#pragma once
+
+#include "base/bytes.hpp"
+#include "base/condition.hpp"
+#include "node/policy/conflicts.hpp"
+#include "node/policy/contracts.hpp"
+#include "quorum/record.hpp"
+#include <starling/error.hpp>
+#include <starling/value.hpp>
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+
+inline constexpr std::string_view policy_key = quorum::rules_key;
+
+// The root key signs a policy together with the version that it replaces: a signature serves once.
+inline constexpr std::string_view policy_domain = "starling/v1/policy";
+[[nodiscard]] Bytes signed_part(const Value& policy, const std::string& replaces);
+
+class Policy {
+public:
+    struct Deferral {
+        std::vector<std::string> agents{};  // whom it binds; none: all
+        std::string to{};
+        std::string text{};  // of the condition
+        Condition condition{};
+
+        [[nodiscard]] bool binds(std::string_view agent) const;
+    };
+
+    struct Notice {
+        std::vector<std::string> groups{};
+        Duration within = std::chrono::seconds{1};
+    };
+
+    Policy() = default;
+
+    // policy_malformed names the field that is wrong, or that this version does not know.
+    [[nodiscard]] static Result<Policy> parse(const Value& document);
+
+    [[nodiscard]] bool is_strict(std::string_view key) const;
+
+    // Prefixes whose kind differs.
+    [[nodiscard]] std::vector<std::string> changed_kinds(const Policy& other) const;
+
+    // The field that the agent may not change so, and its owner; an empty field is all of it.
+    [[nodiscard]] std::optional<std::pair<std::string, std::string>> foreign_change(
+        std::string_view key, std::string_view agent, const Value& before,
+        const Value& after) const;
+
+    [[nodiscard]] ConflictRule conflict_rule(std::string_view key) const;
+
+    // The agent that alone changes the whole record; empty: there is none.
+    [[nodiscard]] std::string owner_of(std::string_view key) const;
+
+    [[nodiscard]] bool has_owners(std::string_view key) const;
+
+    // What values of this name must look like, such as "customer/2"; null: anything goes.
+    [[nodiscard]] const std::string* contract_of(Governed what, std::string_view name) const;
+
+    // Of a type of events.  Its own rule counts, else that of the longest pattern such as log.*;
+    // null: it has none.
+    [[nodiscard]] const Duration* keep_of(std::string_view type) const;
+    [[nodiscard]] const Duration* max_lag_of(std::string_view type) const;
+    [[nodiscard]] const Notice* notice_of(std::string_view type) const;
+
+    // Nothing: no type has a time of its own.
+    [[nodiscard]] std::optional<Duration> longest_keep() const;
+
+    // All that it names, each with its place in the document.
+    [[nodiscard]] const std::map<std::string, std::string>& contracts() const { return contracts_; }
+
+    // The rule by which the agent waits; it lives as long as this.
+    [[nodiscard]] const Deferral* deferral(std::string_view key, std::string_view agent,
+                                           const Value& value) const;
+
+    [[nodiscard]] bool names_nodes_of(std::string_view agent) const {
+        return speakers_.contains(agent);
+    }
+
+    // Whether an agent may speak from the node of these names.
+    [[nodiscard]] bool may_speak(const std::string& agent, std::string_view node_name,
+                                 std::string_view node_id) const;
+
+    [[nodiscard]] bool may_apply(std::string_view agent) const;
+
+private:
+    struct Records {
+        bool strict = false;
+        ConflictRule conflicts{};
+        std::map<std::string, std::string> owners{};  // by field; empty: of the whole record
+        std::vector<Deferral> deferrals{};
+        std::string contract{};
+    };
+
+    class Parser;
+
+    [[nodiscard]] const Records* records_of(std::string_view key) const;
+
+    std::map<std::string, Records, std::less<>> records_;                    // by prefix
+    std::map<std::string, std::vector<std::string>, std::less<>> speakers_;  // by agent: its nodes
+    std::optional<std::vector<std::string>> may_apply_;
+    // Names of contracts, by what is governed and its name; of records they stand in records_.
+    std::map<Governed, std::map<std::string, std::string, std::less<>>> governed_;
+    std::map<std::string, std::string> contracts_;
+    std::map<std::string, Duration, std::less<>> keeps_;  // these by type or pattern
+    std::map<std::string, Duration, std::less<>> max_lags_;
+    std::map<std::string, Notice, std::less<>> notices_;
+};
+
+}  // namespace starling::node

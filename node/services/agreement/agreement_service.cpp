@@ -1,0 +1,441 @@
+#include "node/services/agreement/agreement_service.hpp"
+
+#include "base/limits.hpp"
+#include "base/mutant.hpp"
+#include "base/value_codec.hpp"
+#include "node/kit/latency.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/policy/standing_rules.hpp"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+using quorum::Outcome;
+using quorum::Question;
+using quorum::Reason;
+
+RegisterOutcome outcome_of(Outcome outcome) {
+    switch (outcome) {
+        case Outcome::applied:
+            return RegisterOutcome::applied;
+        case Outcome::not_applied:
+            return RegisterOutcome::not_applied;
+        case Outcome::unknown:
+            return RegisterOutcome::unknown;
+    }
+    return RegisterOutcome::unknown;
+}
+
+Failed refused(std::string name, std::string message, std::string hint) {
+    return {Error{ErrorCode::invalid, std::move(name), std::move(message), std::move(hint),
+                  Changed::no}};
+}
+
+std::optional<std::uint32_t> index_of(const std::vector<std::string>& options,
+                                      const std::string& option) {
+    const auto found = std::ranges::find(options, option);
+    if (found == options.end()) return std::nullopt;
+    return static_cast<std::uint32_t>(found - options.begin());
+}
+
+// Half of a node's id is no agent's name, but a mistake.
+bool looks_like_id(const std::string& elector) {
+    constexpr std::string_view digits = "0123456789abcdefABCDEF";
+    return elector.size() >= NodeId::size && elector.find_first_not_of(digits) == std::string::npos;
+}
+
+std::string why_closed(const quorum::Decision& decision) {
+    switch (decision.state) {
+        case quorum::DecisionState::open:
+            return "open";
+        case quorum::DecisionState::decided:
+            return "majority of the electors";
+        case quorum::DecisionState::split:
+            return "status quo: no option can reach a majority of the electors";
+        case quorum::DecisionState::too_few_votes:
+            return "status quo: the deadline passed without a majority";
+    }
+    return "open";
+}
+
+Error quorum_error(const std::string& name, Outcome outcome, const quorum::Registers& registers) {
+    const bool sent = outcome == Outcome::unknown;
+    return {ErrorCode::no_quorum, "no_quorum",
+            name + ": " + std::to_string(registers.reachable()) + " of " +
+                std::to_string(registers.voters()) + " voters can be reached, " +
+                std::to_string(registers.needed()) + " are needed",
+            "see starling members; try again when a majority of the voters is alive",
+            sent ? Changed::unknown : Changed::no};
+}
+
+// Why nothing can be shown, and what to do.
+struct Refusal {
+    Reason reason{};
+    ErrorCode code{};
+    const char* cause = "";
+    const char* hint = "";
+};
+
+constexpr auto refusals = std::to_array<Refusal>({
+    {Reason::wrong_content, ErrorCode::invalid,
+     "the name holds something else: a register, a lease or a decision", "use another name"},
+    {Reason::table_full, ErrorCode::overloaded, "the voters have no room for another name",
+     "they keep 256 MiB of registers, leases and decisions; remove some"},
+    {Reason::overloaded, ErrorCode::overloaded, "too many calls wait for the voters",
+     "wait, then try again"},
+    {Reason::deadline, ErrorCode::overloaded, "the voters did not answer in time",
+     "wait, then try again with a longer --timeout"},
+    {Reason::expired, ErrorCode::unknown, "the operation is too old to be settled by its name",
+     "read the register and decide anew"},
+    {Reason::bad_name, ErrorCode::invalid, "a name has 1 to 256 bytes", "use a shorter one"},
+    {Reason::too_large, ErrorCode::invalid, "a value has at most 64 KiB",
+     "store it elsewhere and keep its address here"},
+    {Reason::not_found, ErrorCode::not_found, "there is no decision with this name",
+     "starling decide ls --all lists the decisions of the last 400 days"},
+    {Reason::not_elector, ErrorCode::invalid,
+     "neither this node nor the agent is an elector of the decision",
+     "vote as an elector: --as, or through a node that is one: --node"},
+    {Reason::no_such_option, ErrorCode::invalid, "the decision has no such option",
+     "starling decide show lists them"},
+    {Reason::invalid, ErrorCode::invalid, "a time, a text or a list is longer than it may be",
+     "a lease lasts 100ms to 1h; a decision at most 24h, with 16 options and 64 electors; names of "
+     "agents and reasons have 256 bytes"},
+});
+
+}  // namespace
+
+bool shows_contents(const quorum::CallEnded& ended) {
+    if (ended.outcome != Outcome::not_applied) return true;
+    switch (ended.reason) {
+        case Reason::none:
+        case Reason::version_mismatch:
+        case Reason::cancelled:
+        case Reason::held:
+        case Reason::not_holder:
+        case Reason::closed:
+        case Reason::already_voted:
+        case Reason::exists:
+            return true;
+        case Reason::wrong_content:
+        case Reason::no_quorum:
+        case Reason::deadline:
+        case Reason::overloaded:
+        case Reason::table_full:
+        case Reason::expired:
+        case Reason::bad_name:
+        case Reason::too_large:
+        case Reason::invalid:
+        case Reason::not_found:
+        case Reason::not_elector:
+        case Reason::no_such_option:
+            return false;
+        case Reason::condition_false:
+        case Reason::deferred:
+        case Reason::not_owner:
+        case Reason::act_over:
+        case Reason::broken_contract:
+            return true;
+    }
+    return false;
+}
+
+LeaseAnswer lease_answer(const quorum::CallEnded& ended, const NodeId& self, BootTime now) {
+    LeaseAnswer answer;
+    Lease& shown = answer.lease;
+    shown.outcome = outcome_of(ended.outcome);
+    if (const auto* lease = std::get_if<quorum::Lease>(&ended.snapshot.contents)) {
+        shown.held = !lease->released;
+        shown.node = detail::text_or_nothing(lease->holder.node);
+        shown.holder = lease->holder.agent;
+        shown.fence = lease->fence;
+        shown.term = lease->term;
+        if (!lease->holder.session.is_zero()) shown.session = lease->holder.session.hex();
+        answer.boot = lease->holder.boot;
+        // Of two programs of one node, only that which the answer gave the lease has it.
+        const bool has_it = STARLING_MUTANT(181, ended.outcome == Outcome::applied, true);
+        shown.mine = has_it && shown.held && lease->holder.node == self && ended.valid_until > now;
+    }
+    if (shown.mine) answer.until = Duration(ended.valid_until->time_since_epoch());
+    return answer;
+}
+
+bool may_pass(Reason reason) {
+    return reason == Reason::no_quorum || reason == Reason::deadline ||
+           reason == Reason::overloaded || reason == Reason::table_full;
+}
+
+Result<quorum::SessionId> session_of(const std::string& text) {
+    if (text.empty()) return quorum::SessionId{};
+    const auto session = quorum::SessionId::from_hex(text);
+    if (session && !session->is_zero()) return *session;
+    return failure(ErrorCode::invalid, "session_malformed", "this names no session",
+                   "a session has 32 hexadecimal digits that its program made at random");
+}
+
+Error error_of(Reason reason, Outcome outcome, const std::string& name,
+               const quorum::Registers& registers) {
+    if (reason == Reason::no_quorum) return quorum_error(name, outcome, registers);
+    const auto* found = std::ranges::find(refusals, reason, &Refusal::reason);
+    const Refusal& why = found == refusals.end() ? refusals.back() : *found;
+    const std::string_view word =
+        reason == Reason::deadline ? "timed_out" : quorum::name_of(reason);
+    return {why.code, std::string(word), name + ": " + why.cause, why.hint,
+            why.code == ErrorCode::unknown ? Changed::unknown : Changed::no};
+}
+
+void AgreementService::on(CallId call, const RegisterGetAsk& ask, const Turn& turn) {
+    quorum_.read(caller(call, ask.name, ask.timeout, turn), turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const RegisterCasAsk& ask, const Turn& turn) {
+    std::optional<Bytes> value;
+    if (ask.value) value = value_bytes(*ask.value);
+    quorum::CasRequest request{ask.options.expected, value, std::nullopt, false};
+    if (!ask.options.operation.empty()) {
+        request.operation = quorum::receipt_of(view_of(ask.options.operation));
+        request.retried = true;  // a name of the caller's own may have been used before
+        if (!request.operation) {
+            turn.out.answer(call, refused("operation_malformed", "this names no operation",
+                                          "give 1 to 64 bytes, or leave it out"));
+            return;
+        }
+    }
+    const auto from = caller(call, ask.name, ask.options.timeout, turn);
+    asked_[call].writes = std::move(value);
+    quorum_.cas(from, std::move(request), turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const RegisterSettleAsk& ask, const Turn& turn) {
+    const auto receipt = quorum::receipt_of(view_of(ask.operation));
+    if (!receipt) {
+        turn.out.answer(call, refused("operation_malformed", "this names no operation",
+                                      "give the operation that the unknown answer carried"));
+        return;
+    }
+    quorum_.settle(caller(call, ask.name, ask.timeout, turn), *receipt, turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const LeaseAcquireAsk& ask, const Turn& turn) {
+    const auto session = session_of(ask.session);
+    if (!session) return turn.out.answer(call, Failed{session.error()});
+    const Duration wait = std::clamp(ask.wait, Duration{0}, limits::operation_lifetime);
+    const quorum::AcquireRequest request{ask.holder, {}, ask.term, wait, *session};
+    quorum::Caller from = caller(call, ask.name, ask.timeout, turn);
+    from.deadline += wait;
+    quorum_.acquire(from, request, turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const LeaseRenewAsk& ask, const Turn& turn) {
+    const auto term = ask.term > Duration{0} ? std::optional(ask.term) : std::nullopt;
+    quorum_.renew(caller(call, ask.name, ask.timeout, turn), ask.fence, term, turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const LeaseReleaseAsk& ask, const Turn& turn) {
+    quorum_.release(caller(call, ask.name, ask.timeout, turn), ask.fence, turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const LeaseShowAsk& ask, const Turn& turn) {
+    quorum_.show_lease(caller(call, ask.name, ask.timeout, turn), turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const DecideProposeAsk& ask, const Turn& turn) {
+    const Proposal& proposal = ask.proposal;
+    quorum::Decision decision;
+    for (const std::string& elector : proposal.electors) {
+        if (!looks_like_id(elector)) {
+            decision.agents.push_back(elector);
+            continue;
+        }
+        const auto node = detail::node_of(elector);
+        if (!node) return turn.out.answer(call, Failed{node.error()});
+        decision.electors.push_back(*node);
+    }
+    const auto status_quo = index_of(proposal.options, proposal.status_quo);
+    if (!status_quo) {
+        turn.out.answer(call, refused("no_such_option",
+                                      "the status quo \"" + proposal.status_quo + "\" is no option",
+                                      "name one of the options as --status-quo"));
+        return;
+    }
+    decision.question = proposal.question;
+    decision.options = proposal.options;
+    decision.status_quo = *status_quo;
+    decision.duration = proposal.within;
+    quorum_.propose(caller(call, proposal.name, ask.timeout, turn), std::move(decision), turn.now,
+                    turn.out);
+}
+
+// A vote names its option by text: the decision is read first to know its number.
+void AgreementService::on(CallId call, const DecideVoteAsk& ask, const Turn& turn) {
+    const auto from = caller(call, ask.name, ask.timeout, turn);
+    asked_[call].vote = ask;
+    quorum_.show_decision(from, false, turn.now, turn.out);
+}
+
+void AgreementService::on(CallId call, const DecideShowAsk& ask, const Turn& turn) {
+    quorum_.show_decision(caller(call, ask.name, ask.timeout, turn), ask.wait, turn.now, turn.out);
+}
+
+void AgreementService::list(CallId call, const NameQuery& query, quorum::Holding holding,
+                            const Turn& turn, bool all) {
+    const quorum::Caller from = caller(call, query.prefix, query.timeout, turn);
+    asked_[call].lists = holding;
+    asked_[call].name = "names" + (query.prefix.empty() ? "" : " under " + query.prefix);
+    quorum_.list(from, {holding, query.after, query.max, all}, turn.now, turn.out);
+}
+
+void AgreementService::on_call_ended(CallId call) {
+    asked_.erase(call);
+    holds_.on_call_ended(call);
+    lookouts_.on_call_ended(call);
+    quorum_.on_call_ended(call);
+}
+
+void AgreementService::on_tick(const Turn& turn) {
+    holds_.on_tick(turn);
+    lookouts_.on_tick(turn);
+    for (bool more = true; more;) {
+        more = false;
+        for (const quorum::CallEnded& ended : quorum_.take_ended()) {
+            // They ask again in a later turn at most.
+            if (holds_.take(ended, turn) || lookouts_.take(ended, turn)) continue;
+            const auto found = asked_.find(ended.call);
+            if (found == asked_.end()) continue;
+            if (cast_vote(ended, found->second, turn)) {
+                more = true;
+                continue;
+            }
+            const Asked asked = std::move(found->second);
+            asked_.erase(found);
+            if (ended.outcome == Outcome::applied) {
+                count_latency(latency_, turn.now.boot_time - asked.since);
+            }
+            answer(ended, asked, turn);
+        }
+    }
+}
+
+quorum::Caller AgreementService::caller(CallId call, const std::string& name, Duration timeout,
+                                        const Turn& turn) {
+    const BootTime deadline =
+        turn.now.boot_time + std::clamp(timeout, Duration{0}, limits::operation_lifetime);
+    asked_[call] = {name, turn.now.boot_time, std::nullopt, deadline, std::nullopt, {}};
+    return {call, name, deadline};
+}
+
+bool AgreementService::cast_vote(const quorum::CallEnded& ended, Asked& asked, const Turn& turn) {
+    if (!asked.vote || ended.question != Question::show_decision) return false;
+    const auto* decision = std::get_if<quorum::Decision>(&ended.snapshot.contents);
+    if (decision == nullptr) return false;  // answered with what went wrong
+    const DecideVoteAsk ask = *std::exchange(asked.vote, std::nullopt);
+    const auto option = index_of(decision->options, ask.ballot.option);
+    const auto beyond = static_cast<std::uint32_t>(decision->options.size());
+    quorum_.vote({ended.call, ask.name, asked.deadline},
+                 {option.value_or(beyond), ask.ballot.agent, ask.ballot.reason}, turn.now, turn.out,
+                 decision->state);
+    return true;
+}
+
+void AgreementService::answer(const quorum::CallEnded& ended, const Asked& asked,
+                              const Turn& turn) {
+    const bool no_majority = ended.reason == Reason::no_quorum && ended.question == Question::read;
+    if (!shows_contents(ended) || no_majority) {
+        turn.out.answer(ended.call, Failed{error_of(ended.reason, ended.outcome, asked.name,
+                                                    quorum_.registers())});
+        return;
+    }
+    switch (ended.question) {
+        case Question::read:
+        case Question::cas:
+        case Question::settle:
+            answer_register(ended, asked, turn);
+            return;
+        case Question::acquire_lease:
+        case Question::renew_lease:
+        case Question::release_lease:
+        case Question::show_lease:
+            turn.out.answer(ended.call, Ok{lease_answer(ended, self_, turn.now.boot_time)});
+            return;
+        case Question::propose:
+        case Question::vote:
+        case Question::show_decision:
+            answer_decision(ended, asked, turn);
+            return;
+        case Question::list:
+            answer_list(ended, asked, turn);
+            return;
+        case Question::edit:  // these end in node/services/state/strict_keys.cpp
+        case Question::look:
+            return;
+    }
+}
+
+// Who swaps a strict key as a register writes state all the same.
+void AgreementService::answer_list(const quorum::CallEnded& ended, const Asked& asked,
+                                   const Turn& turn) {
+    NamePage page{ended.page.names, ended.page.last, ended.page.more};
+    if (asked.lists == quorum::Holding::value) {
+        rules_.refresh(store_, turn.out);
+        std::erase_if(page.names,
+                      [&](const auto& name) { return rules_.policy().is_strict(name); });
+    }
+    turn.out.answer(ended.call, Ok{std::move(page)});
+}
+
+void AgreementService::answer_register(const quorum::CallEnded& ended, const Asked& asked,
+                                       const Turn& turn) {
+    RegisterState answer;
+    answer.outcome = outcome_of(ended.outcome);
+    answer.version = ended.version != 0 ? ended.version : ended.snapshot.version;
+    const auto* stands = std::get_if<Bytes>(&ended.snapshot.contents);
+    const bool applied = ended.question == Question::cas && ended.outcome == Outcome::applied;
+    // Applied by an earlier attempt: another value may stand there by now.
+    const bool overtaken = applied && ended.version < ended.snapshot.version;
+    if (overtaken) stands = asked.writes ? &*asked.writes : nullptr;
+    if (stands != nullptr) answer.value = detail::unpacked(*stands);
+    if (ended.question != Question::read) {
+        answer.operation = text_of(quorum::operation_name(ended.receipt));
+    }
+    turn.out.answer(ended.call, Ok{std::move(answer)});
+}
+
+void AgreementService::answer_decision(const quorum::CallEnded& ended, const Asked& asked,
+                                       const Turn& turn) {
+    Decision answer;
+    answer.outcome = outcome_of(ended.outcome);
+    answer.name = asked.name;
+    const auto* decision = std::get_if<quorum::Decision>(&ended.snapshot.contents);
+    if (decision == nullptr && ended.outcome != Outcome::unknown) {
+        turn.out.answer(ended.call, Failed{error_of(Reason::not_found, ended.outcome, asked.name,
+                                                    quorum_.registers())});
+        return;
+    }
+    if (decision != nullptr) {
+        answer.question = decision->question;
+        answer.options = decision->options;
+        answer.status_quo = decision->options[decision->status_quo];
+        for (const NodeId& elector : decision->electors) answer.electors.push_back(elector.hex());
+        answer.electors.insert(answer.electors.end(), decision->agents.begin(),
+                               decision->agents.end());
+        for (const auto& [elector, vote] : decision->votes) {
+            answer.votes.push_back(
+                {elector.hex(), decision->options[vote.option], vote.agent, vote.reason});
+        }
+        for (const auto& [agent, cast] : decision->agent_votes) {
+            answer.votes.push_back(
+                {agent, decision->options[cast.vote.option], agent, cast.vote.reason});
+        }
+        answer.closed = decision->state != quorum::DecisionState::open;
+        if (answer.closed) answer.decided = decision->options[decision->outcome];
+        answer.why = why_closed(*decision);
+        answer.remaining = answer.closed ? Duration{0} : decision->duration;
+    }
+    turn.out.answer(ended.call, Ok{std::move(answer)});
+}
+
+}  // namespace starling::node

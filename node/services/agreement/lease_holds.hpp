@@ -1,0 +1,83 @@
+// Leases that programs hold for as long as they listen.
+//
+//   begin ──> acquiring ──granted──> held ──renewed four times a term──> held
+//                 │                   ├── not renewed in time, or another's: told as lost
+//                 └── refused: told   └── its program ended ──> releasing ──> free
+//
+//   this node starts again: held for 5 s more, for the program to come back under its session
+//
+// Invariants:
+//   I1  A hold is on the disk before its program is told of the lease, and until the lease is free:
+//       what a crash leaves behind is released.
+//   I2  A program is told that its lease is lost when this node may no longer count on it: before
+//       anybody else may get it (quorum/lease.hpp, I2).
+//   I3  Releasing is one change that may be made again: it is repeated until a majority answers.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/records.hpp"
+#include "node/calls/agreement.hpp"
+#include "node/kit/turn.hpp"
+#include "quorum/quorum.hpp"
+#include "quorum/timers.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace starling::node {
+
+class Holds {
+public:
+    // Reads back what this node held.  `quorum` outlives it, `records` is not kept.
+    Holds(quorum::Quorum& quorum, const NodeId& self, Boot boot, const RecordSource& records,
+          Moment now);
+
+    void begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn);
+    void on_call_ended(CallId program);
+
+    // Takes the end of a call that this part made; false: it made no such call.
+    [[nodiscard]] bool take(const quorum::CallEnded& ended, const Turn& turn);
+
+    void on_tick(const Turn& turn);
+
+    [[nodiscard]] std::optional<BootTime> next_deadline() const { return timers_.first(); }
+
+private:
+    using Key = std::pair<std::string, quorum::SessionId>;  // the lease's name, and who holds it
+    enum class Stage : std::uint8_t { acquiring, held, releasing };
+
+    struct Hold {
+        Stage stage{};
+        std::string agent{};
+        Duration term{};
+        Duration timeout{};               // of an acquisition, without its wait
+        std::uint64_t fence = 0;          // 0: not known yet
+        std::optional<CallId> program{};  // nothing: it ended, or did not come back yet
+        std::optional<CallId> asked{};    // of the quorum
+        BootTime until{};  // acquiring: gives up; held: may no longer count on it, or is given up
+    };
+
+    void step(const Key& key, const Turn& turn);
+    void on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
+    void on_renewed(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
+    void go_on(const Key& key, Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
+    void ask_no_more(Hold& hold);
+    void release(const Key& key, Hold& hold, BootTime now);
+    void drop(const Key& key, Effects& out);
+    void tell(Hold& hold, const quorum::CallEnded& ended, const Turn& turn);
+    void tell_last(Hold& hold, const quorum::CallEnded& ended, const Key& key, const Turn& turn);
+
+    quorum::Quorum& quorum_;
+    NodeId self_;
+    Boot boot_;
+    std::uint64_t calls_ = 0;
+    std::map<Key, Hold> holds_;
+    std::map<CallId, Key> asked_;
+    quorum::Timers<Key> timers_;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,168 @@
+#include "node/services/events/event_service.hpp"
+
+#include "base/limits.hpp"
+#include "node/policy/event_patterns.hpp"
+#include "node/services/events/event_values.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+// The table in the top byte keeps tags of different cores apart; then the reader's number.
+constexpr std::uint64_t events_tag = static_cast<std::uint64_t>(Table::events) << 56U;
+constexpr std::uint64_t feed_number = 0;
+constexpr std::uint64_t clocks_differ_ms = 60'000;  // at most about so much
+
+void fetch_events(std::uint64_t number, std::uint64_t from, std::uint64_t end, const Turn& turn) {
+    turn.out.fetch(events_tag | number, Table::events, crdt::key_of(from), crdt::key_of(end - 1));
+}
+
+std::uint64_t number_of(const FetchedRecord& record) {
+    return load_u64(ByteView(record.key).first(crdt::number_bytes));
+}
+
+// I3
+void mark_broken(CloudEvent& event, const StandingRules& rules) {
+    const auto fault = rules.fault_in(Governed::events, event.type, event.data);
+    if (!fault) return;
+    Value::Map attributes = *event.attributes.as<Value::Map>();
+    attributes["brokencontract"] = fault->message;
+    event.attributes = std::move(attributes);
+}
+
+}  // namespace
+
+std::uint64_t EventService::beginning_of(const EventQuery& query) const {
+    const crdt::EventLog& log = store_.events();
+    if (query.after.empty()) {
+        if (!query.since_ms) return log.end();
+        const std::uint64_t since = *query.since_ms;
+        return log.number_at(since - std::min(since, clocks_differ_ms));
+    }
+    std::uint64_t next = 0;
+    const char* last = query.after.data() + query.after.size();
+    const auto [end, error] = std::from_chars(query.after.data(), last, next);
+    // A place of another journal: all that is here may be new.
+    const bool is_ours = error == std::errc() && end == last && next <= log.end();
+    return is_ours ? std::max(next, log.first()) : log.first();
+}
+
+void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_pattern(ask.query.type)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    if (ask.query.by_time) return times_.begin(call, ask.query, turn);
+    Reader reader{.call = call, .query = ask.query};
+    reader.query.max = std::clamp<std::uint32_t>(ask.query.max, 1, limits::page_items);
+    reader.until = turn.now.boot_time + std::clamp(ask.query.wait, Duration{}, longest_wait);
+    reader.next = beginning_of(ask.query);
+    const std::uint64_t number = ++last_number_;
+    const auto place = readers_.emplace(number, std::move(reader)).first;
+    if (!look(number, place->second, turn)) readers_.erase(place);
+}
+
+void EventService::on_call_ended(CallId call) {
+    times_.on_call_ended(call);
+    for (auto& [number, reader] : readers_) {
+        if (reader.call == call) reader.until = {};  // its answer reaches nobody
+    }
+}
+
+bool EventService::look(std::uint64_t number, Reader& reader, const Turn& turn) {
+    if (reader.end) return true;
+    const crdt::EventLog& log = store_.events();
+    const bool is_at_end = reader.next == log.end();
+    const bool has_looked = is_at_end || reader.has_read;
+    const bool is_late = has_looked && turn.now.boot_time >= reader.until;
+    if (is_late || !reader.page.events.empty()) {
+        reader.page.last = std::to_string(reader.next);
+        reader.page.more = !is_at_end;
+        turn.out.answer(reader.call, Ok{std::move(reader.page)});
+        return false;
+    }
+    if (reader.waits) return true;
+    const bool nobody_waits = !feeds_ && std::ranges::none_of(readers_, [](const auto& each) {
+        return each.second.waits;
+    });
+    if (is_at_end && nobody_waits) fed_ = reader.next;
+    reader.waits = is_at_end && reader.next >= fed_;
+    if (reader.waits || reading_ == reading_max) return true;
+    ++reading_;
+    reader.end = log.end();
+    reader.next = std::max(reader.next, log.first());
+    fetch_events(number, reader.next, *reader.end, turn);
+    return true;
+}
+
+void EventService::on_tick(const Turn& turn) {
+    for (auto each = readers_.begin(); each != readers_.end();) {
+        each = look(each->first, each->second, turn) ? std::next(each) : readers_.erase(each);
+    }
+    const std::uint64_t end = store_.events().end();
+    const bool has_readers =
+        std::ranges::any_of(readers_, [](const auto& each) { return each.second.waits; });
+    if (feeds_ || !has_readers || fed_ >= end) return;
+    feeds_ = end;
+    fetch_events(feed_number, fed_, end, turn);
+}
+
+bool EventService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                              const Turn& turn) {
+    if (times_.on_fetched(tag, records, turn)) return true;
+    if (tag >> 56U != events_tag >> 56U) return false;
+    const std::uint64_t number = tag - events_tag;
+    if (number == feed_number) {
+        feed(records, turn);
+    } else if (const auto found = readers_.find(number); found != readers_.end()) {
+        --reading_;
+        take(found->second, records, *std::exchange(found->second.end, std::nullopt), turn);
+    }
+    return true;
+}
+
+void EventService::feed(std::span<const FetchedRecord> records, const Turn& turn) {
+    const std::uint64_t end = *std::exchange(feeds_, std::nullopt);
+    for (auto& [number, reader] : readers_) {
+        if (reader.waits) take(reader, records, end, turn);
+    }
+    fed_ = records.empty() ? end : number_of(records.back()) + 1;
+}
+
+// Adds what fits to the page.  `end`: where the records would end, if all were there.
+void EventService::take(Reader& reader, std::span<const FetchedRecord> records, std::uint64_t end,
+                        const Turn& turn) const {
+    Decoder decoder;
+    reader.has_read = true;
+    if (records.empty()) reader.next = std::max(reader.next, end);  // they are kept no longer
+    for (const FetchedRecord& record : records) {
+        const std::uint64_t number = number_of(record);
+        if (number < reader.next) continue;
+        const std::size_t count = reader.page.events.size();
+        if (count == reader.query.max || reader.bytes > limits::page_bytes) return;
+        reader.next = number + 1;
+        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        if (!event || !fits(reader.query.type, event->type)) continue;
+        if (reader.query.since_ms && event->time.ms() < *reader.query.since_ms) continue;
+        reader.page.events.push_back(event_of(*event, number, turn.now.wall));
+        mark_broken(reader.page.events.back(), rules_);
+        reader.bytes += record.value.size();
+    }
+}
+
+std::optional<BootTime> EventService::next_deadline() const {
+    std::optional<BootTime> next;
+    if (feeds_) return next;  // what the disk gives decides who is answered
+    for (const auto& [number, reader] : readers_) {
+        if (reader.waits) next = earlier(next, reader.until);
+    }
+    return next;
+}
+
+void EventService::measure(Metrics& metrics) const {
+    metrics.gauges.push_back({"events_kept_bytes", store_.events().bytes()});
+}
+
+}  // namespace starling::node

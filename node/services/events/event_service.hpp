@@ -1,0 +1,80 @@
+// Serves local programs from the log of events, a page at a time.
+//
+//   ask ──behind the end──> reads on from the disk until something fits ──> page
+//     └─ at the end ──waits──> what is new is read once, for all who wait ──> page
+//
+// Invariants:
+//   I1  Every ask is answered once: when something fits, or when it has looked and its time to wait
+//       has passed.  Pages that are asked for one behind the other leave no event out and have none
+//       twice.
+//   I2  What nobody waits for is not read.
+//   I3  An event that breaks its contract has the attribute `brokencontract`, which says how: no
+//       handler is to get it.
+//
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "node/calls/events.hpp"
+#include "node/kit/service.hpp"
+#include "node/kit/turn.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "node/services/events/event_times.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <tuple>
+#include <vector>
+
+namespace starling::node {
+
+class EventService : public Service {
+public:
+    using Asks = std::tuple<EventsAsk>;
+
+    static constexpr std::size_t reading_max = 8;  // at a time; more wait
+    static constexpr Duration longest_wait = std::chrono::minutes{1};
+
+    explicit EventService(const Cores& cores)
+        : store_(cores.store), rules_(cores.rules), times_(cores.store) {}
+
+    void on(CallId call, const EventsAsk& ask, const Turn& turn);
+    void on_call_ended(CallId call);
+    void on_tick(const Turn& turn);
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void measure(Metrics& metrics) const;
+
+private:
+    struct Reader {
+        CallId call;
+        EventQuery query;
+        BootTime until{};
+        std::uint64_t next = 0;              // event
+        std::optional<std::uint64_t> end{};  // of what it reads from the disk now
+        bool waits = false;                  // for what is new
+        bool has_read = false;
+        EventPage page{};
+        std::size_t bytes = 0;  // of the page
+    };
+
+    [[nodiscard]] std::uint64_t beginning_of(const EventQuery& query) const;
+    // Moves a reader on as far as it goes without the disk.  False: it was answered.
+    [[nodiscard]] bool look(std::uint64_t number, Reader& reader, const Turn& turn);
+    void feed(std::span<const FetchedRecord> records, const Turn& turn);
+    void take(Reader& reader, std::span<const FetchedRecord> records, std::uint64_t end,
+              const Turn& turn) const;
+
+    crdt::Store& store_;
+    const StandingRules& rules_;
+    EventTimes times_;
+    std::map<std::uint64_t, Reader> readers_;  // in the order in which they asked
+    std::uint64_t last_number_ = 0;
+    std::size_t reading_ = 0;
+    std::uint64_t fed_ = 0;               // who waits has passed all before this event
+    std::optional<std::uint64_t> feeds_;  // up to here, from the disk
+};
+
+}  // namespace starling::node

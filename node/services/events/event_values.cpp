@@ -1,0 +1,83 @@
+#include "node/services/events/event_values.hpp"
+
+#include "base/limits.hpp"
+#include "crdt/operation.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/groups/mail.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <string>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+Result<void> malformed(std::string message) {
+    return failure(ErrorCode::invalid, "event_malformed", std::move(message),
+                   "an event has a type such as log.raw, data, and if need be a subject and an id");
+}
+
+std::string take_text(Value::Map& map, std::string_view name) {
+    const auto found = map.find(name);
+    if (found == map.end()) return {};
+    const auto* text = found->second.as<std::string>();
+    std::string taken = text == nullptr ? std::string() : *text;
+    map.erase(found);
+    return taken;
+}
+
+}  // namespace
+
+Result<void> check_event(std::string_view type, const Value& contents) {
+    if (!crdt::is_key(type) || type.find('*') != std::string_view::npos) {
+        return malformed("'" + std::string(type) + "' is no type of an event");
+    }
+    const auto* map = contents.as<Value::Map>();
+    if (map == nullptr) return malformed("an event is a map of its attributes");
+    for (const std::string_view name : {"subject", "id"}) {
+        const auto found = map->find(name);
+        if (found == map->end()) continue;
+        const auto* text = found->second.as<std::string>();
+        if (text == nullptr || text->empty() || text->size() > limits::name_bytes) {
+            return malformed(std::string(name) + " must be a text of 1 to 256 bytes");
+        }
+    }
+    return {};
+}
+
+CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTime now) {
+    const Value contents = detail::unpacked(event.contents);
+    Value::Map map;
+    if (const auto* known = contents.as<Value::Map>()) map = *known;
+    CloudEvent shown;
+    shown.type = event.type;
+    shown.subject = take_text(map, "subject");
+    shown.id = take_text(map, "id");
+    if (shown.id.empty()) shown.id = version_text(event.dot);
+    if (const auto data = map.find("data"); data != map.end() && !data->second.is_null()) {
+        shown.data = std::move(data->second);
+        map.erase(data);
+    }
+    // Subscribers skip an event with this attribute, so only this node may set it.
+    if (auto foreign = map.extract("brokencontract")) {
+        map["origbrokencontract"] = std::move(foreign.mapped());
+    }
+    shown.attributes = std::move(map);
+    shown.node = event.dot.origin.node.hex();
+    shown.agent = event.agent;
+    shown.reason = event.reason;
+    shown.trace = event.trace;
+    shown.published_ms = event.time.ms();
+    shown.age = age_of(event.time, now);
+    shown.place = std::to_string(number + 1);
+    return shown;
+}
+
+bool fits(std::string_view pattern, std::string_view type) {
+    if (!pattern.ends_with('*')) return pattern == type;
+    pattern.remove_suffix(1);
+    const bool is_own = type.starts_with(own_types) && !pattern.starts_with(own_types);
+    return !is_own && type.starts_with(pattern);
+}
+
+}  // namespace starling::node

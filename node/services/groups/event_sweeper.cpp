@@ -1,0 +1,86 @@
+#include "node/services/groups/event_sweeper.hpp"
+
+#include "base/mutant.hpp"
+#include "node/services/groups/mail.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::uint64_t sweeper_tag = static_cast<std::uint64_t>(Table::write_ids) << 56U;
+constexpr std::uint64_t grace_part = 8;  // of an event's age: so long its next pass may wait
+
+std::uint64_t whole_ms(Duration time) {
+    return static_cast<std::uint64_t>(time / std::chrono::milliseconds{1});
+}
+
+}  // namespace
+
+void EventSweeper::on_tick(const Turn& turn) {
+    if (std::exchange(version_, rules_.version()) != rules_.version()) {
+        const auto longest = rules_.policy().longest_keep();
+        store_.keep_events_for(longest.value_or(Duration{}));
+        sweeps_ = longest.has_value();
+        due_.clear();
+        looked_ = 0;
+    }
+    if (!sweeps_ || pass_ || turn.now.boot_time < rests_ || !store_.has_caught_up()) return;
+    const crdt::EventLog& log = store_.events();
+    due_.erase(due_.begin(), due_.lower_bound(log.first()));
+    const auto due = std::ranges::find_if(
+        due_, [&](const auto& each) { return each.second <= wall_ms(turn.now.wall); });
+    if (due != due_.end()) {
+        const auto volume = log.volume_of(due_.extract(due).key());
+        return begin(volume.first, volume.end, turn);
+    }
+    rests_ = turn.now.boot_time + rest;
+    begin(std::max(std::exchange(looked_, log.end()), log.first()), log.end(), turn);
+}
+
+void EventSweeper::begin(std::uint64_t first, std::uint64_t end, const Turn& turn) {
+    if (first >= end) return;
+    pass_.emplace(Pass{GroupSurvey(store_, gossip_, turn.out), end});
+    read_from(first, turn);
+}
+
+void EventSweeper::read_from(std::uint64_t first, const Turn& turn) {
+    if (first >= pass_->end) return pass_.reset();
+    turn.out.fetch(sweeper_tag, Table::events, crdt::key_of(first), crdt::key_of(pass_->end - 1));
+}
+
+bool EventSweeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                              const Turn& turn) {
+    if (tag != sweeper_tag) return false;
+    Decoder decoder;
+    std::uint64_t next = pass_->end;
+    for (const FetchedRecord& record : records) {
+        const std::uint64_t number = load_u64(ByteView(record.key).first(crdt::number_bytes));
+        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        if (event && number >= store_.events().first()) look(number, *event, turn);
+        next = number + 1;
+    }
+    read_from(next, turn);
+    return true;
+}
+
+void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& event, const Turn& turn) {
+    if (event.type.starts_with(own_types)) return;  // messages have times of their own
+    const Duration* own = rules_.policy().keep_of(event.type);
+    const Duration keep = own == nullptr ? store_.events().age() : *own;
+    if (keep == Duration{}) return;
+    const auto volume = store_.events().volume_of(number);
+    const std::uint64_t now = wall_ms(turn.now.wall);
+    const std::uint64_t came = std::max(event.time.ms(), volume.began_ms);
+    const std::uint64_t over = came + whole_ms(keep);
+    if (over <= now && STARLING_MUTANT(225, !pass_->groups.needs(event, turn.now.wall), true)) {
+        return store_.drop_event(number, event, turn.out);
+    }
+    const std::uint64_t from = std::max(over, now + whole_ms(rest));
+    const std::uint64_t due = from + (from - came) / grace_part;
+    std::uint64_t& first = due_.try_emplace(volume.first, due).first->second;
+    first = std::min(first, due);
+}
+
+}  // namespace starling::node

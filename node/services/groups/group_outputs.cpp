@@ -1,0 +1,106 @@
+#include "node/services/groups/group_outputs.hpp"
+
+#include "base/mutant.hpp"
+#include "base/probes.hpp"
+#include "node/services/groups/agreed_records.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace starling::node {
+
+void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const Turn& turn) {
+    if (record.next_output() == 1) return;
+    const crdt::Origin stream = output_dot(place.group, *place.slot, 1).origin;
+    const std::uint64_t last = store_.event_streams().last_of(stream);
+    if (record.next_output() <= last + 1) {
+        STARLING_PROBE(output_came_again);
+        return;
+    }
+    Waiting& waiting = waiting_[stream];
+    if (waiting.last == 0) waiting.since = turn.now.boot_time;
+    waiting.last = std::max(waiting.last, record.next_output() - 1);
+    std::uint64_t number = record.first_output;
+    for (const GroupOutput& output : record.outputs) {
+        crdt::StoredEvent event;
+        event.dot = {stream, number++};
+        event.time = HybridTime::of(output.time_ms, 0);
+        event.type = output.type;
+        event.contents = output.contents;
+        event.agent = output.agent;
+        event.trace = output.trace;
+        const bool has_room = waiting.outputs.size() < waiting_most;
+        if (event.dot.counter > last && has_room) {
+            waiting.outputs.try_emplace(event.dot.counter, std::move(event));
+        }
+    }
+    release(stream, waiting, turn);
+    if (store_.event_streams().last_of(stream) >= waiting.last) waiting_.erase(stream);
+}
+
+// Those that follow on the last one.
+void GroupOutputs::release(const crdt::Origin& stream, Waiting& waiting, const Turn& turn) {
+    std::uint64_t last = store_.event_streams().last_of(stream);
+    while (!waiting.outputs.empty()) {
+        const auto first = waiting.outputs.begin();
+        if (STARLING_MUTANT(175, first->first > last + 1, false)) return;
+        if (first->first > last) store_.take_output(first->second, turn.out);
+        last = std::max(last, first->first);
+        waiting.outputs.erase(first);
+        waiting.since = turn.now.boot_time;
+        waiting.asked.reset();
+    }
+}
+
+// Outputs that waited when this node stopped stand in the records.
+void GroupOutputs::begin(const Turn& turn) {
+    constexpr std::size_t records_at_once = 256;
+    std::string after;
+    while (true) {
+        const auto views = store_.list(group_prefix, after, records_at_once, turn.out);
+        for (const crdt::View& view : views) {
+            const auto place = group_place(view.key);
+            const auto record = record_in<SlotRecord>(view);
+            if (place && place->slot && record) take(*place, *record, turn);
+        }
+        if (views.size() < records_at_once) return;
+        after = views.back().key;
+    }
+}
+
+void GroupOutputs::on_tick(const Turn& turn) {
+    if (!std::exchange(has_begun_, true)) begin(turn);
+    for (auto each = waiting_.begin(); each != waiting_.end();) {
+        auto& [stream, waiting] = *each;
+        release(stream, waiting, turn);
+        if (store_.event_streams().last_of(stream) >= waiting.last) {
+            each = waiting_.erase(each);
+            continue;
+        }
+        const crdt::Dot before{
+            stream, waiting.outputs.empty() ? waiting.last : waiting.outputs.begin()->first - 1};
+        if (waiting.asked && !store_.event_gaps().touch(*waiting.asked)) {  // it was closed
+            const crdt::Dot over = std::min(before, waiting.asked->last);
+            if (over.counter > store_.event_streams().last_of(stream))
+                store_.skip_outputs(over, turn.out);  // I2
+            waiting.asked.reset();
+            release(stream, waiting, turn);
+        } else if (!waiting.asked && turn.now.boot_time >= waiting.since + copy_awaited) {
+            const std::uint64_t next = store_.event_streams().last_of(stream) + 1;
+            waiting.asked = crdt::EventGap{{stream, next}, before};
+            store_.miss_outputs(*waiting.asked, turn.out);
+        }
+        ++each;
+    }
+}
+
+std::optional<BootTime> GroupOutputs::next_deadline() const {
+    std::optional<BootTime> next;
+    for (const auto& [stream, waiting] : waiting_) {
+        if (!waiting.asked) next = earlier(next, waiting.since + copy_awaited);
+    }
+    return next;
+}
+
+}  // namespace starling::node

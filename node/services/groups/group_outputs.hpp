@@ -1,0 +1,54 @@
+// What groups give out, as events of this node: out of the copies of their slots' records.
+//
+//   record ──outputs 7, 8──> 6 was the last one here ──> events
+//                            4 was ──> they wait for 5 and 6, which others are asked for
+//                                                      (node/services/events/event_exchange.hpp)
+//
+// Invariants:
+//   I1  Outputs of a slot become events in their order, each once.
+//   I2  What nobody can give is passed over in the end.
+//
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "node/kit/turn.hpp"
+#include "node/services/groups/group_records.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+namespace starling::node {
+
+class GroupOutputs {
+public:
+    // Earlier copies may be on their way: so long nobody is asked.
+    static constexpr Duration copy_awaited = std::chrono::milliseconds{200};
+    static constexpr std::size_t waiting_most = 4096;  // of a slot; those beyond are asked for
+
+    explicit GroupOutputs(crdt::Store& store) : store_(store) {}
+
+    // The record of a slot, as it was agreed on.
+    void take(const GroupPlace& place, const SlotRecord& record, const Turn& turn);
+
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    struct Waiting {
+        std::map<std::uint64_t, crdt::StoredEvent> outputs;  // by number
+        std::uint64_t last = 0;  // the highest number that a record told of
+        BootTime since{};
+        std::optional<crdt::EventGap> asked;
+    };
+
+    void begin(const Turn& turn);
+    void release(const crdt::Origin& stream, Waiting& waiting, const Turn& turn);
+
+    crdt::Store& store_;
+    std::map<crdt::Origin, Waiting> waiting_;
+    bool has_begun_ = false;
+};
+
+}  // namespace starling::node

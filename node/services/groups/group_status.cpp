@@ -1,0 +1,100 @@
+#include "node/services/groups/group_status.hpp"
+
+#include "node/policy/standing_rules.hpp"
+#include "node/services/events/event_values.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::uint64_t survey_tag = static_cast<std::uint64_t>(Table::dead_letters) << 56U;
+constexpr std::size_t letter_bytes = 512;  // about, beside its contents
+
+}  // namespace
+
+void SurveyService::on(CallId call, const GroupsAsk& /*ask*/, const Turn& turn) {
+    asked_.push_back({call});
+    begin(turn);
+}
+
+void SurveyService::on(CallId call, const DeadEventsAsk& ask, const Turn& turn) {
+    std::uint64_t next = 0;  // also for a word that is no place
+    std::from_chars(ask.after.data(), ask.after.data() + ask.after.size(), next);
+    asked_.push_back({call, next, RejectedPage{}});
+    begin(turn);
+}
+
+void SurveyService::on_call_ended(CallId call) {
+    std::erase_if(asked_, [&](const Asked& asked) { return asked.call == call; });
+}
+
+void SurveyService::begin(const Turn& turn) {
+    while (!reading_ && !asked_.empty()) {
+        Asked asked = std::move(asked_.front());
+        asked_.pop_front();
+        const crdt::EventLog& log = store_.events();
+        GroupSurvey survey(store_, gossip_, turn.out);
+        if (!asked.dead && survey.imprint() == imprint_) asked.next = first_open_;
+        const bool finds_nothing = asked.dead ? !survey.has_dead() : survey.empty();
+        asked.next = finds_nothing ? log.end() : std::max(asked.next, log.first());
+        reading_.emplace(Reading{std::move(asked), std::move(survey), log.end(), log.end()});
+        go_on(turn);
+    }
+}
+
+void SurveyService::go_on(const Turn& turn) {
+    Asked& asked = reading_->asked;
+    const bool more = asked.next < reading_->end;
+    if (more && reading_->bytes < limits::page_bytes) {
+        return turn.out.fetch(survey_tag, Table::events, crdt::key_of(asked.next),
+                              crdt::key_of(reading_->end - 1));
+    }
+    if (asked.dead) {
+        asked.dead->last = std::to_string(asked.next);
+        asked.dead->more = more;
+        turn.out.answer(asked.call, Ok{std::move(*asked.dead)});
+    } else {
+        imprint_ = reading_->survey.imprint();
+        first_open_ = reading_->first_open;
+        turn.out.answer(asked.call, Ok{reading_->survey.list(turn.now.wall)});
+    }
+    reading_.reset();
+}
+
+bool SurveyService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                               const Turn& turn) {
+    if (tag != survey_tag) return false;
+    if (records.empty()) reading_->asked.next = reading_->end;
+    Decoder decoder;
+    for (const FetchedRecord& record : records) {
+        if (reading_->bytes >= limits::page_bytes) break;
+        const std::uint64_t number = load_u64(ByteView(record.key).first(crdt::number_bytes));
+        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        if (event) look(number, *event, turn.now.wall);
+        reading_->asked.next = number + 1;
+    }
+    go_on(turn);
+    begin(turn);
+    return true;
+}
+
+void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, WallTime now) {
+    Reading& reading = *reading_;
+    if (reading.asked.dead) {
+        for (const auto& [group, why] : reading.survey.rejections(event)) {
+            reading.asked.dead->events.push_back({group, why, event_of(event, number, now)});
+            reading.bytes += letter_bytes + event.contents.size();
+        }
+        return;
+    }
+    const Duration* most = rules_.policy().max_lag_of(event.type);
+    const bool is_overdue = most != nullptr && age_of(event.time, now) > *most;
+    if (reading.survey.look(event, is_overdue))
+        reading.first_open = std::min(reading.first_open, number);
+}
+
+}  // namespace starling::node

@@ -1,0 +1,65 @@
+// Tells programs how far the consumer groups are, and which events they rejected.
+//
+//   call ──its turn──> the log, a page at a time (group_survey.hpp) ──> answer
+//
+// Invariants:
+//   I1  One survey reads at a time.
+//   I2  A survey of lags begins at the first event that the last one found open, unless a group
+//       began, was reset or got events back since.  So metrics of groups that keep up cost little.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/calls/groups.hpp"
+#include "node/kit/service.hpp"
+#include "node/services/groups/group_survey.hpp"
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <tuple>
+
+namespace starling::node {
+
+class SurveyService : public Service {
+public:
+    using Asks = std::tuple<GroupsAsk, DeadEventsAsk>;
+
+    explicit SurveyService(const Cores& cores)
+        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules) {}
+
+    void on(CallId call, const GroupsAsk& ask, const Turn& turn);
+    void on(CallId call, const DeadEventsAsk& ask, const Turn& turn);
+    void on_call_ended(CallId call);
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
+
+private:
+    struct Asked {
+        CallId call;
+        std::uint64_t next = 0;              // event
+        std::optional<RejectedPage> dead{};  // nothing: it asks for lags
+    };
+
+    struct Reading {
+        Asked asked;
+        GroupSurvey survey;
+        std::uint64_t end = 0;
+        std::uint64_t first_open = 0;
+        std::size_t bytes = 0;  // of the dead letters
+    };
+
+    void begin(const Turn& turn);
+    void go_on(const Turn& turn);
+    void look(std::uint64_t number, const crdt::StoredEvent& event, WallTime now);
+
+    crdt::Store& store_;
+    const gossip::Gossip& gossip_;
+    const StandingRules& rules_;
+    std::deque<Asked> asked_;
+    std::optional<Reading> reading_;
+    std::uint64_t imprint_ = 0;  // I2: of the last survey
+    std::uint64_t first_open_ = 0;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,77 @@
+// How far every group is, as this node knows it: it has their records, and the events.
+//
+//   records of all groups ──events of the log, a page at a time──> lag and age of each ──> list
+//
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "gossip/gossip.hpp"
+#include "node/services/groups/group_records.hpp"
+#include <starling/group.hpp>
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+// Events that a group has not done.
+struct MissedEvents {
+    std::string group;
+    std::uint64_t count = 0;
+    std::uint64_t from_ms = 0;  // when the first of them was published, and the last
+    std::uint64_t to_ms = 0;
+};
+
+class GroupSurvey {
+public:
+    GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out);
+
+    [[nodiscard]] bool empty() const { return groups_.empty(); }
+
+    // Whether a group, mailboxes left out, has not done it.  Its alarm is on if it `is_overdue`.
+    bool look(const crdt::StoredEvent& event, bool is_overdue = false);
+
+    // Events that all groups had done stay done for as long as this stays the same.
+    [[nodiscard]] std::uint64_t imprint() const;
+
+    // Whether a group that had a member within a week has not done it, or rejected it.
+    [[nodiscard]] bool needs(const crdt::StoredEvent& event, WallTime now) const;
+
+    [[nodiscard]] bool has_dead() const;
+
+    // The groups that rejected it, and why.
+    [[nodiscard]] std::map<std::string, std::string> rejections(
+        const crdt::StoredEvent& event) const;
+
+    // False for a group that is not there.
+    [[nodiscard]] bool is_done(const std::string& group, const crdt::StoredEvent& event) const;
+
+    [[nodiscard]] GroupList list(WallTime now) const;
+
+    // Of groups that had a member within a week.
+    [[nodiscard]] std::vector<MissedEvents> missed(WallTime now) const;
+
+private:
+    struct Group {
+        GroupRecord record;
+        std::array<SlotRecord, group_slots> slots;
+        GroupInfo info;
+        std::uint64_t changed_ms = 0;  // when its members were last written
+        std::uint64_t oldest_ms = 0;   // of the events that are not done
+        std::uint64_t newest_ms = 0;
+        std::map<Floor, std::string> dead;
+
+        [[nodiscard]] bool is_live(WallTime now) const;
+    };
+
+    [[nodiscard]] static bool is_done(const Group& group, std::uint32_t slot,
+                                      const crdt::StoredEvent& event);
+
+    std::map<std::string, Group> groups_;
+};
+
+}  // namespace starling::node

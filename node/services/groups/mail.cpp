@@ -1,0 +1,224 @@
+#include "node/services/groups/mail.hpp"
+
+#include "base/hash.hpp"
+#include "base/value_codec.hpp"
+#include "node/services/events/event_values.hpp"
+#include <starling/mail.hpp>
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+
+namespace starling {
+namespace {
+
+constexpr std::string_view receipt_types = "starling/receipt/";
+constexpr std::string_view gap_types = "starling/gap/";
+constexpr std::string_view mail_groups = "mail:";
+constexpr std::string_view keep_field = "keepms";
+constexpr std::string_view reply_field = "replyto";
+constexpr std::string_view message_field = "causationid";
+
+// As a part of a type and of a group's name: no slash, no star.
+std::string part_of_name(std::string_view agent) {
+    std::string part;
+    for (const char each : agent) {
+        if (each == '%')
+            part += "%25";
+        else if (each == '/')
+            part += "%2F";
+        else if (each == '*')
+            part += "%2A";
+        else
+            part += each;
+    }
+    return part;
+}
+
+std::string agent_in(std::string_view type) {
+    std::string agent;
+    std::string_view part = type.substr(std::min(type.size(), node::mail_types.size()));
+    while (!part.empty()) {
+        const std::string_view code = part.substr(0, 3);
+        const char plain = code == "%25" ? '%' : code == "%2F" ? '/' : code == "%2A" ? '*' : '\0';
+        agent += plain == '\0' ? part.front() : plain;
+        part.remove_prefix(plain == '\0' ? 1 : code.size());
+    }
+    return agent;
+}
+
+std::string text_in(const Value& map, std::string_view name) {
+    const auto* text = map[name].as<std::string>();
+    return text == nullptr ? std::string() : *text;
+}
+
+std::chrono::nanoseconds keep_in(const Value& map) {
+    const auto* ms = map[keep_field].as<std::int64_t>();
+    return ms == nullptr ? Letter().keep : std::chrono::milliseconds(*ms);
+}
+
+}  // namespace
+
+std::string_view name_of(MailState state) {
+    switch (state) {
+        case MailState::kept:
+            return "kept";
+        case MailState::delivered:
+            return "delivered";
+        case MailState::read:
+            return "read";
+        case MailState::answered:
+            return "answered";
+        case MailState::undeliverable:
+            return "undeliverable";
+    }
+    return "kept";
+}
+
+std::string mail_type(std::string_view agent) {
+    return std::string(node::mail_types) + part_of_name(agent);
+}
+
+std::string receipt_type(std::string_view agent) {
+    return std::string(receipt_types) + part_of_name(agent);
+}
+
+GroupOptions mailbox(std::string_view agent) {
+    GroupOptions options;
+    options.group = std::string(mail_groups) + part_of_name(agent);
+    options.type = mail_type(agent);
+    options.agent = agent;
+    options.slots = 1;
+    options.since_ms = 0;
+    options.limit = std::chrono::hours(24 * 365);
+    return options;
+}
+
+Mail mail_of(const CloudEvent& event) {
+    Mail mail;
+    mail.id = event.id;
+    mail.sender = event.subject;
+    mail.to = agent_in(event.type);
+    mail.data = event.data;
+    mail.reply_to = text_in(event.attributes, reply_field);
+    mail.sent_ms = event.published_ms;
+    mail.age = event.age;
+    mail.keep = keep_in(event.attributes);
+    mail.trace = event.trace;
+    mail.place = event.place;
+    if (mail.age > mail.keep) mail.state = MailState::undeliverable;
+    return mail;
+}
+
+void apply_receipts(std::vector<Mail>& mail, const std::vector<CloudEvent>& receipts) {
+    std::map<std::pair<std::string, std::string>, MailState> states;  // by sender and id
+    for (const CloudEvent& receipt : receipts) {
+        const auto* said = receipt.data.as<std::string>();
+        if (said == nullptr) continue;
+        for (const MailState state : {MailState::delivered, MailState::read, MailState::answered}) {
+            if (name_of(state) != *said) continue;
+            MailState& known =
+                states[{receipt.subject, text_in(receipt.attributes, message_field)}];
+            known = std::max(known, state);
+        }
+    }
+    for (Mail& each : mail) {
+        const auto known = states.find({each.sender, each.id});
+        if (known == states.end()) continue;
+        const bool is_late =
+            each.state == MailState::undeliverable && known->second == MailState::delivered;
+        if (!is_late) each.state = known->second;
+    }
+}
+
+}  // namespace starling
+
+namespace starling::node {
+namespace {
+
+GroupOutput mail_output(std::string type, Value::Map contents, const CloudEvent& message,
+                        const GroupOptions& options, WallTime now) {
+    contents[std::string(message_field)] = message.id;
+    return {std::move(type), value_bytes(Value(std::move(contents))), options.agent, message.trace,
+            wall_ms(now)};
+}
+
+}  // namespace
+
+std::string mail_group(std::string_view type) {
+    return std::string(mail_groups) + std::string(type.substr(mail_types.size()));
+}
+
+std::string gap_type(std::string_view group) {
+    return std::string(gap_types) + std::string(group);
+}
+
+bool is_for_group(std::string_view group, std::string_view handled, std::string_view type) {
+    if (type.starts_with(gap_types)) return type.substr(gap_types.size()) == group;
+    return fits(handled, type);
+}
+
+Result<void> check_own_type(std::string_view type, const Value& contents, std::string_view agent) {
+    if (!type.starts_with(own_types)) return {};
+    if (type.starts_with(gap_types) && agent == mesh_agent) return {};
+    const bool is_fine = !agent.empty() && (is_mail(type) ? text_in(contents, "subject") == agent
+                                                          : type == receipt_type(agent));
+    if (is_fine) return {};
+    return failure(ErrorCode::invalid, "event_malformed",
+                   is_mail(type) ? "a message has a sender: the agent that writes it"
+                                 : "types that begin with starling/ are the mesh's own",
+                   is_mail(type) ? "say who acts" : "take another type");
+}
+
+bool fits_mailbox(const GroupOptions& options) {
+    const bool is_mailbox = options.group.starts_with(mail_groups);
+    if (!is_mailbox && !is_mail(options.type)) return true;
+    const GroupOptions right = mailbox(options.agent);
+    return !options.agent.empty() && options.group == right.group && options.type == right.type &&
+           options.batch == 1;
+}
+
+std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
+                                      const HandledEvents& handled, const GroupOptions& options,
+                                      WallTime now) {
+    std::vector<GroupOutput> outputs;
+    for (const auto& message : handled.events) {
+        if (!message) continue;
+        const std::string id = Hasher("starling/v1/reply-id")
+                                   .add(handled.group)
+                                   .add(handled.reset)
+                                   .add(std::string_view(message->subject))
+                                   .add(std::string_view(message->id))
+                                   .finish()
+                                   .hex()
+                                   .substr(0, 32);
+        const bool is_answered = reply && !message->subject.empty();
+        const MailState state = is_answered ? MailState::answered : MailState::read;
+        Value::Map receipt{{"id", "r" + id}, {"data", std::string(name_of(state))}};
+        if (!message->subject.empty()) receipt["subject"] = message->subject;
+        outputs.push_back(
+            mail_output(receipt_type(options.agent), std::move(receipt), *message, options, now));
+        if (!is_answered) continue;
+        Value::Map answer{
+            {"id", id}, {"subject", options.agent}, {std::string(reply_field), message->id}};
+        if (!reply->is_null()) answer["data"] = *reply;
+        outputs.push_back(
+            mail_output(mail_type(message->subject), std::move(answer), *message, options, now));
+    }
+    return outputs;
+}
+
+WriteStep delivery_of(const CloudEvent& message, std::string_view agent) {
+    Publication receipt{.type = receipt_type(agent), .data = "delivered"};
+    receipt.subject = message.subject;
+    receipt.attributes = Value::Map{{std::string(message_field), message.id}};
+    return WriteStep::publish(receipt);
+}
+
+bool is_undeliverable(const Value& contents, std::uint64_t sent_ms, WallTime now) {
+    const auto keep = std::chrono::duration_cast<std::chrono::milliseconds>(keep_in(contents));
+    return wall_ms(now) > sent_ms + static_cast<std::uint64_t>(keep.count());
+}
+
+}  // namespace starling::node

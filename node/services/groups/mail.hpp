@@ -1,0 +1,68 @@
+// Messages as the cores see them: events of reserved types, and what a mailbox gives out.
+//
+//   event starling/mail/bob, subject ann ──group mail:bob──> reported ──> starling/receipt/bob
+//                                                                └─ reply ──> starling/mail/ann
+//
+// Invariants:
+//   I1  A receipt that says `read` or `answered`, the reply and the checkpoint count together.
+//   I2  Nobody sends in a name that is not the writer's own.
+//
+// Pure functions, thread safe.
+#pragma once
+
+#include "base/moment.hpp"
+#include "node/services/groups/group_output.hpp"
+#include "node/services/groups/group_records.hpp"
+#include <starling/error.hpp>
+#include <starling/event.hpp>
+#include <starling/group.hpp>
+#include <starling/state.hpp>
+#include <starling/value.hpp>
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace starling::node {
+
+// Types that begin so are the mesh's own.
+inline constexpr std::string_view own_types = "starling/";
+inline constexpr std::string_view mail_types = "starling/mail/";
+
+[[nodiscard]] inline bool is_mail(std::string_view type) {
+    return type.starts_with(mail_types);
+}
+
+// The group that is the mailbox of the agent whose messages have this type.
+[[nodiscard]] std::string mail_group(std::string_view type);
+
+// Who writes what the mesh itself tells.
+inline constexpr std::string_view mesh_agent = "starling";
+
+// Tells a group which events it missed.
+[[nodiscard]] std::string gap_type(std::string_view group);
+
+// Whether an event is one of a group that handles events of a type, or of several.
+[[nodiscard]] bool is_for_group(std::string_view group, std::string_view handled,
+                                std::string_view type);
+
+// Whether an agent may publish an event of one of the mesh's own types.  event_malformed.
+[[nodiscard]] Result<void> check_own_type(std::string_view type, const Value& contents,
+                                          std::string_view agent);
+
+// Whether a group is no mailbox, or that of its agent.
+[[nodiscard]] bool fits_mailbox(const GroupOptions& options);
+
+// What a program gives out that has done with a message: a receipt, and its reply if there is one.
+[[nodiscard]] std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
+                                                    const HandledEvents& handled,
+                                                    const GroupOptions& options, WallTime now);
+
+// Says that a program of the agent has the message.
+[[nodiscard]] WriteStep delivery_of(const CloudEvent& message, std::string_view agent);
+
+// Whether nobody read the message in time.
+[[nodiscard]] bool is_undeliverable(const Value& contents, std::uint64_t sent_ms, WallTime now);
+
+}  // namespace starling::node

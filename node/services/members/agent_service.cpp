@@ -1,0 +1,150 @@
+#include "node/services/members/agent_service.hpp"
+
+#include "base/limits.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+std::size_t size_of(const AttachedAgent& agent) {
+    std::size_t size = agent.agent.size() + agent.node.size() + agent.session.size() + 16;
+    for (const std::string& skill : agent.skills) size += skill.size() + 4;
+    return size;
+}
+
+Failed too_long() {
+    return {Error{ErrorCode::invalid, "text_too_long", "the agent's name or session is too long",
+                  "each has at most 256 bytes", Changed::no}};
+}
+
+}  // namespace
+
+void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) {
+    if (ask.agent.size() > limits::name_bytes || ask.session.size() > limits::name_bytes) {
+        turn.out.answer(call, too_long());
+        return;
+    }
+    attached_[call] = {ask.agent, ask.session, {}};
+}
+
+void AgentService::on_serving(CallId call, const ServeOptions& options) {
+    attached_[call] = {options.agent, options.session, options.skills};
+}
+
+void AgentService::on_call_ended(CallId call) {
+    attached_.erase(call);
+    std::erase_if(surveys_, [&](const auto& each) { return each.second.call == call; });
+}
+
+// The calls of one session are one agent.
+AgentsTold AgentService::told_here() const {
+    std::vector<std::pair<std::string, AttachedAgent>> agents;
+    for (const auto& entry : attached_) {
+        const Attached& attached = entry.second;
+        auto known = std::ranges::find_if(agents, [&](const auto& each) {
+            return !attached.session.empty() && each.first == attached.session;
+        });
+        if (known == agents.end()) {
+            agents.push_back(
+                {attached.session, {attached.agent, gossip_.id().hex(), {}, attached.session}});
+            known = agents.end() - 1;
+        }
+        std::vector<std::string>& skills = known->second.skills;
+        skills.insert(skills.end(), attached.skills.begin(), attached.skills.end());
+    }
+    AgentsTold told;
+    std::size_t size = 0;
+    for (auto& [session, agent] : agents) {
+        std::ranges::sort(agent.skills);
+        agent.skills.erase(std::unique(agent.skills.begin(), agent.skills.end()),
+                           agent.skills.end());
+        size += size_of(agent);
+        told.partial = told.partial || size > told_bytes;
+        if (!told.partial) told.agents.push_back(std::move(agent));
+    }
+    std::ranges::sort(told.agents, {}, [](const AttachedAgent& agent) {
+        return std::pair(agent.agent, agent.session);
+    });
+    return told;
+}
+
+void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
+    const auto after = ask.after.empty() ? std::optional(NodeId{}) : NodeId::from_hex(ask.after);
+    if (!after) {
+        turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "node_malformed", "`after` is no id of a node",
+                               "take `last` of the page before", Changed::no}});
+        return;
+    }
+    Survey survey;
+    survey.call = call;
+    survey.until = turn.now.boot_time + answer_within;
+    const std::uint64_t number = ++last_survey_;
+    for (const gossip::MemberView& member : gossip_.members()) {
+        if (member.id <= *after || !gossip_.is_present(member.id)) continue;
+        survey.more = survey.awaited.size() + survey.told.size() == asked_at_once;
+        if (survey.more) break;
+        survey.last = member.id;
+        if (member.id == gossip_.id()) {
+            survey.told[member.id] = told_here();
+        } else {
+            survey.awaited.insert(member.id);
+            turn.out.send(member.id, AgentsAsked{number});
+        }
+    }
+    surveys_[number] = std::move(survey);
+}
+
+void AgentService::on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const {
+    AgentsTold told = told_here();
+    told.survey = asked.survey;
+    turn.out.send(from, told);
+}
+
+void AgentService::on(const NodeId& from, const AgentsTold& told, const Turn& /*turn*/) {
+    const auto survey = surveys_.find(told.survey);
+    if (survey == surveys_.end() || survey->second.awaited.erase(from) == 0) return;
+    AgentsTold& kept = survey->second.told[from] = told;
+    for (AttachedAgent& agent : kept.agents) agent.node = from.hex();
+}
+
+// Nodes that do not fit any more are left to the next page.
+AgentPage AgentService::page_of(const Survey& survey) {
+    AgentPage page;
+    page.partial = !survey.awaited.empty();
+    page.last = survey.last.is_zero() ? "" : survey.last.hex();
+    page.more = survey.more;
+    std::size_t size = 0;
+    for (const auto& [node, told] : survey.told) {
+        for (const AttachedAgent& agent : told.agents) size += size_of(agent);
+        const std::size_t count = page.agents.size() + told.agents.size();
+        if (size > limits::page_bytes || count > limits::page_items) {
+            page.more = true;
+            return page;
+        }
+        page.agents.insert(page.agents.end(), told.agents.begin(), told.agents.end());
+        page.partial = page.partial || told.partial;
+        page.last = node.hex();
+    }
+    if (!survey.last.is_zero()) page.last = survey.last.hex();
+    return page;
+}
+
+void AgentService::on_tick(const Turn& turn) {
+    std::erase_if(surveys_, [&](const auto& each) {
+        const Survey& survey = each.second;
+        const bool ends = survey.awaited.empty() || turn.now.boot_time >= survey.until;
+        if (ends) turn.out.answer(survey.call, Ok{page_of(survey)});
+        return ends;
+    });
+}
+
+std::optional<BootTime> AgentService::next_deadline() const {
+    std::optional<BootTime> next;
+    for (const auto& [number, survey] : surveys_) next = earlier(next, survey.until);
+    return next;
+}
+
+}  // namespace starling::node

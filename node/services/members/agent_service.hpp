@@ -1,0 +1,103 @@
+// Agents that are attached to nodes: those of this node, and a survey of the others.
+//
+//   attach, serve ──> attached here ──its program ended──> gone
+//
+//   agents ──asked──> the next nodes by id ──told──> one page       nobody keeps a list of them all
+//
+// Invariants:
+//   I1  An agent is listed from its first call that says who it is until the last of them ends.
+//   I2  A survey is answered once: when all asked nodes answered, or answer_within later.
+//   I3  A page has all agents of the nodes up to its last, or says that it is partial.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/kinds.hpp"
+#include "base/limits.hpp"
+#include "gossip/gossip.hpp"
+#include "node/calls/members.hpp"
+#include "node/kit/service.hpp"
+#include <starling/task.hpp>
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+namespace starling::node {
+
+// A question to a node: which agents are attached there?
+struct AgentsAsked {
+    static constexpr Kind kind = Kind::agents_asked;
+    static constexpr std::string_view name = "agents_asked";
+    static constexpr std::size_t body_bytes = 4096;
+
+    std::uint64_t survey = 0;
+
+    STARLING_FIELDS(survey)
+};
+
+struct AgentsTold {
+    static constexpr Kind kind = Kind::agents_told;
+    static constexpr std::string_view name = "agents_told";
+    static constexpr std::size_t body_bytes = limits::body_bytes;
+
+    std::uint64_t survey = 0;
+    std::vector<AttachedAgent> agents;
+    bool partial = false;  // there are more
+
+    STARLING_FIELDS(survey, agents, partial)
+};
+
+class AgentService : public Service {
+public:
+    using Asks = AgentAsks;
+    using Frames = std::tuple<AgentsAsked, AgentsTold>;
+
+    static constexpr std::size_t asked_at_once = 16;
+    static constexpr std::size_t told_bytes = 64 * 1024;  // about, of one node
+    static constexpr Duration answer_within = std::chrono::seconds{1};
+
+    explicit AgentService(const Cores& cores) : gossip_(cores.gossip) {}
+
+    void on(CallId call, const AgentAttachAsk& ask, const Turn& turn);
+    void on(CallId call, const AgentsAsk& ask, const Turn& turn);
+    void on_serving(CallId call, const ServeOptions& options);
+    void on_call_ended(CallId call);
+
+    void on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const;
+    void on(const NodeId& from, const AgentsTold& told, const Turn& turn);
+
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    struct Attached {
+        std::string agent;
+        std::string session;
+        std::vector<std::string> skills;
+    };
+
+    struct Survey {
+        CallId call;
+        BootTime until{};
+        std::set<NodeId> awaited;
+        std::map<NodeId, AgentsTold> told;
+        NodeId last;  // whom it asked last
+        bool more = false;
+    };
+
+    [[nodiscard]] AgentsTold told_here() const;
+    [[nodiscard]] static AgentPage page_of(const Survey& survey);
+
+    const gossip::Gossip& gossip_;
+    std::map<CallId, Attached> attached_;
+    std::map<std::uint64_t, Survey> surveys_;
+    std::uint64_t last_survey_ = 0;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,248 @@
+#include "node/services/state/history_service.hpp"
+
+#include "base/limits.hpp"
+#include "crdt/store.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/state/state_values.hpp"
+#include "quorum/record.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+// The table in the top byte keeps tags of different cores apart; then a number, and a slot.
+constexpr std::uint64_t tag_base = static_cast<std::uint64_t>(Table::history) << 56U;
+constexpr unsigned slot_bits = 8;
+constexpr std::uint64_t slot_mask = (1U << slot_bits) - 1;
+constexpr std::uint64_t index_number = 0;                         // of whoever makes the index
+constexpr std::uint64_t volume_slots = HistoryService::page_max;  // from this slot on
+constexpr std::uint64_t volumes_max = slot_mask - volume_slots;
+
+std::uint64_t tag_of(std::uint64_t number, std::uint64_t slot) {
+    return tag_base | number << slot_bits | slot;
+}
+
+// No key is empty: this record stands before all others and says that none is missing.
+const Bytes whole_mark{0};
+const Bytes before_all{0};
+
+void fetch_batches(const Bytes& first, const Turn& turn) {
+    const Bytes last(crdt::key_of(crdt::Dot{}).size(), 0xff);
+    turn.out.fetch(tag_of(index_number, 0), Table::batches, first, last);
+}
+
+WriteAction action_of(crdt::Verb verb) {
+    switch (verb) {
+        case crdt::Verb::assign:
+        case crdt::Verb::tell:
+            return WriteAction::put;
+        case crdt::Verb::increment:
+            return WriteAction::add;
+        case crdt::Verb::insert:
+            return WriteAction::insert;
+        case crdt::Verb::erase:
+            return WriteAction::remove;
+        case crdt::Verb::clear:
+            return WriteAction::erase;
+        case crdt::Verb::publish:
+            return WriteAction::publish;
+    }
+    return WriteAction::put;
+}
+
+PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
+                     const crdt::Operation& operation, const crdt::Place& place, WallTime now) {
+    PastChange change;
+    change.action = action_of(operation.verb);
+    change.type = key_type_of(operation.type);
+    if (!operation.value.empty()) change.value = detail::unpacked(operation.value);
+    change.amount = operation.amount;
+    change.version = version_text(place.dot);
+    if (operation.type == crdt::Type::agreed) {
+        if (const auto record = quorum::Record::from(operation.value)) {
+            change.act = quorum::name_of(record->step);
+        }
+        const bool removes = operation.value.empty() && !operation.piece;
+        if (removes) change.action = WriteAction::erase;
+        change.version = std::to_string(std::exchange(change.amount, 0));
+    }
+    change.node = batch.origin.node.hex();
+    change.agent = section.agent;
+    change.reason = section.reason;
+    change.trace = section.trace;
+    change.written_ms = batch.time.ms();
+    change.age = age_of(batch.time, now);
+    return change;
+}
+
+}  // namespace
+
+HistoryService::HistoryService(const Cores& cores)
+    : store_(cores.store),
+      index_(cores.records.read(Table::history, whole_mark) ? Index::whole : Index::missing) {}
+
+void HistoryService::on(CallId call, const HistoryAsk& ask, const Turn& turn) {
+    waiting_.emplace_back(call, ask);
+    begin_next(turn);
+}
+
+void HistoryService::on_call_ended(CallId call) {
+    std::erase_if(waiting_, [&](const auto& each) { return each.first == call; });
+    std::erase_if(reading_, [&](const auto& each) { return each.second.call == call; });
+}
+
+void HistoryService::on_tick(const Turn& turn) {
+    if (index_ != Index::missing) return;
+    index_ = Index::growing;
+    fetch_batches(before_all, turn);
+}
+
+bool HistoryService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
+                                const Turn& turn) {
+    if (tag >> 56U != tag_base >> 56U) return false;
+    const std::uint64_t number = (tag - tag_base) >> slot_bits;
+    const std::uint64_t slot = tag & slot_mask;
+    if (number == index_number) {
+        grow_index(records, turn);
+    } else if (const auto found = reading_.find(number); found != reading_.end()) {
+        Reading& reading = found->second;
+        if (slot >= volume_slots) {
+            reading.take_places(records);
+            if (reading.volumes == 0) reading.fetch_batches(number, turn);
+        } else if (reading.slots[slot].has_piece) {
+            reading.take_piece(reading.slots[slot], records, store_);
+        } else {
+            reading.take_batch(reading.slots[slot], tag, records, turn);
+        }
+        if (reading.volumes + reading.batches == 0) {
+            turn.out.answer(reading.call, Ok{reading.page()});
+            reading_.erase(found);
+        }
+    }
+    begin_next(turn);
+    return true;
+}
+
+void HistoryService::begin_next(const Turn& turn) {
+    while (index_ == Index::whole && !waiting_.empty() && reading_.size() < reading_max) {
+        auto [call, ask] = std::move(waiting_.front());
+        waiting_.pop_front();
+        const auto after = from_hex(ask.after);
+        if (!after) {
+            turn.out.answer(call, Failed{Error{ErrorCode::invalid, "invalid",
+                                               "after: no `last` of a page of a history",
+                                               "begin with the first page", Changed::no}});
+            continue;
+        }
+        const std::uint64_t number = ++last_number_;
+        const crdt::Volumes& volumes = store_.volumes();
+        Reading reading{call, std::move(ask), {}, 0, 0, false, volumes.since_ms()};
+        const std::uint64_t oldest = volumes.oldest();
+        for (std::uint64_t each = volumes.current() + 1; each > oldest; --each) {
+            if (reading.volumes == volumes_max) break;
+            turn.out.fetch(tag_of(number, volume_slots + reading.volumes++), Table::history,
+                           crdt::history_begin(each - 1, reading.ask.key, *after),
+                           crdt::history_end(each - 1, reading.ask.key));
+        }
+        reading_.emplace(number, std::move(reading));
+    }
+}
+
+// A journal of a version without an index gets one; new batches enter it by themselves meanwhile.
+void HistoryService::grow_index(std::span<const FetchedRecord> batches, const Turn& turn) {
+    if (batches.empty()) {
+        index_ = Index::whole;
+        turn.out.persist(Table::history, whole_mark, ByteView(whole_mark));
+        return;
+    }
+    for (const FetchedRecord& record : batches) {
+        if (const auto batch = crdt::stored_batch(record.value)) {
+            crdt::add_to_history(*batch, 0, turn.out);
+        }
+    }
+    Bytes next = batches.back().key;
+    next.push_back(0);
+    fetch_batches(next, turn);
+}
+
+void HistoryService::Reading::take_places(std::span<const FetchedRecord> records) {
+    --volumes;
+    for (const FetchedRecord& record : records.first(std::min(page_max + 1, records.size()))) {
+        const auto place = crdt::place_of(record.key, record.value);
+        if (place) places.emplace(copy_of(crdt::tail_of(record.key)), *place);
+    }
+}
+
+void HistoryService::Reading::fetch_batches(std::uint64_t number, const Turn& turn) {
+    const std::size_t count = std::clamp<std::size_t>(ask.max, 1, page_max);
+    more = places.size() > count;
+    for (const auto& [tail, place] : places) {
+        if (slots.size() == count) break;
+        const Bytes batch = place.batch_key();
+        turn.out.fetch(tag_of(number, slots.size()), Table::batches, batch, batch);
+        slots.push_back({place, to_hex(tail), {}, 0});
+    }
+    batches = slots.size();
+}
+
+void HistoryService::Reading::take_batch(Slot& slot, std::uint64_t tag,
+                                         std::span<const FetchedRecord> records, const Turn& turn) {
+    --batches;
+    if (records.empty()) return;
+    const auto batch = crdt::stored_batch(records.front().value);
+    if (!batch) return;
+    batch->each_operation(
+        [&](const crdt::Section& section, const crdt::Operation& operation, const crdt::Dot& dot) {
+            if (dot == slot.place.dot) {
+                slot.change = change_of(*batch, section, operation, slot.place, turn.now.wall);
+                slot.has_piece = operation.piece.has_value();
+            }
+        });
+    slot.bytes = records.front().value.size();
+    if (!slot.has_piece) return;
+    ++batches;
+    const Bytes piece = crdt::key_of(slot.place.dot);
+    turn.out.fetch(tag, Table::pieces, piece, piece);
+}
+
+void HistoryService::Reading::take_piece(Slot& slot, std::span<const FetchedRecord> records,
+                                         const crdt::Store& store) {
+    --batches;
+    std::optional<Bytes> value;
+    if (!records.empty()) value = records.front().value;
+    for (const crdt::View& view : store.values().read(ask.key)) {
+        if (view.version == slot.place.dot) value = view.value;
+    }
+    slot.change->value_gone = !value;
+    if (!value) return;
+    slot.change->value = detail::unpacked(*value);
+    if (slot.change->type == KeyType::strict) {
+        const auto record = quorum::Record::from(*value);
+        slot.change->act = record ? quorum::name_of(record->step) : std::string_view();
+    }
+    slot.bytes += value->size();
+}
+
+HistoryPage HistoryService::Reading::page() const {
+    HistoryPage page;
+    page.more = more;
+    page.since_ms = since_ms;
+    std::size_t bytes = 0;
+    for (const Slot& slot : slots) {
+        bytes += slot.bytes;
+        if (bytes > limits::page_bytes && !page.last.empty()) {
+            page.more = true;
+            break;
+        }
+        page.last = slot.cursor;
+        if (slot.change)
+            page.changes.push_back(*slot.change);
+        else
+            page.since_ms = std::max(page.since_ms, slot.place.time.ms() + 1);
+    }
+    return page;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,77 @@
+#include "node/services/state/state_operations.hpp"
+
+#include "base/condition.hpp"
+#include "base/merge_patch.hpp"
+#include "base/value_codec.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/policy/conflicts.hpp"
+#include "node/services/state/state_values.hpp"
+#include "node/services/state/strict_keys.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+namespace {
+
+// A value that is set over the version that was read is an update, too.
+bool changes_fields(const WriteStep& step) {
+    const bool sets = step.action == WriteAction::put && step.type == KeyType::last_writer;
+    return step.action == WriteAction::patch || (sets && step.if_version);
+}
+
+}  // namespace
+
+crdt::Operation operation_of(const WriteStep& step) {
+    switch (step.action) {
+        case WriteAction::put:
+            return crdt::Operation::assign(step.key, value_bytes(step.value), type_of(step.type));
+        case WriteAction::erase:
+            return crdt::Operation::clear(step.key);
+        case WriteAction::add:
+            return crdt::Operation::increment(step.key, step.amount);
+        case WriteAction::insert:
+            return crdt::Operation::insert(step.key, value_bytes(step.value));
+        case WriteAction::remove:
+            return crdt::Operation::erase(step.key, value_bytes(step.value));
+        case WriteAction::patch:
+        case WriteAction::begin:
+        case WriteAction::end:
+        case WriteAction::fail:
+            return crdt::Operation::assign(step.key, value_bytes(step.value));
+        case WriteAction::publish:
+            return crdt::Operation::publish(step.key, value_bytes(step.value));
+    }
+    return crdt::Operation::clear(step.key);
+}
+
+bool reads_its_key(const WriteStep& step) {
+    return step.condition || changes_fields(step);
+}
+
+Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<crdt::View>& views,
+                                     std::span<const crdt::Operation> earlier, const crdt::Dot& dot,
+                                     WallTime now) {
+    const auto found = std::ranges::find(views, crdt::Type::lww, &crdt::View::type);
+    const crdt::View* view = found == views.end() ? nullptr : &*found;
+    crdt::View made;  // I1
+    made.version = dot;
+    for (const crdt::Operation& each : earlier) {
+        if (each.key != step.key) continue;
+        if (each.verb == crdt::Verb::clear) view = nullptr;
+        if (each.verb != crdt::Verb::assign) continue;
+        made.value = each.value;
+        view = &made;
+    }
+    const Value here = view == nullptr ? Value() : detail::unpacked(view->value);
+    if (step.condition) {
+        const auto condition = Condition::parse(*step.condition);
+        if (!condition) return tl::unexpected(condition.error());
+        if (!condition->holds(here)) return tl::unexpected(condition_false(step.key, views, now));
+    }
+    if (!changes_fields(step)) return operation_of(step);
+    const Value next = step.action == WriteAction::patch ? merged(here, step.value) : step.value;
+    if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
+    return crdt::Operation::assign(step.key, changed_fields(view, next, dot));
+}
+
+}  // namespace starling::node

@@ -1,0 +1,207 @@
+// State service: the rules of the mesh, as writes meet them.
+#include "base/mutant.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/events/event_values.hpp"
+#include "node/services/groups/mail.hpp"
+#include "node/services/state/state_service.hpp"
+#include <starling/policy.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+// The first rule without effect that `next` adds.  Those in `stored` stay accepted, so that a
+// policy from an earlier release can still be edited.
+std::optional<Error> added_rule_without_effect(const Value& next, const Value& stored) {
+    const auto known = policy_warnings(stored);
+    for (const PolicyWarning& each : policy_warnings(next)) {
+        if (!each.blocks_apply || std::ranges::find(known, each) != known.end()) continue;
+        return Error{ErrorCode::invalid, "policy_malformed", each.field + ": " + each.message,
+                     "see starling help apply", Changed::no};
+    }
+    return std::nullopt;
+}
+
+// An option of a write that this step would ignore.
+std::optional<Error> option_without_effect(const WriteStep& step, const WriteOptions& options,
+                                           const Policy& rules) {
+    const bool is_event = step.action == WriteAction::publish;
+    if (!options.root_signature.empty() && (is_event || step.key != policy_key)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "root_signature has no effect on '" + step.key + "'",
+                     "pass it only with a write of starling/policy", Changed::no};
+    }
+    if (is_event && (step.if_version || step.condition)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "if_version and condition do not apply to the event '" + step.key + "'",
+                     "set them on a step that writes a key", Changed::no};
+    }
+    if (step.action == WriteAction::put && step.type == KeyType::multi_value &&
+        rules.is_strict(step.key)) {
+        return Error{ErrorCode::invalid, "type_mismatch",
+                     "type mv has no effect on the strict key '" + step.key + "'",
+                     "omit the type: a strict key has no concurrent values", Changed::no};
+    }
+    return std::nullopt;
+}
+
+}  // namespace
+
+const Policy& StateService::policy(const Turn& turn) {
+    rules_.refresh(store_, turn.out);
+    return rules_.policy();
+}
+
+std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& turn) {
+    const Policy& rules = policy(turn);
+    const std::string& agent = ask.options.agent;
+    if (auto fault = rules_.foreign_agent(agent, gossip_.id())) return fault;
+    for (const WriteStep& step : ask.steps) {
+        if (auto fault = option_without_effect(step, ask.options, rules)) return fault;
+        if (step.action == WriteAction::publish) {
+            const auto fine = check_event(step.key, step.value).and_then([&] {
+                return check_own_type(step.key, step.value, agent);
+            });
+            if (!fine) return fine.error();
+            continue;
+        }
+        if (rules.is_strict(step.key)) continue;
+        if (auto fault = rules_.foreign_write(step.key, agent)) return fault;
+        if (step.action < WriteAction::begin) continue;
+        return Error{ErrorCode::invalid, "key_not_strict",
+                     "'" + step.key + "' is a shared key: two agents could act on it at once",
+                     "make its prefix strict: starling help apply", Changed::no};
+    }
+    return std::nullopt;
+}
+
+std::optional<Error> StateService::foreign_policy(const WriteAsk& ask) const {
+    const std::string& agent = ask.options.agent;
+    if (ask.options.root_signature.empty()) {
+        if (rules_.policy().may_apply(agent)) return std::nullopt;
+        return Error{ErrorCode::conflict, "not_owner",
+                     "the rules name who may change them, and it is not " +
+                         (agent.empty() ? "an agent without a name" : agent),
+                     "starling policy show; starling apply --as AGENT, or with --root-key FILE",
+                     Changed::no};
+    }
+    const WriteStep& step = ask.steps.front();
+    const auto signature = Signature::from_hex(ask.options.root_signature);
+    const Bytes part = signed_part(step.value, step.if_version.value_or(""));
+    if (signature && verifier_.verify(root_, policy_domain, part, *signature)) return std::nullopt;
+    return Error{ErrorCode::invalid, "root_key_foreign",
+                 "the root key of this mesh did not sign this policy for this version",
+                 "use the file that starling mesh init wrote for this mesh", Changed::no};
+}
+
+// A policy is checked before anybody agrees on it.
+std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& turn) {
+    WriteStep& step = ask.steps.front();
+    if (step.key != policy_key) return std::nullopt;
+    if (step.action != WriteAction::put) {
+        return Error{ErrorCode::invalid, "policy_malformed", "a policy is written as a whole",
+                     "starling apply -f FILE", Changed::no};
+    }
+    if (STARLING_MUTANT(229, !step.if_version, false)) {
+        step.if_version = rules_.version() == 0 ? "" : std::to_string(rules_.version());
+    }
+    if (auto fault = foreign_policy(ask)) return fault;
+    const auto next = Policy::parse(step.value);
+    if (!next) return next.error();
+    const auto views = read(step.key, turn);
+    const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
+    if (auto fault = added_rule_without_effect(step.value, stored)) return fault;
+    for (const auto& [name, place] : next->contracts()) {
+        const std::string key = std::string(contract_prefix) + name;
+        if (store_.agreed_version(key, turn.out) != 0) continue;
+        return Error{ErrorCode::not_found, "contract_missing",
+                     place + ": there is no contract " + name, "starling contract push FILE",
+                     Changed::no};
+    }
+    for (const std::string& prefix : policy(turn).changed_kinds(*next)) {
+        for (const crdt::View& view : store_.list(prefix, {}, 1, turn.out)) {
+            return Error{ErrorCode::conflict, "prefix_in_use",
+                         "'" + view.key + "' has a value: '" + prefix +
+                             "' cannot change between strict and shared",
+                         "remove what is under it first, or take another prefix", Changed::no};
+        }
+    }
+    return std::nullopt;
+}
+
+void StateService::on(CallId call, const PolicyCheckAsk& ask, const Turn& turn) {
+    WriteAsk write{{WriteStep::set(std::string(policy_key), ask.policy)}, ask.options};
+    auto fault = refusal_of(write, turn);
+    if (!fault) fault = fault_in_policy(write, turn);
+    if (fault) return turn.out.answer(call, Failed{*fault});
+    turn.out.answer(call, Ok{Done{}});
+}
+
+// A version is made once, next to those before it, and keeps its level towards them.
+std::optional<Error> StateService::fault_in_contract(WriteStep& step, const Turn& turn) {
+    const auto named = ContractName::of_key(step.key);
+    if (!named || step.action != WriteAction::put) {
+        return Error{ErrorCode::invalid, "contract_malformed",
+                     "'" + step.key + "': a version of a contract is written once, as a whole",
+                     "starling contract push FILE makes the next one", Changed::no};
+    }
+    const auto next = Contract::from(step.value);
+    if (!next) return next.error();
+    const auto versions = versions_of(named->name, store_, turn.out);
+    const std::uint64_t last = versions.empty() ? 0 : versions.rbegin()->first;
+    if (named->version != last + 1) {
+        return Error{
+            ErrorCode::conflict, "conflict",
+            "the next version of the contract " + named->name + " is " + std::to_string(last + 1),
+            "starling contract ls", Changed::no};
+    }
+    const std::string kept = versions.empty() ? "FULL" : versions.rbegin()->second.level;
+    const std::string level_name = next->level.empty() ? kept : next->level;
+    const SchemaLevel level = schema_level(level_name).value_or(SchemaLevel{});
+    for (auto each = versions.rbegin(); each != versions.rend(); ++each) {
+        if (each->first != last && !level.transitive) break;
+        const auto breach = breach_of(each->second.schema, next->schema, level);
+        if (!breach) continue;
+        const std::string before = ContractName{named->name, each->first}.text();
+        Error error{ErrorCode::conflict, "breaking_change",
+                    named->name + " breaks " + before + " at " +
+                        (breach->rule.empty() ? "its root" : breach->rule) + ": " + breach->what,
+                    "keep what " + level_name +
+                        " asks for, push it under another name, or with --level NONE once nobody "
+                        "uses " +
+                        before,
+                    Changed::no};
+        error.rule = breach->rule;
+        return error;
+    }
+    Value::Map record = *step.value.as<Value::Map>();
+    record["level"] = level_name;
+    step.value = std::move(record);
+    step.if_version = "";
+    return std::nullopt;
+}
+
+std::optional<Error> StateService::broken_contract(
+    const std::vector<WriteStep>& steps, const std::vector<crdt::Operation>& operations) const {
+    for (std::size_t place = 0; place < steps.size(); ++place) {
+        const WriteStep& step = steps[place];
+        const bool is_event = step.action == WriteAction::publish;
+        const Governed what = is_event ? Governed::events : Governed::records;
+        const std::string* contract = rules_.policy().contract_of(what, step.key);
+        if (contract == nullptr || step.action == WriteAction::erase) continue;
+        if (step.action == WriteAction::add || step.action == WriteAction::insert) {
+            return Error{ErrorCode::invalid, "broken_contract",
+                         "'" + step.key + "' has the contract " + *contract +
+                             ": it is no counter and no set",
+                         "starling set and starling update write it", Changed::no};
+        }
+        if (step.action == WriteAction::remove) continue;
+        Value value = is_event ? step.value["data"] : detail::unpacked(operations[place].value);
+        if (auto fault = rules_.fault_in(what, step.key, value)) return fault;
+    }
+    return std::nullopt;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,435 @@
+#include "node/services/state/state_service.hpp"
+
+#include "base/limits.hpp"
+#include "base/mutant.hpp"
+#include "base/probes.hpp"
+#include "node/kit/latency.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/groups/group_sets.hpp"
+#include "node/services/state/state_operations.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t contests_per_page = 32;
+constexpr std::size_t current_per_turn = 256;  // values that a new watch is told in one turn
+
+bool publishes(const WriteStep& step) {
+    return step.action == WriteAction::publish;
+}
+
+// Under a strict prefix only agreed values count, elsewhere all others.
+template <class Shown>
+bool is_shown(const Policy& policy, const Shown& shown) {
+    return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
+}
+
+// The hidden prefix that `key` lies under; empty if a listing of `prefix` shows the key. Records of
+// groups and contracts appear only in listings under starling/.
+std::string_view hidden_range(std::string_view key, std::string_view prefix) {
+    if (prefix.starts_with("starling/")) return {};
+    for (const std::string_view range : {group_prefix, contract_prefix}) {
+        if (key.starts_with(range)) return range;
+    }
+    return {};
+}
+
+bool is_hidden(std::string_view key, std::string_view prefix) {
+    return !hidden_range(key, prefix).empty();
+}
+
+// Where a scan continues once it has read `key`: a hidden range is skipped in one step.
+std::string resume_after(const std::string& key, std::string_view prefix) {
+    const std::string_view range = hidden_range(key, prefix);
+    return range.empty() ? key : std::max(key, std::string(range) + '\xff');
+}
+
+std::vector<crdt::View> settled(std::vector<crdt::View> views, const Policy& policy) {
+    for (crdt::View& view : views) {
+        if (view.conflicted) settle_conflict(view, policy.conflict_rule(view.key));
+    }
+    return views;
+}
+
+Error version_needs_strict(const WriteStep& step) {
+    return {ErrorCode::invalid, "version_needs_register",
+            "'" + step.key +
+                "' is a shared key: two nodes can write it at the same time, and both "
+                "would be right",
+            "starling register cas " + step.key + " VALUE --if-version " + *step.if_version +
+                ", or make its prefix strict: starling help apply",
+            Changed::no};
+}
+
+Failed not_enough_copies(std::uint64_t counter, std::uint64_t wanted) {
+    return {Error{ErrorCode::unknown, "copies_missing",
+                  "the write is durable here, but not known to be on " + std::to_string(wanted) +
+                      " nodes in time",
+                  "it spreads by itself: read it on another node (version " +
+                      std::to_string(counter) + "), or write again",
+                  Changed::yes}};
+}
+
+}  // namespace
+
+std::vector<crdt::View> StateService::read(const std::string& key, const Turn& turn) {
+    const Policy& rules = policy(turn);
+    std::vector<crdt::View> views = settled(store_.read(key, turn.out), rules);
+    std::erase_if(views, [&](const crdt::View& view) { return !is_shown(rules, view); });
+    return views;
+}
+
+Entry StateService::entry(const crdt::View& view, const Turn& turn) {
+    Entry entry = entry_of(view, turn.now.wall);
+    entry.behind = view.type == crdt::Type::agreed && strict_.is_behind(view.value);
+    return entry;
+}
+
+void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
+    const Policy& rules = policy(turn);
+    if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
+    const auto is_strict = [&](const WriteStep& step) {
+        return !publishes(step) && rules.is_strict(step.key);
+    };
+    if (std::ranges::any_of(ask.steps, is_strict)) {
+        WriteAsk strict = ask;
+        WriteStep& first = strict.steps.front();
+        const bool is_contract = first.key.starts_with(contract_prefix);
+        const auto fault =
+            is_contract ? fault_in_contract(first, turn) : fault_in_policy(strict, turn);
+        if (fault) return turn.out.answer(call, Failed{*fault});
+        if (is_contract || first.key == policy_key) {  // who had an older one would write by it
+            strict.options.copies = static_cast<std::uint32_t>(gossip_.alive_count());
+        }
+        return strict_.write(call, strict, turn);
+    }
+    std::vector<crdt::Operation> operations;
+    for (const WriteStep& step : ask.steps) {
+        auto operation = reads_its_key(step) ? operation_on(step, read(step.key, turn), operations,
+                                                            store_.next_dot(), turn.now.wall)
+                                             : operation_of(step);
+        const bool is_known =
+            !operation && store_.first_write(ask.options.id, {operation_of(step)});
+        if (!operation && !is_known) return turn.out.answer(call, Failed{operation.error()});
+        operations.push_back(operation ? std::move(*operation) : operation_of(step));
+    }
+    const bool patches = std::ranges::any_of(
+        ask.steps, [](const WriteStep& step) { return step.action == WriteAction::patch; });
+    const auto first = store_.first_write(ask.options.id, operations);
+    if (patches && first) {  // it made another value of what was there then
+        return turn.out.answer(call, Ok{Written{version_text(*first), 1}});
+    }
+    auto fault = changed_meanwhile(ask.steps, turn);
+    if (!fault) fault = broken_contract(ask.steps, operations);
+    if (fault && !first) return turn.out.answer(call, Failed{*fault});
+    WriteOptions options = ask.options;
+    if (std::ranges::any_of(ask.steps, publishes)) {
+        options.copies = std::max(options.copies, copies_of_events());
+    }
+    write(call, std::move(operations), options, {}, turn);
+}
+
+// An event is told to others: it is to outlive this node's disk.
+std::uint32_t StateService::copies_of_events() const {
+    return gossip_.belonging_count() > 1 ? 2 : 1;
+}
+
+void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
+                         const WriteOptions& options, const std::string& agreed, const Turn& turn) {
+    const crdt::WriteInfo info{.agent = options.agent,
+                               .reason = options.reason,
+                               .trace = options.trace,
+                               .idempotency_key = options.id,
+                               .copies = std::max<std::uint64_t>(1, options.copies)};
+    auto seen = notice_of(operations);
+    const auto written =
+        store_.write(std::move(operations), info, turn.neighbours, turn.now, turn.out);
+    if (!call) return;
+    if (!written) {
+        Error error = written.error();
+        if (!agreed.empty()) error.changed = Changed::yes;  // the voters have committed it
+        return turn.out.answer(*call, Failed{std::move(error)});
+    }
+    Waiting writer{*call, agreed.empty() ? version_text(*written) : agreed, info.copies,
+                   turn.now.boot_time + options.within, std::move(seen)};
+    // A write that was repeated here, but made on another node, is on two.
+    const bool is_own = written->origin == store_.origin();
+    if (STARLING_MUTANT(65, info.copies == 1 || !is_own, true)) {
+        return tell_written(writer, is_own ? info.copies : std::min<std::uint64_t>(info.copies, 2),
+                            turn);
+    }
+    waiting_.emplace(written->counter, std::move(writer));
+}
+
+// The version of a write names its last operation.
+std::optional<GroupSeenAsk> StateService::notice_of(
+    const std::vector<crdt::Operation>& operations) const {
+    if (operations.empty() || operations.back().type != crdt::Type::event) return std::nullopt;
+    const Policy::Notice* notice = rules_.policy().notice_of(operations.back().key);
+    if (notice == nullptr) return std::nullopt;
+    return GroupSeenAsk{
+        notice->groups, detail::unpacked(operations.back().value), {}, notice->within};
+}
+
+void StateService::tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn) {
+    Written written{writer.version, static_cast<std::uint32_t>(copies)};
+    if (!writer.seen) return turn.out.answer(writer.call, Ok{std::move(written)});
+    notifying_.push_back({writer.call, *writer.seen, std::move(written)});
+    notifying_.back().seen.version = writer.version;
+}
+
+void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
+    if (copy.is_last) {
+        return write(std::nullopt, {crdt::Operation::clear(copy.key, crdt::Type::agreed)}, {}, {},
+                     turn);
+    }
+    auto operations = sets_with(copy, store_, turn.out);
+    if (!operations) {
+        strict_.on_copy(copy.key, turn.now.boot_time);  // a voter looks again
+        if (copy.program) turn.out.answer(*copy.program, not_enough_copies(copy.version, 2));
+        return;
+    }
+    operations->push_back(crdt::Operation::agree(copy.key, copy.version, std::move(copy.record)));
+    write(copy.program, std::move(*operations), copy.options, std::to_string(copy.made), turn);
+}
+
+std::optional<Error> StateService::changed_meanwhile(const std::vector<WriteStep>& steps,
+                                                     const Turn& turn) {
+    for (const WriteStep& step : steps) {
+        if (!step.if_version || publishes(step)) continue;
+        const auto views = read(step.key, turn);
+        const bool is_there = std::ranges::any_of(
+            views, [&](const crdt::View& view) { return version_text(view) == *step.if_version; });
+        if (is_there || (views.empty() && step.if_version->empty())) continue;
+        const bool is_number =
+            step.if_version->find_first_not_of("0123456789") == std::string::npos;
+        if (is_number && !step.if_version->empty()) return version_needs_strict(step);
+        return conflict_about(step.key, views, turn.now.wall);
+    }
+    return std::nullopt;
+}
+
+void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
+    EntryPage answer;
+    answer.as_of = as_of(turn.now.boot_time);
+    std::size_t bytes = 0;
+    for (const crdt::View& view : read(ask.key, turn)) {
+        if (ask.type && type_of(*ask.type) != view.type) continue;
+        answer.entries.push_back(entry(view, turn));
+        bytes += size_of(view);
+    }
+    if (bytes > limits::page_bytes) {
+        turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "entry_too_large",
+                               "the values of " + ask.key + " take " + std::to_string(bytes) +
+                                   " bytes, a page holds " + std::to_string(limits::page_bytes),
+                               "keep large sets as one key per element", Changed::no}});
+        return;
+    }
+    turn.out.answer(call, Ok{std::move(answer)});
+}
+
+void StateService::on(CallId call, const LatestAsk& ask, const Turn& turn) {
+    if (policy(turn).is_strict(ask.key)) return strict_.read(call, ask, turn);
+    turn.out.answer(
+        call, Failed{Error{ErrorCode::invalid, "key_not_strict",
+                           "'" + ask.key + "' is a shared key: no majority knows its latest value",
+                           "make its prefix strict: starling help apply", Changed::no}});
+}
+
+void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
+    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, limits::page_items - 4);
+    EntryPage page;
+    page.as_of = as_of(turn.now.boot_time);
+    page.last = ask.after;
+    std::size_t bytes = 0;
+    const Policy& rules = policy(turn);
+    // Scan until the page is full or the keys end. Older clients continue from the last entry, so
+    // only the final page may be empty.
+    for (std::string after = ask.after; !page.more;) {
+        const auto views = settled(store_.list(ask.prefix, after, max + 1, turn.out), rules);
+        for (const crdt::View& view : views) {
+            if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) continue;
+            const bool new_key = !page.entries.empty() && page.last != view.key;
+            bytes += size_of(view);
+            page.more = new_key && (page.entries.size() >= max || bytes > limits::page_bytes);
+            if (page.more) break;
+            page.entries.push_back(entry(view, turn));
+            page.last = view.key;
+        }
+        if (views.size() <= max) break;
+        after = resume_after(views.back().key, ask.prefix);
+    }
+    turn.out.answer(call, Ok{std::move(page)});
+}
+
+void StateService::on(CallId call, const WatchAsk& ask, const Turn& /*turn*/) {
+    watchers_[call] = {ask.prefix, {}, ask.changes_only, false};
+}
+
+void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
+    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, contests_per_page);
+    const Policy& rules = policy(turn);
+    const auto& all = store_.values().contested();
+    const std::string start = std::max(ask.prefix, ask.after);
+    ContestPage page;
+    page.last = ask.after;
+    std::size_t bytes = 0;
+    for (auto each = all.lower_bound({start, crdt::Type::any}); each != all.end(); ++each) {
+        const auto& [key, type] = *each;
+        if (!key.starts_with(ask.prefix)) break;
+        if (key == ask.after || rules.is_strict(key)) continue;
+        if (rules.conflict_rule(key).merge == Merge::latest) continue;
+        const bool is_full = page.contests.size() >= max || bytes > limits::page_bytes;
+        page.more = is_full && key != page.last;  // the cursor cannot point between types of a key
+        if (page.more) break;
+        page.last = key;
+        for (const crdt::View& view : read(key, turn)) {
+            if (view.type != type || !view.conflicted) continue;
+            page.contests.push_back(contest_of(view));
+            for (const crdt::Sibling& each : view.siblings) bytes += each.value.size();
+        }
+    }
+    turn.out.answer(call, Ok{std::move(page)});
+}
+
+std::optional<Duration> StateService::as_of(BootTime now) const {
+    const auto moment = gossip_.as_of(now);
+    if (!moment || !store_.has_caught_up()) return std::nullopt;
+    return now - *moment;
+}
+
+void StateService::on_call_ended(CallId call) {
+    strict_.on_call_ended(call);
+    watchers_.erase(call);
+    end_waits([&](std::uint64_t /*counter*/, const Waiting& wait) { return wait.call == call; });
+}
+
+template <class Ends>
+void StateService::end_waits(Ends ends) {
+    for (auto it = waiting_.begin(); it != waiting_.end();) {
+        const std::uint64_t counter = it->first;
+        if (!ends(counter, it->second)) {
+            ++it;
+            continue;
+        }
+        it = waiting_.erase(it);
+        if (!waiting_.contains(counter)) store_.forget_copies(counter);
+    }
+}
+
+void StateService::on_tick(const Turn& turn) {
+    (void)policy(turn);  // the newest counts
+    for (AgreedCopy& copy : strict_.on_tick(turn)) {
+        write_agreed(std::move(copy), turn);
+    }
+    for (const auto& [call, key] : strict_.take_readers()) on(call, GetAsk{key, {}}, turn);
+    tell_changes(turn);
+    tell_current(turn);
+    tell_copies(turn);
+    give_up_copies(turn);
+}
+
+std::optional<BootTime> StateService::next_deadline() const {
+    std::optional<BootTime> next = strict_.next_deadline();
+    for (const auto& [call, watcher] : watchers_) {
+        const bool waits = watcher.at_end && !store_.has_caught_up();
+        const bool has_more = !watcher.caught_up && !waits;
+        if (has_more) next = BootTime{};  // at once
+    }
+    for (const auto& [counter, wait] : waiting_) next = earlier(next, wait.deadline);
+    return next;
+}
+
+void StateService::tell_changes(const Turn& turn) {
+    for (const crdt::Change& change : store_.take_changes()) {
+        if (change.type == crdt::Type::agreed) strict_.on_copy(change.key, turn.now.boot_time);
+        if (change.key.starts_with(group_prefix)) group_copies_.push_back(change);
+        if (change.cause == crdt::Cause::remote) {
+            count_latency(staleness_, age_of(change.time, turn.now.wall));
+        }
+        tell_change(change, count_change(change, turn), turn);
+    }
+}
+
+std::optional<crdt::View> StateService::count_change(const crdt::Change& change, const Turn& turn) {
+    ++changes_;
+    if (!change.contest) return std::nullopt;
+    crdt::View view = *change.contest;
+    const ConflictRule rule = policy(turn).conflict_rule(view.key);
+    const bool differs = settle_conflict(view, rule);
+    ++(view.conflicted && rule.merge != Merge::latest ? conflicts_listed_ : conflicts_settled_);
+    return differs ? std::optional(std::move(view)) : std::nullopt;
+}
+
+void StateService::measure(Metrics& metrics) const {
+    metrics.counters.push_back({"state_changes", changes_});
+    metrics.counters.push_back({"state_conflicts_settled", conflicts_settled_});
+    metrics.counters.push_back({"state_conflicts_listed", conflicts_listed_});
+}
+
+void StateService::tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
+                               const Turn& turn) {
+    if (watchers_.empty() || !is_shown(policy(turn), change)) return;
+    std::optional<StateChange> record;
+    for (const auto& [call, watcher] : watchers_) {
+        const bool passed = watcher.caught_up || change.key <= watcher.passed;  // I1
+        if (!passed || !change.key.starts_with(watcher.prefix)) continue;
+        if (is_hidden(change.key, watcher.prefix)) continue;
+        if (STARLING_MUTANT(61, false, change.ends_batch && !change.after)) continue;
+        if (!record) {
+            record = state_change_of(change, view, turn.now.wall);
+            const bool is_copy = change.type == crdt::Type::agreed && change.after;
+            record->entry.behind = is_copy && strict_.is_behind(*change.after);
+        }
+        turn.out.stream(call, Ok{*record});
+    }
+}
+
+void StateService::tell_current(const Turn& turn) {
+    const Policy& rules = policy(turn);
+    for (auto& [call, watcher] : watchers_) {
+        if (watcher.caught_up) continue;
+        const auto views =
+            settled(store_.list(watcher.prefix, watcher.passed, current_per_turn, turn.out), rules);
+        for (const crdt::View& view : views) {
+            if (!is_shown(rules, view) || is_hidden(view.key, watcher.prefix)) continue;
+            StateChange record;
+            record.phase = Phase::current;
+            record.entry = entry(view, turn);
+            turn.out.stream(call, Ok{std::move(record)});
+        }
+        if (!views.empty()) watcher.passed = resume_after(views.back().key, watcher.prefix);
+        watcher.at_end = views.size() < current_per_turn;
+        if (!watcher.at_end || !store_.has_caught_up()) continue;
+        watcher.caught_up = true;
+        StateChange caught_up;
+        caught_up.phase = Phase::caught_up;
+        turn.out.stream(call, Ok{std::move(caught_up)});
+    }
+}
+
+void StateService::tell_copies(const Turn& turn) {
+    for (const crdt::CopiesReached& reached : store_.take_copies()) {
+        const auto [first, last] = waiting_.equal_range(reached.counter);
+        for (auto it = first; it != last; ++it) {
+            tell_written(it->second, reached.copies, turn);
+        }
+        waiting_.erase(first, last);
+    }
+}
+
+void StateService::give_up_copies(const Turn& turn) {
+    end_waits([&](std::uint64_t counter, const Waiting& wait) {
+        if (turn.now.boot_time < wait.deadline) return false;
+        STARLING_PROBE(copies_given_up);
+        turn.out.answer(wait.call, not_enough_copies(counter, wait.wanted));
+        return true;
+    });
+}
+
+}  // namespace starling::node

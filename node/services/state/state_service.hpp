@@ -1,0 +1,164 @@
+// Serves local programs from the shared state: write, get, list, watch.
+//
+//   write ──> store ──> answered once durable here
+//     │                 copies > 1: once that many nodes hold it, or at the deadline with what is
+//     │                 known
+//     └─ strict key ──> agreed first (strict_keys.hpp)
+//   watch ──> current values, some per turn ──> caught_up ──> every change, as it is delivered
+//                                                 └─ once this node has caught up with its mesh
+//
+// Invariants:
+//   I1  A watch misses no change.  Until it is caught up it tells changes only of the keys that it
+//       has passed; it comes to the others later.
+//   I2  Every write that waits for copies is answered once.
+//
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "gossip/gossip.hpp"
+#include "node/calls/groups.hpp"
+#include "node/calls/policy.hpp"
+#include "node/calls/state.hpp"
+#include "node/kit/service.hpp"
+#include "node/kit/turn.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "node/services/state/strict_keys.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+
+class StateService : public Service {
+public:
+    using Asks =
+        std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk, PolicyCheckAsk>;
+
+    explicit StateService(const Cores& cores)
+        : store_(cores.store),
+          gossip_(cores.gossip),
+          root_(cores.setup.genesis.root),
+          verifier_(cores.verifier),
+          rules_(cores.rules),
+          strict_(cores.quorum, cores.store, rules_) {}
+
+    void on(CallId call, const WriteAsk& ask, const Turn& turn);
+    void on(CallId call, const GetAsk& ask, const Turn& turn);
+    void on(CallId call, const LatestAsk& ask, const Turn& turn);
+    void on(CallId call, const ListAsk& ask, const Turn& turn);
+    void on(CallId call, const WatchAsk& ask, const Turn& turn);
+    void on(CallId call, const ContestsAsk& ask, const Turn& turn);
+    void on(CallId call, const PolicyCheckAsk& ask, const Turn& turn);
+    void on_call_ended(CallId call);
+
+    // Tells watchers and waiting writers what the store did since the last call.
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void measure(Metrics& metrics) const;
+
+    // Whether rules say who may change what under the key, or what its value looks like.
+    [[nodiscard]] bool has_rules(std::string_view key, const Turn& turn) {
+        (void)policy(turn);  // the newest counts
+        return rules_.guard(key) || key.starts_with(contract_prefix);
+    }
+
+    // Every change of an agreed record of a group since the last call.
+    [[nodiscard]] std::vector<crdt::Change> take_group_copies() {
+        return std::exchange(group_copies_, {});
+    }
+
+    // A publisher whose event is durable, and that the policy makes wait for groups.
+    struct Notifying {
+        CallId call;
+        GroupSeenAsk seen;
+        Written written;
+    };
+
+    [[nodiscard]] std::vector<Notifying> take_notifying() { return std::exchange(notifying_, {}); }
+
+    // How long ago all whom this node observes last showed equal state roots; nothing until this
+    // node has caught up with its mesh.
+    [[nodiscard]] std::optional<Duration> as_of(BootTime now) const;
+
+    // From the commit at the writer to the change here, by the wall clocks.
+    [[nodiscard]] const std::vector<std::uint64_t>& staleness_counts() const { return staleness_; }
+
+private:
+    struct Watcher {
+        std::string prefix;
+        std::string passed;  // every key up to here was told
+        bool caught_up = false;
+        bool at_end = false;  // of the values that are here: others may still come
+    };
+
+    struct Waiting {
+        CallId call;
+        std::string version;
+        std::uint64_t wanted = 0;
+        BootTime deadline{};
+        std::optional<GroupSeenAsk> seen;
+    };
+
+    // The rules as this node has them.
+    [[nodiscard]] const Policy& policy(const Turn& turn);
+    // What lives under the key; under a strict one only what was agreed.
+    [[nodiscard]] std::vector<crdt::View> read(const std::string& key, const Turn& turn);
+    [[nodiscard]] Entry entry(const crdt::View& view, const Turn& turn);
+
+    // What the rules refuse before a majority is asked.
+    [[nodiscard]] std::optional<Error> refusal_of(const WriteAsk& ask, const Turn& turn);
+    // Of a new policy, which then replaces only the one by which it was judged.
+    [[nodiscard]] std::optional<Error> fault_in_policy(WriteAsk& ask, const Turn& turn);
+    [[nodiscard]] std::optional<Error> foreign_policy(const WriteAsk& ask) const;
+    // Of a new version of a contract, which gets the level of the last one if it has none.
+    [[nodiscard]] std::optional<Error> fault_in_contract(WriteStep& step, const Turn& turn);
+    // The first value that breaks its contract.
+    [[nodiscard]] std::optional<Error> broken_contract(
+        const std::vector<WriteStep>& steps, const std::vector<crdt::Operation>& operations) const;
+    [[nodiscard]] std::uint32_t copies_of_events() const;
+    // The first key that shows no value of the version that its step expects.
+    [[nodiscard]] std::optional<Error> changed_meanwhile(const std::vector<WriteStep>& steps,
+                                                         const Turn& turn);
+    // `version`: what the program is told, if not that of the write itself.
+    void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
+               const WriteOptions& options, const std::string& version, const Turn& turn);
+    [[nodiscard]] std::optional<GroupSeenAsk> notice_of(
+        const std::vector<crdt::Operation>& operations) const;
+    void tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn);
+    void write_agreed(AgreedCopy copy, const Turn& turn);
+    void tell_changes(const Turn& turn);
+    // Gives the key as readers see it, if the rules made something else of concurrent values.
+    [[nodiscard]] std::optional<crdt::View> count_change(const crdt::Change& change,
+                                                         const Turn& turn);
+    void tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
+                     const Turn& turn);
+    void tell_current(const Turn& turn);
+    void tell_copies(const Turn& turn);
+    void give_up_copies(const Turn& turn);
+    // The store forgets a write for which nobody waits any more.
+    template <class Ends>
+    void end_waits(Ends ends);
+
+    crdt::Store& store_;
+    const gossip::Gossip& gossip_;
+    NodeId root_;  // the key of the mesh
+    const Verifier& verifier_;
+    StandingRules& rules_;
+    StrictKeys strict_;
+    std::map<CallId, Watcher> watchers_;
+    std::multimap<std::uint64_t, Waiting>
+        waiting_;  // by counter of the write, which may be repeated
+    std::vector<crdt::Change> group_copies_;
+    std::vector<Notifying> notifying_;
+    std::vector<std::uint64_t> staleness_ = std::vector<std::uint64_t>(16);
+    std::uint64_t changes_ = 0;
+    std::uint64_t conflicts_settled_ = 0;
+    std::uint64_t conflicts_listed_ = 0;
+};
+
+}  // namespace starling::node

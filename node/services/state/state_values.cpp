@@ -1,0 +1,160 @@
+#include "node/services/state/state_values.hpp"
+
+#include "base/value_codec.hpp"
+#include "node/kit/public_values.hpp"
+#include "quorum/record.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+namespace {
+
+std::int64_t sum_in(const Bytes& value) {
+    const auto decoded = value_from(value);
+    const auto* sum = decoded ? decoded->as<std::int64_t>() : nullptr;
+    return sum == nullptr ? 0 : *sum;
+}
+
+// Of a view or a change.
+template <class Shown>
+Entry written_by(const Shown& shown, WallTime now) {
+    Entry entry;
+    entry.version = version_text(shown);
+    entry.node = shown.version.origin.node.hex();
+    entry.agent = shown.author.agent;
+    entry.reason = shown.author.reason;
+    entry.trace = shown.author.trace;
+    entry.written_ms = shown.time.ms();
+    entry.age = age_of(shown.time, now);
+    return entry;
+}
+
+// The values that an entry shows; a counter has a sum instead.
+template <class Visit>
+void each_value(const crdt::View& view, const Visit& visit) {
+    if (view.type == crdt::Type::counter) return;
+    if (view.type == crdt::Type::set) {
+        std::ranges::for_each(view.elements, visit);
+    } else if ((view.type == crdt::Type::mv || view.undecided) && !view.siblings.empty()) {
+        for (const crdt::Sibling& sibling : view.siblings) visit(sibling.value);
+    } else {
+        visit(view.value);
+    }
+}
+
+std::vector<Act> acts_in(const Bytes& record) {
+    std::vector<Act> acts;
+    for (const auto& each : quorum::Record::without_value(record).value_or(quorum::Record()).acts) {
+        acts.push_back({each.id, each.agent, each.what, each.began_ms, each.runs});
+    }
+    return acts;
+}
+
+}  // namespace
+
+KeyType key_type_of(crdt::Type type) {
+    switch (type) {
+        case crdt::Type::any:
+        case crdt::Type::event:  // no key has it
+        case crdt::Type::lww:
+            return KeyType::last_writer;
+        case crdt::Type::mv:
+            return KeyType::multi_value;
+        case crdt::Type::counter:
+            return KeyType::counter;
+        case crdt::Type::set:
+            return KeyType::set;
+        case crdt::Type::agreed:
+            return KeyType::strict;
+    }
+    return KeyType::last_writer;
+}
+
+std::string version_text(const crdt::Dot& dot) {
+    return detail::text_of({dot.origin.node, dot.origin.boot, dot.counter});
+}
+
+std::string version_text(const crdt::View& view) {
+    const std::string version = version_text<crdt::View>(view);
+    return view.blend == 0 ? version : version + '-' + std::to_string(view.blend);
+}
+
+Duration age_of(HybridTime time, WallTime now) {
+    const auto age = Duration(now.time_since_epoch()) - std::chrono::milliseconds(time.ms());
+    return std::max(age, Duration{0});  // another clock may be ahead of ours
+}
+
+crdt::Type type_of(KeyType type) {
+    switch (type) {
+        case KeyType::last_writer:
+            return crdt::Type::lww;
+        case KeyType::multi_value:
+            return crdt::Type::mv;
+        case KeyType::counter:
+            return crdt::Type::counter;
+        case KeyType::set:
+            return crdt::Type::set;
+        case KeyType::strict:
+            return crdt::Type::agreed;
+    }
+    return crdt::Type::lww;
+}
+
+Entry entry_of(const crdt::View& view, WallTime now) {
+    Entry entry = written_by(view, now);
+    entry.key = view.key;
+    entry.type = key_type_of(view.type);
+    entry.conflicted = view.conflicted;
+    if (view.type == crdt::Type::agreed) entry.acts = acts_in(view.value);
+    if (view.type == crdt::Type::counter) entry.sum = sum_in(view.value);
+    each_value(view, [&](const Bytes& value) { entry.values.push_back(detail::unpacked(value)); });
+    return entry;
+}
+
+Contest contest_of(const crdt::View& view) {
+    Contest contest{view.key, key_type_of(view.type), {}};
+    for (const crdt::Sibling& each : view.siblings) {
+        contest.values.push_back({detail::unpacked(each.value), version_text(each.version),
+                                  each.version.origin.node.hex(), each.author.agent,
+                                  each.author.reason, each.time.ms()});
+    }
+    return contest;
+}
+
+std::size_t size_of(const crdt::View& view) {
+    std::size_t size = 256 + view.key.size() + view.author.agent.size() + view.author.reason.size();
+    each_value(view, [&](const Bytes& value) { size += value.size() + 8; });
+    return size;
+}
+
+StateChange state_change_of(const crdt::Change& change, const std::optional<crdt::View>& settled,
+                            WallTime now) {
+    StateChange told;
+    told.phase = Phase::change;
+    told.removed = !change.after.has_value();
+    told.remote = change.cause == crdt::Cause::remote;
+    told.staleness = told.remote ? age_of(change.time, now) : Duration{0};
+    if (settled) {
+        told.entry = entry_of(*settled, now);
+        for (const crdt::Sibling& each : settled->siblings) {
+            if (each.version != settled->version) told.lost.push_back(detail::unpacked(each.value));
+        }
+        return told;
+    }
+    told.entry = written_by(change, now);
+    told.entry.key = change.key;
+    told.entry.type = key_type_of(change.type);
+    told.entry.conflicted = change.conflicted;
+    told.lost = detail::unpacked(change.lost);
+    const auto& value = change.after ? change.after : change.before;
+    if (change.type == crdt::Type::counter) {
+        told.entry.sum = change.after ? sum_in(*change.after) : 0;
+    } else if (change.contest) {
+        told.entry.values = entry_of(*change.contest, now).values;
+    } else if (value) {
+        told.entry.values.push_back(detail::unpacked(*value));
+    }
+    return told;
+}
+
+}  // namespace starling::node

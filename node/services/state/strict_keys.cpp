@@ -1,0 +1,389 @@
+#include "node/services/state/strict_keys.hpp"
+
+#include "base/condition.hpp"
+#include "base/hash.hpp"
+#include "base/mutant.hpp"
+#include "base/probes.hpp"
+#include "base/value_codec.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/agreement/agreement_service.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+using quorum::Outcome;
+using quorum::Question;
+
+constexpr std::uint64_t own_calls = 1ULL << 62U;  // apart from those of programs and of holds
+constexpr Duration copy_awaited = 100ms;          // it is on its way here
+constexpr Duration copy_missed = 500ms;           // from then on a voter sees to it
+constexpr Duration look_within = 4s;
+constexpr std::size_t looks_per_turn = 16;
+constexpr std::size_t act_id_max = 200;
+constexpr Duration empty_copy_kept = 10min;  // a late copy of the old value must not count
+
+// The same for the same write, wherever it is repeated.  One that expects another version is
+// another attempt: whoever shows that version has the id of the write that made it.
+std::optional<quorum::Receipt> operation_of(const std::string& id, const WriteStep& step) {
+    if (id.empty()) return std::nullopt;
+    const Hash256 hash = Hasher("starling/v1/strict-write")
+                             .add(std::string_view(id))
+                             .add(std::string_view(step.key))
+                             .add(std::string_view(step.if_version.value_or("any")))
+                             .finish();
+    return quorum::receipt_of(view_of(hash.hex()));
+}
+
+quorum::ActStep act_step_of(WriteAction action) {
+    if (action == WriteAction::begin) return quorum::ActStep::begin;
+    if (action == WriteAction::end) return quorum::ActStep::end;
+    return action == WriteAction::fail ? quorum::ActStep::fail : quorum::ActStep::none;
+}
+
+std::optional<std::uint64_t> version_in(const std::string& text) {
+    if (text.empty()) return 0;
+    std::uint64_t version = 0;
+    const char* last = text.data() + text.size();
+    const auto [end, error] = std::from_chars(text.data(), last, version);
+    if (error != std::errc() || end != last) return std::nullopt;
+    return version;
+}
+
+Failed refused(std::string name, std::string message, std::string hint) {
+    return {Error{ErrorCode::invalid, std::move(name), std::move(message), std::move(hint),
+                  Changed::no}};
+}
+
+const Bytes* record_in(const quorum::Snapshot& snapshot) {
+    return std::get_if<Bytes>(&snapshot.contents);
+}
+
+// What is wrong with a write, whatever its key holds.
+std::optional<Failed> fault_in(const WriteAsk& ask) {
+    const WriteStep& step = ask.steps.front();
+    const bool acts = act_step_of(step.action) != quorum::ActStep::none;
+    const bool is_plain = step.action == WriteAction::put || step.action == WriteAction::patch ||
+                          step.action == WriteAction::erase;
+    if (ask.steps.size() > 1 || (!acts && !is_plain)) {
+        return refused("strict_key",
+                       "'" + step.key +
+                           "' is strict: it holds one value, which is set, patched or removed by "
+                           "itself",
+                       "make one write for each strict key");
+    }
+    if (acts && (step.act.empty() || step.act.size() > act_id_max)) {
+        return refused("act_malformed",
+                       "invalid act id: " + std::to_string(step.act.size()) +
+                           " bytes, expected 1 to " + std::to_string(act_id_max),
+                       "pass the same id to begin and end");
+    }
+    if (step.if_version && !version_in(*step.if_version)) {
+        return refused("version_malformed",
+                       "'" + *step.if_version + "' is no version of a strict key",
+                       "give the version that get shows");
+    }
+    if (!step.condition) return std::nullopt;
+    const auto condition = Condition::parse(*step.condition);
+    return condition ? std::nullopt : std::optional(Failed{condition.error()});
+}
+
+}  // namespace
+
+StrictKeys::StrictKeys(quorum::Quorum& quorum, crdt::Store& store, const StandingRules& rules)
+    : quorum_(quorum), store_(store), rules_(rules) {
+    quorum_.judge_by(rules_);
+}
+
+quorum::Caller StrictKeys::caller(Asked asked, Duration within, BootTime now) {
+    const CallId call{own_calls | ++calls_};
+    const quorum::Caller caller{call, asked.key, now + within};
+    asked_.emplace(call, std::move(asked));
+    return caller;
+}
+
+void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in(ask)) return turn.out.answer(program, *fault);
+    const WriteStep& step = ask.steps.front();
+    const quorum::ActStep act = act_step_of(step.action);
+    const bool acts = act != quorum::ActStep::none;
+    const bool removes = step.action == WriteAction::erase;
+    const bool merges = step.action == WriteAction::patch || acts;
+    WriteOptions options = ask.options;
+    if (acts && options.id.empty()) options.id = step.act + '/' + std::string(name_of(act));
+    quorum::Edit edit{.condition = step.condition.value_or(""),
+                      .merges = merges,
+                      .step = act,
+                      .act = step.act,
+                      .began_ms = wall_ms(turn.now.wall),
+                      .key = step.key,
+                      .agent = options.agent,
+                      .waited = std::max<Duration>(options.waited, Duration{}),
+                      .node = store_.origin().node,
+                      .rules = &rules_};
+    if (step.if_version) edit.expected = version_in(*step.if_version);
+    if (!removes)
+        edit.next = {step.value, options.agent, options.reason, options.trace, options.id};
+    const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
+    const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());
+    const auto first = merges ? store_.first_write(options.id, {copy}) : std::nullopt;
+    const auto known = first ? first : store_.known_write({copy}, info, turn.now);
+    if (!known) return turn.out.answer(program, Failed{known.error()});
+    const std::uint64_t here = store_.agreed_version(step.key, turn.out);
+    if (*known) {  // I5; 6ab1d7b stored no version with an id
+        const std::uint64_t made = store_.first_agreed(options.id, copy);
+        return turn.out.answer(program, Ok{Written{std::to_string(made == 0 ? here : made), 1}});
+    }
+    Asked asked{step.key, program, options, here, removes};
+    if (acts || rules_.guard(step.key)) asked.edit = edit;
+    if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
+    if (!options.id.empty() && !merges && !removes) asked.sets = step.value;
+    const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
+    quorum_.edit(from, {std::move(edit), operation_of(options.id, step), false}, turn.now,
+                 turn.out);
+}
+
+void StrictKeys::read(CallId program, const LatestAsk& ask, const Turn& turn) {
+    const Duration within =
+        std::clamp<Duration>(ask.within, Duration{}, limits::operation_lifetime);
+    Asked asked{ask.key, program, {}, store_.agreed_version(ask.key, turn.out)};
+    quorum_.look(caller(std::move(asked), within, turn.now.boot_time), turn.now, turn.out);
+}
+
+bool StrictKeys::is_behind(ByteView record) {
+    const auto copy = quorum::Record::without_value(record);
+    return copy && !position_.is_reached(copy->position);
+}
+
+void StrictKeys::on_call_ended(CallId program) {
+    for (Held& held : held_) {
+        if (held.asked.program == program) held.asked.program.reset();
+    }
+    for (auto& [call, asked] : asked_) {
+        if (asked.program == program) asked.program.reset();
+    }
+    for (AgreedCopy& copy : copies_) {
+        if (copy.program == program) copy.program.reset();
+    }
+    std::erase_if(told_, [&](const Told& told) { return told.program == program; });
+}
+
+std::vector<AgreedCopy> StrictKeys::on_tick(const Turn& turn) {
+    look_after_copies(turn);
+    end_removed(turn);
+    spread_for_others(turn);
+    for (const quorum::CallEnded& ended : quorum_.take_edits()) take(ended, turn);
+    release_held(turn);
+    tell(turn);
+    return std::exchange(copies_, {});
+}
+
+std::optional<BootTime> StrictKeys::next_deadline() const {
+    std::optional<BootTime> next = earlier(accepted_.first(), removed_.first());
+    for (const Told& told : told_) next = earlier(next, told.until);
+    return earlier(next, held_due_);
+}
+
+void StrictKeys::take(const quorum::CallEnded& ended, const Turn& turn) {
+    const auto found = asked_.find(ended.call);
+    if (found == asked_.end()) return;
+    Asked asked = std::move(found->second);
+    asked_.erase(found);
+    const bool applied = ended.outcome == Outcome::applied;
+    if (ended.question == Question::look) return take_looked(ended, std::move(asked), turn);
+    if (applied) return take_applied(ended, std::move(asked), turn);
+    if (!asked.program) return;
+    const bool shows = ended.outcome == Outcome::not_applied && shows_contents(ended);
+    const BootTime until = turn.now.boot_time + (shows ? copy_awaited : Duration{});
+    told_.push_back({*asked.program, asked.key, asked.options.agent,
+                     shows ? ended.snapshot.version : 0, until, ended, std::move(asked.edit)});
+}
+
+// The id made another value, of which no copy had come here.
+bool StrictKeys::is_of_another(const quorum::CallEnded& ended, const Asked& asked) {
+    const Bytes* bytes = asked.sets ? record_in(ended.snapshot) : nullptr;
+    const auto record = bytes == nullptr ? std::nullopt : quorum::Record::from(*bytes);
+    return record && ended.version == ended.snapshot.version && record->id == asked.options.id &&
+           value_bytes(record->value) != value_bytes(*asked.sets);
+}
+
+void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const Turn& turn) {
+    if (asked.program && is_of_another(ended, asked)) {
+        turn.out.answer(*asked.program, Failed{crdt::id_differs(asked.options.id, asked.key)});
+        asked.program.reset();
+    }
+    asked.made = ended.version;
+    // A removal leaves no record to carry its id, so only this node's copy can make the id known.
+    const bool names_removal = asked.removes && !asked.options.id.empty() &&
+                               ended.version == ended.snapshot.version &&
+                               ended.version > asked.here;
+    const bool is_new = !store_.has_agreed(asked.key, ended.version, turn.out);
+    const bool comes = ended.is_elsewhere && asked.options.copies <= 1;
+    if (names_removal || (is_new && ended.version != 0 && !comes)) {  // I1
+        held_.push_back({ended.snapshot, std::move(asked), {}, {}, turn.now.boot_time});
+        return;
+    }
+    if (!asked.program) return;
+    if (is_new && comes) {
+        told_.push_back({*asked.program, asked.key, asked.options.agent, ended.version,
+                         turn.now.boot_time + copy_awaited, ended});
+        return;
+    }
+    if (!asked.removes || ended.version > asked.here) {
+        return turn.out.answer(*asked.program, Ok{Written{std::to_string(ended.version), 1}});
+    }
+    turn.out.answer(*asked.program, Failed{Error{ErrorCode::not_found, "key_missing",
+                                                 "there is no value under '" + asked.key + "'",
+                                                 "starling ls shows keys", Changed::no}});
+}
+
+// A program reads, or a voter missed a copy, or has one of a name that it does not know.
+void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const Turn& turn) {
+    const auto reader = std::exchange(asked.program, std::nullopt);
+    if (ended.outcome != Outcome::applied) {
+        if (!reader) return;
+        return turn.out.answer(*reader, Failed{node::error_of(ended.reason, ended.outcome,
+                                                              asked.key, quorum_.registers())});
+    }
+    if (reader) readers_.emplace_back(*reader, asked.key);
+    const std::uint64_t here = store_.agreed_version(asked.key, turn.out);
+    const std::uint64_t agreed = ended.snapshot.version;
+    if (agreed > here) return spread(ended.snapshot, std::move(asked), turn);
+    if (agreed != 0 || here != asked.here || here == 0) return;
+    STARLING_PROBE(stale_copy_ended);  // it came after the removal had been forgotten
+    copies_.push_back({asked.key, 0, {}, true, std::nullopt, {}});
+}
+
+void StrictKeys::spread_for_others(const Turn& turn) {
+    for (quorum::AgreedHere& agreed : quorum_.take_agreed()) {
+        const Bytes* bytes = record_in(agreed.snapshot);
+        auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
+        held_.push_back({std::move(agreed.snapshot),
+                         {std::move(agreed.name), std::nullopt, {}},
+                         record ? std::move(record->position) : Bytes(),
+                         agreed.asker,
+                         turn.now.boot_time});
+    }
+}
+
+// I4
+void StrictKeys::release_held(const Turn& turn) {
+    held_due_.reset();
+    std::set<std::string> waiting;  // keys
+    for (Held& held : std::exchange(held_, {})) {
+        const std::string& key = held.asked.key;
+        if (position_.look(held.position, held.asker, held.since, turn) == Sight::early) {
+            waiting.insert(key);
+            held_due_ = earlier(held_due_, Position::next_look(held.since, turn.now.boot_time));
+        }
+        if (waiting.contains(key)) {
+            held_.push_back(std::move(held));
+        } else if (held.asked.program || !store_.has_agreed(key, held.snapshot.version, turn.out)) {
+            spread(held.snapshot, std::move(held.asked), turn);
+        }
+    }
+}
+
+// I2: what the register showed right after this version was made.
+void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked, const Turn& turn) {
+    const Bytes* record = record_in(snapshot);
+    AgreedCopy copy{asked.key,     snapshot.version,         {},        false,
+                    asked.program, std::move(asked.options), asked.made};
+    // I5: a repeated edit is answered with the register's newest record, which may be another's.
+    const bool is_own = asked.made == snapshot.version;
+    if (!is_own) copy.options = {.copies = copy.options.copies, .within = copy.options.within};
+    if (record != nullptr) {
+        copy.record = *record;
+        if (const auto author = quorum::Record::without_value(*record)) {
+            if (!author->position.empty() && position_.is_reached(author->position)) {
+                author->cut_position(copy.record);  // the batch of the copy depends on it
+            }
+            copy.options.agent = author->agent;
+            copy.options.reason = author->reason;
+            copy.options.trace = author->trace;
+            if (!is_own || !asked.removes) copy.options.id = author->id;
+        }
+    }
+    drop_spent_id(copy, turn);
+    copies_.push_back(std::move(copy));
+}
+
+// The store skips or refuses a write under an id that it knows, but an agreed version is final.
+void StrictKeys::drop_spent_id(AgreedCopy& copy, const Turn& turn) {
+    if (copy.options.id.empty()) return;
+    const auto operation = crdt::Operation::agree(copy.key, copy.version, copy.record);
+    const auto known = store_.known_write({operation}, {{}, {}, {}, copy.options.id, 1}, turn.now);
+    const bool is_missing = copy.version > store_.agreed_version(copy.key, turn.out);
+    if (!known || (*known && is_missing)) copy.options.id.clear();
+}
+
+// I1
+void StrictKeys::tell(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    std::erase_if(told_, [&](Told& told) {
+        const bool is_here = store_.agreed_version(told.key, turn.out) >= told.version;
+        if (!is_here && now < told.until) return false;
+        if (!is_here && !told.is_spread) {
+            STARLING_PROBE(agreed_copy_missed);
+            spread(told.ended.snapshot, {told.key, std::nullopt, {}}, turn);
+            told.is_spread = true;  // it is here in the next turn, which comes at once
+            return false;
+        }
+        if (told.ended.outcome == Outcome::applied) {
+            turn.out.answer(told.program, Ok{Written{std::to_string(told.version), 1}});
+        } else {
+            turn.out.answer(told.program, Failed{error_of(told, turn)});
+        }
+        return true;
+    });
+}
+
+void StrictKeys::on_copy(const std::string& key, BootTime now) {
+    const bool is_voter = quorum_.registers().acceptor() != nullptr;
+    if (is_voter && !accepted_.has(key)) accepted_.set(key, now + copy_missed);
+}
+
+bool StrictKeys::is_live(const std::string& key, Effects& out) {
+    return std::ranges::any_of(store_.read(key, out), [](const crdt::View& view) {
+        return view.type == crdt::Type::agreed;
+    });
+}
+
+// A node can die between the agreement and its copy, and one that was away can bring back a copy of
+// what is removed: then a voter sees to it.
+void StrictKeys::look_after_copies(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    for (const std::string& name : quorum_.take_accepted()) {
+        if (rules_.policy().is_strict(name)) on_copy(name, now);
+    }
+    for (std::size_t looks = 0; looks < looks_per_turn;) {
+        const auto name = accepted_.due(now);
+        if (!name) return;
+        const std::uint64_t version = quorum_.accepted_version(*name);
+        const std::uint64_t here = store_.agreed_version(*name, turn.out);
+        if (version == here) {
+            if (!is_live(*name, turn.out)) removed_.set(*name, now + empty_copy_kept);
+            continue;
+        }
+        if (version < here && (version != 0 || !is_live(*name, turn.out))) continue;
+        if (STARLING_MUTANT(151, false, true)) continue;
+        ++looks;
+        STARLING_PROBE(agreed_copy_looked_for);
+        quorum_.look(caller({*name, std::nullopt, {}, here}, look_within, now), turn.now, turn.out);
+    }
+}
+
+void StrictKeys::end_removed(const Turn& turn) {
+    while (const auto name = removed_.due(turn.now.boot_time)) {
+        const bool is_there = store_.agreed_version(*name, turn.out) != 0;
+        if (!is_there || is_live(*name, turn.out)) continue;
+        copies_.push_back({*name, 0, {}, true, std::nullopt, {}});
+    }
+}
+
+}  // namespace starling::node

@@ -1,0 +1,93 @@
+// Offers that wait for the end of their task: how long, and what for.
+#include "node/kit/public_values.hpp"
+#include "node/services/tasks/task_service.hpp"
+#include "node/services/tasks/task_values.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+
+void TaskService::begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId& task,
+                             const Turn& turn) {
+    Offer& offer = offers_[call];
+    offer.task = task;
+    if (!ask.wait) return;
+    if (ask.wait_for > Duration{0}) {
+        offer.until = turn.now.boot_time + ask.wait_for;
+        patience_.emplace(*offer.until, call);
+    }
+    if (!ask.task.within.empty()) lend_slot(call, ask.task.within, turn);
+}
+
+void TaskService::end_wait(CallId call) {
+    const auto offer = offers_.extract(call);
+    if (!offer) return;
+    if (offer.mapped().until) patience_.erase({*offer.mapped().until, call});
+    if (offer.mapped().lent) take_back(*offer.mapped().lent);
+}
+
+// I4: a worker that waits for a task is free to do one, this one at last.
+void TaskService::lend_slot(CallId call, const std::string& within, const Turn& turn) {
+    const auto busy = std::ranges::find_if(
+        busy_, [&](const auto& each) { return each.second.task.hex() == within; });
+    if (busy == busy_.end() || !workers_.contains(busy->first)) return;
+    const CallId server = workers_.at(busy->first);
+    const auction::WorkerId lent{++last_worker_};
+    workers_[lent] = server;
+    offers_.at(call).lent = lent;
+    for (const std::string& skill : skills_[server]) {
+        static_cast<void>(auctions_.worker_waiting(skill, lent, turn.now, turn.out));
+    }
+}
+
+// A busy slot ends its task first.
+void TaskService::take_back(auction::WorkerId lent) {
+    if (busy_.contains(lent)) {
+        returning_.insert(lent);
+    } else if (workers_.erase(lent) > 0) {
+        gone_.push_back(lent);
+    }
+}
+
+// The worker has reported about this task.
+auction::Afterwards TaskService::free_worker(const TaskId& task) {
+    const auto busy =
+        std::ranges::find_if(busy_, [&](const auto& each) { return each.second.task == task; });
+    if (busy == busy_.end()) return auction::Afterwards::waits;
+    const auction::WorkerId worker = busy->first;
+    busy_.erase(busy);
+    if (returning_.erase(worker) == 0) return auction::Afterwards::waits;
+    take_back(worker);
+    return auction::Afterwards::rests;
+}
+
+void TaskService::expire_offers(const Turn& turn) {
+    while (!patience_.empty() && patience_.begin()->first <= turn.now.boot_time) {
+        const CallId call = patience_.begin()->second;
+        patience_.erase(patience_.begin());
+        const TaskId task = offers_.at(call).task;
+        offers_.at(call).until.reset();
+        // The reason why it has not ended is with whoever runs it.
+        shows_[call] = Wanted::reason;
+        if (auctions_.show(call, task, turn.now, turn.out) == auction::AskVerdict::overloaded) {
+            shows_.erase(call);
+            turn.out.answer(call, too_many_calls());
+            end_wait(call);
+        }
+    }
+}
+
+void TaskService::tell_reason(const auction::Shown& shown, const Turn& turn) {
+    if (!offers_.contains(shown.call)) return;  // it ended meanwhile
+    auction::TaskView view = shown.view.value_or(auction::TaskView{});
+    view.id = shown.task;
+    if (!shown.view) {
+        view.skill = offers_.at(shown.call).skill;
+        view.reason = auction::WaitReason::recording;
+    }
+    turn.out.answer(shown.call, not_ended(view, auctions_.skills()));
+    end_wait(shown.call);
+    auctions_.forget(shown.call);
+}
+
+}  // namespace starling::node

@@ -1,0 +1,160 @@
+#include "runtime/api/inbox.hpp"
+
+#include "runtime/os/clocks.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <thread>
+#include <utility>
+
+namespace starling::detail {
+namespace {
+
+thread_local bool handling = false;
+
+// While this thread runs handlers, whether they return or throw.
+class Handling {
+public:
+    Handling() { handling = true; }
+
+    Handling(const Handling&) = delete;
+    Handling& operator=(const Handling&) = delete;
+
+    ~Handling() { handling = false; }
+};
+
+}  // namespace
+
+bool inside_handler() {
+    return handling;
+}
+
+void Inbox::post(Task task) {
+    if (is_in_child()) return;
+    const std::scoped_lock held(lock_);
+    if (discarded_) return;
+    tasks_.push_back(std::move(task));
+    show();
+    changed_.notify_all();
+}
+
+void Inbox::deliver(Item item) {
+    if (is_in_child()) return;
+    const std::scoped_lock held(lock_);
+    if (discarded_) return;
+    items_.push_back(std::move(item));
+    show();
+    changed_.notify_all();
+}
+
+void Inbox::show() {
+    const bool something = !tasks_.empty() || !items_.empty();
+    if (something == shown_) return;
+    if (something)
+        wake_.ring();
+    else
+        wake_.quiet();
+    shown_ = something;
+}
+
+template <class Due>
+bool Inbox::wait(std::unique_lock<std::mutex>& held, std::chrono::milliseconds timeout,
+                 const Due& is_due) {
+    changed_.wait_until(held, io::deadline_in(timeout), [&] { return stopping_ || is_due(); });
+    return std::exchange(stopping_, false);
+}
+
+Inbox::Ran Inbox::run(std::chrono::milliseconds timeout) {
+    if (handling) return {};
+    if (is_in_child()) {
+        std::this_thread::sleep_until(io::deadline_in(timeout));
+        return {};
+    }
+    std::deque<Task> due;
+    bool is_stopped = false;
+    {
+        std::unique_lock held(lock_);
+        is_stopped = wait(held, timeout, [&] { return !tasks_.empty(); });
+        due.swap(tasks_);
+        show();
+    }
+    const Handling now;
+    std::size_t ran = 0;
+    for (; !due.empty(); ++ran) {
+        const Task task = std::move(due.front());
+        due.pop_front();
+        try {
+            task();  // I2
+        } catch (...) {
+            put_back(std::move(due));  // I3
+            throw;
+        }
+    }
+    return {ran, is_stopped};
+}
+
+void Inbox::put_back(std::deque<Task> due) {
+    const std::scoped_lock held(lock_);
+    if (discarded_) return;
+    std::ranges::move(tasks_, std::back_inserter(due));
+    tasks_ = std::move(due);
+    show();
+}
+
+std::optional<NodeEvent> Inbox::next(std::chrono::milliseconds timeout) {
+    const auto deadline = io::deadline_in(timeout);
+    while (!is_in_child()) {
+        Item item;
+        {
+            std::unique_lock held(lock_);
+            const auto left = std::chrono::ceil<std::chrono::milliseconds>(
+                deadline - std::chrono::steady_clock::now());
+            const bool stopped = wait(held, left, [&] { return !items_.empty(); });
+            if (stopped || items_.empty()) return std::nullopt;
+            item = std::move(items_.front());
+            items_.pop_front();
+            show();
+        }
+        if (auto event = item()) return event;  // I2
+    }
+    return std::nullopt;
+}
+
+void Inbox::stop() {
+    if (is_in_child()) return;
+    const std::scoped_lock held(lock_);
+    stopping_ = true;
+    changed_.notify_all();
+}
+
+bool Inbox::take_stop() {
+    if (is_in_child()) return true;
+    const std::scoped_lock held(lock_);
+    return std::exchange(stopping_, false);
+}
+
+void Inbox::close() {
+    if (is_in_child()) return;
+    const std::scoped_lock held(lock_);
+    closed_ = stopping_ = true;
+    changed_.notify_all();
+}
+
+bool Inbox::is_closed() const {
+    if (is_in_child()) return true;
+    const std::scoped_lock held(lock_);
+    return closed_;
+}
+
+void Inbox::discard() {
+    if (is_in_child()) return;
+    std::deque<Task> tasks;  // destroyed without the lock: I2
+    std::deque<Item> items;
+    const std::scoped_lock held(lock_);
+    discarded_ = true;
+    tasks.swap(tasks_);
+    items.swap(items_);
+    show();
+}
+
+}  // namespace starling::detail

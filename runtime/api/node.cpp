@@ -1,0 +1,341 @@
+#include "node/calls/members.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/links/envelope.hpp"
+#include "runtime/api/node_inside.hpp"
+#include "runtime/identity/identity.hpp"
+#include "runtime/identity/key_file.hpp"
+#include "runtime/identity/mesh_file.hpp"
+#include "runtime/os/address.hpp"
+#include <starling/version.hpp>
+
+#include <algorithm>
+#include <new>
+#include <system_error>
+#include <utility>
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Of limits::close_within; what is left of it belongs to the disk.
+constexpr Duration leave_within = limits::close_within / 2;
+
+Level level_of(LogLevel level) {
+    switch (level) {
+        case LogLevel::debug:
+            return Level::debug;
+        case LogLevel::info:
+            return Level::info;
+        case LogLevel::warn:
+            return Level::warn;
+        case LogLevel::error:
+        case LogLevel::off:
+            return Level::error;
+    }
+    return Level::error;
+}
+
+// Who asks for debug or info and names no place for it looks at standard error.
+io::LogOptions log_of(const Options& options) {
+    const bool has_place = options.log || !options.log_file.empty();
+    const bool is_asked_for = options.log_level < LogLevel::warn;
+    return {options.log_level != LogLevel::off && (has_place || is_asked_for),
+            level_of(options.log_level), options.log_file, options.log,
+            options.on_closed != nullptr};
+}
+
+// The addresses that the mesh file, if there is one, gives the identity of this directory.
+std::vector<std::string> addresses_in_mesh(const Options& options) {
+    const std::string path =
+        options.mesh_file.empty() ? options.data_dir + "/mesh.json" : options.mesh_file;
+    const auto mesh =
+        io::file_exists(path) ? io::read_mesh_file(path) : Result<io::MeshFile>(io::MeshFile{});
+    const auto identity = io::read_identity(options.data_dir);
+    if (!mesh || !identity) return {};
+    const auto* own = mesh->find(identity->key.id());
+    return own == nullptr ? std::vector<std::string>{} : own->addresses;
+}
+
+io::DriverOptions driver_options(const Options& options) {
+    io::DriverOptions driver;
+    driver.data_dir = options.data_dir;
+    driver.mesh_file = options.mesh_file;
+    driver.advertise = options.advertise;
+    driver.name = options.name;
+    driver.seeds = options.join;
+    driver.log = log_of(options);
+    driver.history_bytes = options.history_bytes;
+    driver.history_age = options.history_age;
+    driver.events_age = options.events_age;
+    driver.on_closed = options.on_closed;
+    if (!options.bind.empty()) {
+        driver.bind = options.bind;
+        return driver;
+    }
+    const auto known = addresses_in_mesh(options);
+    if (known.empty()) return driver;
+    const auto own = io::parse_addresses(known);
+    driver.bind = own ? io::door_of(*own).text() : "127.0.0.1:0";
+    if (driver.advertise.empty()) driver.advertise = known;
+    return driver;
+}
+
+// What the driver knows beside the cores.
+void add_driver(Metrics& metrics, const io::Driver& driver) {
+    const auto counts = driver.event_counts();
+    for (std::size_t i = 0; i < counts.size(); ++i) {
+        metrics.counters.push_back({std::string(all_events()[i].name), counts[i]});
+    }
+    const io::DriverGauges gauges = driver.gauges();
+    const auto ns = [](Duration duration) { return static_cast<std::uint64_t>(duration.count()); };
+    const std::vector<Metric> counters{{"driver_turns", gauges.turns},
+                                       {"journal_batches", gauges.batches},
+                                       {"journal_commits", gauges.commits},
+                                       {"journal_busy_ns", ns(gauges.journal_busy)},
+                                       {"log_lines_lost", gauges.log_lines_lost},
+                                       {"frames_sent", gauges.transport.frames_sent},
+                                       {"frames_received", gauges.transport.frames_received},
+                                       {"frames_dropped", gauges.transport.frames_dropped},
+                                       {"frames_ignored", gauges.transport.frames_ignored},
+                                       {"keys_denied", gauges.transport.keys_denied}};
+    const std::vector<Metric> levels{{"journal_oldest_batch_ns", ns(gauges.oldest_batch)},
+                                     {"driver_last_turn_ns", ns(gauges.last_turn)},
+                                     {"driver_longest_turn_ns", ns(gauges.longest_turn)},
+                                     {"journal_batches_waiting", gauges.batches_waiting},
+                                     {"calls_open", gauges.calls_open},
+                                     {"disk_free_bytes", gauges.free_bytes},
+                                     {"journal_bytes", gauges.journal_bytes},
+                                     {"links_open", gauges.transport.links},
+                                     {"links_queued_bytes", gauges.transport.queued_bytes}};
+    metrics.counters.insert(metrics.counters.end(), counters.begin(), counters.end());
+    metrics.gauges.insert(metrics.gauges.end(), levels.begin(), levels.end());
+}
+
+// The text of a mesh file; the node's own answer is well formed.
+std::string mesh_text_of(const node::MeshAnswer& answer) {
+    Decoder decoder;
+    io::MeshFile mesh;
+    mesh.genesis = decoded<gossip::Genesis>(decoder, answer.genesis).value_or(gossip::Genesis{});
+    for (const auto& contact : answer.contacts) {
+        const auto certificate = decoded<gossip::Certificate>(decoder, contact.certificate);
+        if (certificate) mesh.members.push_back({*certificate, contact.addresses});
+    }
+    return io::text_of(mesh);
+}
+
+// Adds the address, which the core does not know.
+auto bound_to(const std::string& address) {
+    return [address](Status status) {
+        status.bound = address;
+        return status;
+    };
+}
+
+Unit done(const node::Done&) {
+    return {};
+}
+
+tl::unexpected<Error> too_little(const std::string& cause) {
+    return failure(ErrorCode::failed, "system_failed",
+                   "the system gives this process too little to run a node: " + cause,
+                   "raise its limit of open files or threads: ulimit -n, ulimit -u");
+}
+
+}  // namespace
+
+Result<void> Node::Inside::close() {
+    if (closing_.exchange(true)) return {};
+    finish_work();
+    const BootTime begun = io::read_clocks().boot_time;
+    auto left = ask(node::LeaveAsk{}, done)
+                    .wait(std::chrono::duration_cast<std::chrono::milliseconds>(leave_within));
+    const Duration used = std::min(io::read_clocks().boot_time - begun, leave_within);
+    auto closed = driver_->close(limits::close_within - used);
+    inbox_->close();
+    if (!closed) return closed;
+    if (left || left.error().name == "node_closed") return {};
+    return tl::unexpected<Error>(std::move(left.error()));
+}
+
+// Whoever closes the node in a handler, or has lost it, cannot wait.
+void Node::Inside::finish_work() {
+    if (drain_within_ <= Duration{0} || detail::inside_handler() || driver_->closed()) return;
+    const auto is_done = std::make_shared<bool>(false);
+    ask(node::DrainAsk{}, done).then([is_done](const Result<Unit>&) { *is_done = true; });
+    const auto until =
+        io::deadline_in(std::chrono::ceil<std::chrono::milliseconds>(bounded(drain_within_)));
+    while (!*is_done && std::chrono::steady_clock::now() < until && !inbox_->is_closed()) {
+        try {
+            inbox_->run(100ms);
+        } catch (...) {  // a task that threw has failed with that reason
+        }
+    }
+}
+
+// Its members would lock and join: I5 of runtime/driver/driver.hpp.
+Node::Inside::~Inside() {
+    static_cast<void>(close());
+    inbox_->discard();
+    if (inbox_->is_in_child()) new std::shared_ptr<detail::Inbox>(std::move(inbox_));
+}
+
+Error Node::Inside::refused() const {
+    if (driver_->is_in_child()) return detail::closed_in_child();
+    if (const auto why = driver_->failure()) {
+        return {ErrorCode::failed, "node_closed", "the node closed: " + why->message, why->hint,
+                Changed::no};
+    }
+    if (driver_->closed()) return detail::node_closed();
+    return {ErrorCode::overloaded, "calls_waiting", "too many calls wait for this node",
+            "wait for answers before asking more", Changed::no};
+}
+
+Result<Node> Node::open(Options options) {
+    try {
+        return Inside::open(options);
+    } catch (const std::system_error& error) {
+        return too_little(error.code().message());
+    } catch (const std::bad_alloc&) {
+        return too_little("no memory is left");
+    }
+}
+
+Result<Node> Node::Inside::open(const Options& options) {
+    if (options.data_dir.empty()) {
+        return failure(ErrorCode::invalid, "data_dir_missing", "Options::data_dir is empty",
+                       "name a directory for the node's keys and journal");
+    }
+    // Of which the driver tells at once when it closes by itself: nobody polls for nothing.
+    const auto inbox = std::make_shared<detail::Inbox>();
+    auto wanted = driver_options(options);
+    wanted.on_failure = [inbox] { inbox->close(); };
+    auto driver = io::Driver::open(wanted);
+    if (!driver) return tl::unexpected<Error>(std::move(driver.error()));
+    return Node(std::make_shared<Inside>(std::move(*driver), inbox, options.drain_within));
+}
+
+Node::Node(std::shared_ptr<Inside> inside) : inside_(std::move(inside)) {}
+
+Node::Node(Node&& other) noexcept = default;
+Node& Node::operator=(Node&& other) noexcept = default;
+Node::~Node() = default;
+
+Result<void> Node::close() {
+    return inside_->close();
+}
+
+const std::string& Node::id() const {
+    return inside_->id();
+}
+
+const std::string& Node::bound() const {
+    return inside_->driver().bound_address();
+}
+
+bool Node::ready() const {
+    return inside_->driver().ready();
+}
+
+bool Node::healthy() const {
+    return !inside_->driver().closed() && inside_->driver().is_turning();
+}
+
+Pending<Status> Node::status() const {
+    return inside_->ask(node::StatusAsk{}, bound_to(bound()));
+}
+
+Pending<Status> Node::when_ready(Time timeout) const {
+    return inside_->ask(node::ReadyAsk{timeout}, bound_to(bound()));
+}
+
+Pending<Metrics> Node::metrics() const {
+    // The answer is read by whoever waits: the node may be gone then.
+    return inside_->ask(node::MetricsAsk{}, [self = std::weak_ptr(inside_)](Metrics metrics) {
+        if (const auto inside = self.lock()) add_driver(metrics, inside->driver());
+        return metrics;
+    });
+}
+
+Pending<MemberPage> Node::members(const std::string& after, std::uint32_t max) const {
+    return inside_->ask(node::MembersAsk{after, max});
+}
+
+Result<Watch> Node::watch_members(MemberHandler handler) {
+    return inside_->subscribe(node::request_bytes(node::MemberEventsAsk{}),
+                              detail::event_of<MemberEvent>,
+                              detail::deliver_to<MemberEvent>(std::move(handler)));
+}
+
+Result<Watch> Node::attach(const std::string& agent, const std::string& session) {
+    return inside_->subscribe(
+        node::request_bytes(node::AgentAttachAsk{agent, session}),
+        [](ByteView) { return std::optional<NodeEvent>{}; }, [](const NodeEvent&) {});
+}
+
+Pending<AgentPage> Node::agents(const std::string& after) const {
+    return inside_->ask(node::AgentsAsk{after});
+}
+
+Pending<Unit> Node::drain() {
+    return inside_->ask(node::DrainAsk{}, done);
+}
+
+Pending<Unit> Node::leave() {
+    return inside_->ask(node::LeaveAsk{}, done);
+}
+
+Pending<Unit> Node::admit(const std::string& certificate,
+                          const std::vector<std::string>& addresses) {
+    // Text that is no hexadecimal goes on empty: the node refuses it by name.
+    return inside_->ask(node::AdmitAsk{from_hex(certificate).value_or(Bytes{}), addresses},
+                        [](const node::AdmitAnswer&) { return Unit{}; });
+}
+
+Pending<std::string> Node::mesh_file() const {
+    return inside_->ask(node::MeshAsk{}, mesh_text_of);
+}
+
+Result<void> Node::disturb(const std::string& peer, const Disturbance& disturbance) {
+    const auto id = detail::node_of(peer);
+    if (!id) return tl::unexpected<Error>(id.error());
+    io::LinkRule rule{disturbance.cut, bounded(disturbance.delay), {}};
+    if (disturbance.lasts > Duration{0}) {
+        rule.until = io::read_clocks().boot_time + bounded(disturbance.lasts);
+    }
+    inside_->driver().disturbances().set(*id, rule);
+    return {};
+}
+
+std::size_t Node::poll(std::chrono::milliseconds timeout) {
+    return inside_->inbox().run(timeout).tasks;
+}
+
+void Node::run() {
+    detail::Inbox& inbox = inside_->inbox();
+    while (!inbox.is_closed() && !inbox.take_stop() && !inbox.run(1s).is_stopped) {
+    }
+    if (inbox.is_closed()) inbox.run(0ms);  // of what ended with node_closed
+}
+
+void Node::stop() {
+    inside_->inbox().stop();
+}
+
+std::optional<NodeEvent> Node::next_event(std::chrono::milliseconds timeout) {
+    return inside_->inbox().next(timeout);
+}
+
+int Node::event_fd() const {
+    return inside_->inbox().fd();
+}
+
+std::string_view version() {
+    return STARLING_VERSION_TEXT;
+}
+
+unsigned wire_version_number() {
+    return protocol;
+}
+
+}  // namespace starling

@@ -1,0 +1,113 @@
+// Events for the program that embeds a node.
+#include "node/calls/events.hpp"
+#include "node/calls/state.hpp"
+#include "node/policy/event_patterns.hpp"
+#include "runtime/api/node_inside.hpp"
+
+#include <atomic>
+
+namespace starling {
+namespace {
+
+constexpr std::chrono::minutes page_awaited{1};
+
+// Asks for page after page, the next one when the program took all of the last.
+class EventTail : public std::enable_shared_from_this<EventTail> {
+public:
+    using Read = std::function<Pending<EventPage>(const EventQuery&)>;
+
+    EventTail(EventQuery query, Read read, std::shared_ptr<detail::Inbox> inbox,
+              Node::EventHandler handler)
+        : query_(std::move(query)),
+          read_(std::move(read)),
+          inbox_(std::move(inbox)),
+          handler_(std::move(handler)) {
+        query_.wait = page_awaited;
+    }
+
+    void ask() {
+        if (ended_) return;
+        read_(query_).then(
+            [self = shared_from_this()](const Result<EventPage>& page) { self->take(page); });
+    }
+
+    void end() { ended_ = true; }
+
+private:
+    // A handler that throws ends itself alone: each event waits for its own turn.
+    void take(const Result<EventPage>& page) {
+        if (!page && page.error().name == "node_closed") return;
+        if (page) {
+            query_.after = page->last;
+            for (const CloudEvent& event : page->events) {
+                inbox_->post([self = shared_from_this(), event] {
+                    if (!self->ended_) self->handler_(event);
+                });
+            }
+        }
+        inbox_->post([self = shared_from_this()] { self->ask(); });
+    }
+
+    EventQuery query_;
+    const Read read_;
+    const std::shared_ptr<detail::Inbox> inbox_;
+    const Node::EventHandler handler_;
+    std::atomic<bool> ended_{false};
+};
+
+// Attributes that the stored event could not hold.
+std::optional<Error> fault_in_attributes(const Publication& event) {
+    const auto malformed = [](std::string message, std::string hint) {
+        return Error{ErrorCode::invalid, "event_malformed", std::move(message), std::move(hint),
+                     Changed::no};
+    };
+    if (event.attributes.is_null()) return std::nullopt;
+    if (event.attributes.as<Value::Map>() == nullptr) {
+        return malformed("attributes is not a map", R"(write it as {"partitionkey": "eu"})");
+    }
+    const Value stored = WriteStep::publish(event).value;
+    for (const std::string name : {"data", "subject", "id"}) {
+        if (event.attributes[name].is_null() || event.attributes[name] == stored[name]) continue;
+        return malformed("the event has two values for " + name, "remove it from attributes");
+    }
+    return std::nullopt;
+}
+
+}  // namespace
+
+Pending<Published> Node::publish(const Publication& event, const WriteOptions& options) {
+    if (auto fault = fault_in_attributes(event)) return inside_->fail<Published>(std::move(*fault));
+    WriteOptions own = options;
+    if (own.id.empty()) own.id = event.id;
+    return inside_->ask(
+        node::WriteAsk{{WriteStep::publish(event)}, own}, [id = event.id](Written written) {
+            return Published{id.empty() ? written.version : id, written.copies, written.version};
+        });
+}
+
+Pending<EventPage> Node::events(const EventQuery& query) const {
+    return inside_->ask(node::EventsAsk{query});
+}
+
+Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
+    if (auto fault = node::fault_in_pattern(query.type)) return tl::unexpected(std::move(*fault));
+    const auto& inbox = inside_->shared_inbox();
+    const std::weak_ptr<Inside> weak = inside_;
+    const auto read = [weak, inbox](const EventQuery& asked) {
+        const auto inside = weak.lock();
+        if (inside) return inside->ask(node::EventsAsk{asked});
+        return detail::failed_call<EventPage>(inbox, detail::node_closed());
+    };
+    const auto tail = std::make_shared<EventTail>(query, read, inbox, std::move(handler));
+    const detail::Line line{[tail](const detail::Line::Sink&) {
+                                tail->ask();
+                                return CallId{1};
+                            },
+                            [tail](CallId) { tail->end(); }};
+    auto subscription = std::make_shared<detail::Subscription>(
+        0, inbox, line, detail::Subscription::Read(), detail::Subscription::Handler());
+    if (!subscription->open()) return tl::unexpected<Error>(inside_->refused());
+    return Watch(std::move(subscription));
+}
+
+}  // namespace starling

@@ -1,0 +1,115 @@
+#include "node/calls/work.hpp"
+#include "runtime/api/assigned.hpp"
+#include "runtime/api/node_inside.hpp"
+#include "runtime/api/task_handling.hpp"
+
+namespace starling {
+
+Pending<TaskInfo> Node::offer(const TaskOffer& task) {
+    return inside_->ask(node::TaskOfferAsk{task, false});
+}
+
+AwaitedTask Node::offer_and_wait(const TaskOffer& task) {
+    return offer_and_wait(task, {});
+}
+
+AwaitedTask Node::offer_and_wait(const TaskOffer& task, Time wait) {
+    auto asked = detail::question_of(node::TaskOfferAsk{task, true, wait});
+    if (!asked) {
+        return {inside_->fail<TaskInfo>(asked.error()), inside_->fail<TaskInfo>(asked.error())};
+    }
+    auto acknowledged = inside_->call_for(*asked);
+    auto finished = inside_->call_for(*asked);
+    const auto taken = [acknowledged, finished](ByteView body, bool last) {
+        acknowledged->answer(body);  // does nothing the second time
+        if (last || body.empty()) finished->answer(body);
+    };
+    if (inside_->driver().call(std::move(asked->request), taken).value == 0) {
+        acknowledged->fail(inside_->refused());
+        finished->fail(inside_->refused());
+    }
+    return {Pending<TaskInfo>(std::move(acknowledged)), Pending<TaskInfo>(std::move(finished))};
+}
+
+Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, ErrorHandler refused,
+                          StopHandler stopped) {
+    const auto request = detail::serve_request(options);
+    if (!request) return tl::unexpected<Error>(request.error());
+    const auto report = [self = std::weak_ptr(inside_),
+                         inbox = inside_->shared_inbox()](const detail::ReportAsk& ask) {
+        const auto inside = self.lock();
+        if (!inside) return detail::failed_call<TaskReport>(inbox, detail::node_closed());
+        return std::visit([&](const auto& each) { return inside->ask(each); }, ask);
+    };
+    const auto marks = std::make_shared<detail::StopMarks>();
+    auto read = [handler = std::move(handler), refused = std::move(refused),
+                 stopped = std::move(stopped), report, marks,
+                 inbox = inside_->shared_inbox()](ByteView bytes) -> std::optional<NodeEvent> {
+        if (bytes.empty()) marks->clear();
+        Decoder decoder;
+        auto told = node::answer_from<node::AssignmentNews>(decoder, bytes);
+        if (!told) {
+            if (refused) refused(told.error());
+            return std::nullopt;
+        }
+        if (told->stop != TaskStop::none) {
+            if (stopped) stopped(told->assignment.award, told->stop);
+            return std::nullopt;
+        }
+        auto mark = marks->take(told->assignment.award);
+        detail::TaskHandling::run(
+            handler, Task(std::make_unique<detail::Assigned>(detail::Assigned{
+                         std::move(told->assignment), inbox, report, std::move(mark)})));
+        return std::nullopt;  // delivered
+    };
+    // With a handler, so that items are read in poll(); it has nothing left to do.
+    return inside_->subscribe(
+        node::request_bytes(*request), std::move(read), [](const NodeEvent&) {},
+        [marks](ByteView item) { marks->hear(item); });
+}
+
+Pending<TaskReport> Node::finish(const Award& award, const Value& result) {
+    return inside_->ask(node::TaskFinishAsk{award, result});
+}
+
+Pending<TaskReport> Node::fail(const Award& award, const std::string& reason, bool retry) {
+    return inside_->ask(node::TaskFailAsk{award, reason, retry});
+}
+
+Pending<TaskReport> Node::fail(const Award& award, const std::string& reason, Time retry_after) {
+    return inside_->ask(node::TaskFailAsk{award, reason, true, retry_after});
+}
+
+Pending<TaskReport> Node::progress(const Award& award, const std::string& note) {
+    return inside_->ask(node::TaskProgressAsk{award, note});
+}
+
+Pending<TaskInfo> Node::task(const std::string& id) const {
+    return inside_->ask(node::TaskShowAsk{id});
+}
+
+Pending<TaskPage> Node::tasks(const TaskQuery& query) const {
+    return inside_->ask(node::TaskListAsk{query});
+}
+
+Pending<TaskPage> Node::dead_letters(const std::string& after, std::uint32_t max) const {
+    return inside_->ask(node::DeadLetterListAsk{after, max});
+}
+
+Pending<TaskInfo> Node::dead_letter(const std::string& id) const {
+    return inside_->ask(node::DeadLetterShowAsk{id});
+}
+
+Pending<TaskInfo> Node::requeue_dead_letter(const std::string& id) {
+    return inside_->ask(node::DeadLetterRequeueAsk{id});
+}
+
+Pending<TaskInfo> Node::drop_dead_letter(const std::string& id) {
+    return inside_->ask(node::DeadLetterDropAsk{id});
+}
+
+Pending<TaskInfo> Node::cancel(const std::string& id, const std::string& reason) {
+    return inside_->ask(node::TaskCancelAsk{id, reason});
+}
+
+}  // namespace starling

@@ -1,0 +1,29 @@
+#include "runtime/api/node_inside.hpp"
+#include <starling/journal.hpp>
+
+#include "journal/mending.hpp"
+
+namespace starling {
+
+Result<JournalCheck> check_journal(const std::string& data_dir, bool mend) {
+    const auto found = journal::check_file(data_dir + "/journal.db",
+                                           mend ? journal::Mend::yes : journal::Mend::no);
+    if (!found) return tl::unexpected<Error>(found.error());
+    return JournalCheck{found->pages, found->without_sum, mend && found->without_sum > 0};
+}
+
+Pending<Unit> Node::backup(const std::string& file) const {
+    auto call =
+        std::make_shared<detail::CallFor<Unit>>(inside_->shared_inbox(), node::Effect::none,
+                                                [](ByteView) -> Result<Unit> { return Unit{}; });
+    inside_->driver().copy_journal(file, [call](const Result<void>& copied) {
+        if (copied) {
+            call->answer(view_of("copied"));
+        } else {
+            call->fail(copied.error());
+        }
+    });
+    return Pending<Unit>(std::move(call));
+}
+
+}  // namespace starling

@@ -1,0 +1,116 @@
+#include "node/kit/public_values.hpp"
+#include "runtime/api/assigned.hpp"
+#include "runtime/api/node_inside.hpp"
+#include "runtime/api/task_handling.hpp"
+
+#include <exception>
+
+namespace starling {
+namespace {
+
+// The last report about a task; task_ended when there was one before.
+Pending<TaskReport> end(detail::Assigned& assigned, const detail::ReportAsk& ask) {
+    if (assigned.ended) {
+        return detail::failed_call<TaskReport>(
+            assigned.inbox, {ErrorCode::invalid, "task_ended", "this task was ended before",
+                             "end a task once", Changed::no});
+    }
+    assigned.ended = true;
+    return assigned.report(ask);
+}
+
+}  // namespace
+
+Task::Task(std::unique_ptr<detail::Assigned> assigned) : assigned_(std::move(assigned)) {}
+
+Task::Task(Task&&) noexcept = default;
+
+Task& Task::operator=(Task&& other) noexcept {
+    std::swap(assigned_, other.assigned_);
+    return *this;
+}
+
+Task::~Task() {
+    if (!assigned_ || assigned_->ended) return;
+    auto* handling = detail::TaskHandling::current();
+    if (handling != nullptr && std::uncaught_exceptions() > 0) {
+        handling->keep(Task(std::move(assigned_)));
+    } else {
+        static_cast<void>(
+            fail(handling == nullptr ? "the program dropped the task" : handling->reason()));
+    }
+}
+
+const Award& Task::award() const {
+    return assigned_->assignment.award;
+}
+
+const std::string& Task::skill() const {
+    return assigned_->assignment.skill;
+}
+
+const Value& Task::payload() const {
+    return assigned_->assignment.payload;
+}
+
+const std::string& Task::key() const {
+    return assigned_->assignment.key;
+}
+
+const std::string& Task::trace() const {
+    return assigned_->assignment.trace;
+}
+
+std::uint32_t Task::attempt() const {
+    return assigned_->assignment.attempt;
+}
+
+std::chrono::nanoseconds Task::deadline() const {
+    return assigned_->assignment.deadline;
+}
+
+std::chrono::nanoseconds Task::run_limit() const {
+    return assigned_->assignment.run_limit;
+}
+
+const std::string& Task::agent() const {
+    return assigned_->assignment.agent;
+}
+
+bool Task::behind() const {
+    return assigned_->assignment.behind;
+}
+
+std::chrono::nanoseconds Task::deadline_left() const {
+    return assigned_->assignment.deadline_left;
+}
+
+TaskStop Task::stopped() const {
+    return *assigned_->stop;
+}
+
+Pending<TaskReport> Task::finish(const Value& result) {
+    if (auto fault = detail::fault_in(result, node::TaskFinishAsk::value_max)) {
+        return detail::failed_call<TaskReport>(assigned_->inbox, std::move(*fault));
+    }
+    return end(*assigned_, node::TaskFinishAsk{award(), result});
+}
+
+Pending<TaskReport> Task::fail(const std::string& reason, bool retry) {
+    return end(*assigned_, node::TaskFailAsk{award(), reason, retry});
+}
+
+Pending<TaskReport> Task::fail(const std::string& reason, std::chrono::nanoseconds retry_after) {
+    return end(*assigned_, node::TaskFailAsk{award(), reason, true, retry_after});
+}
+
+Award Task::release() {
+    assigned_->ended = true;
+    return award();
+}
+
+Pending<TaskReport> Task::progress(const std::string& note) {
+    return assigned_->report(node::TaskProgressAsk{award(), note});
+}
+
+}  // namespace starling

@@ -1,0 +1,249 @@
+#include "runtime/driver/driver.hpp"
+
+#include "base/limits.hpp"
+#include "runtime/driver/driver_loop.hpp"
+#include "runtime/os/clocks.hpp"
+#include "runtime/os/thread.hpp"
+
+#include <sys/eventfd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <condition_variable>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+namespace starling::io {
+namespace {
+
+constexpr int descriptors_needed = 32;  // and a few to spare
+constexpr Duration log_ends_within = std::chrono::milliseconds{200};
+
+// Libraries below abort where they find no descriptor or thread: throws instead.
+void check_resources() {
+    std::vector<Descriptor> room;
+    for (int i = 0; i < descriptors_needed; ++i) {
+        room.emplace_back(eventfd(0, EFD_CLOEXEC));
+        if (!room.back().valid()) throw std::system_error(errno, std::generic_category());
+    }
+    start_thread("starling", [] {}).join();
+}
+
+}  // namespace
+
+struct Driver::Parts {
+    NodeId id;
+    Boot boot;
+    MeshId mesh;
+    std::string mesh_name;
+    std::string bound;
+    std::vector<std::string> addresses;
+    std::string directory;
+
+    std::shared_ptr<Disturbances> disturbances;
+    std::function<void()> on_failure;
+    std::function<void(const Error& why)> on_closed;
+
+    std::atomic<bool> failed{false};
+    std::mutex mutex;
+    std::condition_variable changed;
+    std::optional<Error> failure;
+    bool close_begun = false;
+    bool close_late = false;
+    bool ended = false;
+
+    std::unique_ptr<TraceLog> log;
+    std::unique_ptr<DriverLoop> loop;  // its threads use what stands above
+    std::thread thread;
+
+    void run();
+    void fail(const Error& why);
+};
+
+void Driver::Parts::run() {
+    loop->run();
+    const std::scoped_lock lock(mutex);
+    ended = true;
+    changed.notify_all();
+}
+
+// On the thread that noticed it.  The program hears of it on another one: whatever it does then
+// holds nobody up.
+void Driver::Parts::fail(const Error& why) {
+    bool is_asked = false;
+    {
+        const std::scoped_lock lock(mutex);
+        failure = why;
+        is_asked = close_begun;
+    }
+    failed = true;
+    const TraceRecord record{Event::node_failed, 1, {journal::free_bytes_at(directory)}};
+    log->write(std::span(&record, 1));
+    if (is_asked) return;  // close() gives the error
+    if (on_failure) on_failure();
+    if (on_closed) log->tell([tell = on_closed, why] { tell(why); });
+}
+
+Driver::Driver(std::shared_ptr<Parts> parts) : parts_(std::move(parts)) {}
+
+Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
+    check_resources();
+    auto log = TraceLog::open(options.log);
+    if (!log) return tl::unexpected<Error>(std::move(log.error()));
+    auto ground = prepare_ground(options);
+    if (!ground) return tl::unexpected<Error>(std::move(ground.error()));
+
+    node::Setup setup = setup_of(*ground, options);
+    // Before anybody can connect: until the core is made nobody is admitted.
+    const auto boot = begin_boot(*ground->journal.journal,
+                                 {setup.key.id(), setup.genesis.mesh_id()}, read_clocks().wall);
+    if (!boot) return tl::unexpected<Error>(boot.error());
+    setup.boot = *boot;
+    auto poller = std::make_unique<Poller>();
+    auto transport = Transport::open(ground->identity.curve, options.bind, *poller);
+    if (!transport) return tl::unexpected<Error>(std::move(transport.error()));
+    auto addresses = addresses_of(options, (*transport)->address(), ground->mesh);
+    if (!addresses) return tl::unexpected<Error>(std::move(addresses.error()));
+    setup.addresses = *addresses;
+
+    auto parts = std::make_shared<Parts>();
+    parts->id = setup.key.id();
+    parts->mesh = setup.genesis.mesh_id();
+    parts->mesh_name = setup.genesis.name;
+    parts->bound = (*transport)->address();
+    parts->addresses = std::move(*addresses);
+    parts->directory = options.data_dir;
+    parts->log = std::move(*log);
+    parts->disturbances = (*transport)->disturbances();
+    parts->on_failure = options.on_failure;
+    parts->on_closed = options.on_closed;
+
+    parts->boot = setup.boot;
+    DriverLoop::Parts loop{std::move(poller),
+                           std::move(*transport),
+                           std::move(ground->journal.journal),
+                           parts->log.get(),
+                           options.data_dir,
+                           [p = parts.get()](const Error& why) { p->fail(why); },
+                           options.turn_within};
+    parts->loop = std::make_unique<DriverLoop>(std::move(loop), std::move(setup));
+    if (const auto& error = parts->loop->read_failure()) return tl::unexpected<Error>(*error);
+    parts->thread = start_thread("starling", [parts] { parts->run(); });
+    return std::unique_ptr<Driver>(new Driver(std::move(parts)));
+}
+
+// I5: in a child the threads are gone, and whoever locks or joins waits for ever.
+Driver::~Driver() {
+    if (is_in_child())
+        new std::shared_ptr<Parts>(std::move(parts_));
+    else
+        static_cast<void>(close());
+}
+
+CallId Driver::call(Bytes request, AnswerSink sink) {
+    if (is_in_child()) return {};
+    return parts_->loop->calls().post(std::move(request), std::move(sink));
+}
+
+void Driver::end_call(CallId call) {
+    if (!is_in_child()) parts_->loop->calls().post_end(call);
+}
+
+void Driver::copy_journal(std::string path, std::function<void(const Result<void>&)> done) {
+    parts_->loop->copy_journal(std::move(path), std::move(done));
+}
+
+Result<void> Driver::close(Duration within) {
+    if (is_in_child()) return {};
+    std::unique_lock lock(parts_->mutex);
+    if (!std::exchange(parts_->close_begun, true)) {
+        parts_->loop->stop(within);
+        const bool ended = parts_->changed.wait_for(lock, within, [&] { return parts_->ended; });
+        lock.unlock();
+        ended ? parts_->thread.join() : parts_->thread.detach();
+        parts_->log->end(log_ends_within);
+        lock.lock();
+        parts_->close_late = !ended;
+    }
+    if (parts_->failure) return tl::unexpected<Error>(*parts_->failure);
+    if (!parts_->close_late) return {};
+    return starling::failure(ErrorCode::failed, "close_late",
+                             "the disk did not finish within 2 s of closing",
+                             "look at the disk of " + parts_->directory, Changed::unknown);
+}
+
+const NodeId& Driver::id() const {
+    return parts_->id;
+}
+
+Boot Driver::boot() const {
+    return parts_->boot;
+}
+
+const MeshId& Driver::mesh() const {
+    return parts_->mesh;
+}
+
+const std::string& Driver::mesh_name() const {
+    return parts_->mesh_name;
+}
+
+const std::string& Driver::bound_address() const {
+    return parts_->bound;
+}
+
+const std::vector<std::string>& Driver::addresses() const {
+    return parts_->addresses;
+}
+
+Disturbances& Driver::disturbances() const {
+    return *parts_->disturbances;
+}
+
+bool Driver::ready() const {
+    return !is_in_child() && parts_->loop->ready();
+}
+
+bool Driver::is_turning() const {
+    return !is_in_child() && parts_->loop->is_turning();
+}
+
+bool Driver::closed() const {
+    if (is_in_child() || parts_->failed) return true;
+    const std::scoped_lock lock(parts_->mutex);
+    return parts_->close_begun;
+}
+
+std::optional<Error> Driver::failure() const {
+    if (is_in_child()) return std::nullopt;
+    const std::scoped_lock lock(parts_->mutex);
+    return parts_->failure;
+}
+
+std::vector<std::uint64_t> Driver::event_counts() const {
+    return parts_->log->counts();
+}
+
+DriverGauges Driver::gauges() const {
+    const DriverLoop& loop = *parts_->loop;
+    const LoopNumbers numbers = loop.numbers();
+    DriverGauges gauges;
+    gauges.oldest_batch = numbers.oldest_batch;
+    gauges.last_turn = numbers.last_turn;
+    gauges.longest_turn = numbers.longest_turn;
+    gauges.turns = numbers.turns;
+    gauges.batches = numbers.batches;
+    gauges.batches_waiting = numbers.batches_waiting;
+    gauges.calls_open = numbers.calls_open;
+    gauges.transport = numbers.transport;
+    gauges.commits = loop.journal().commits();
+    gauges.journal_busy = loop.journal().busy();
+    gauges.journal_bytes = loop.journal().file_bytes();
+    gauges.free_bytes = journal::free_bytes_at(parts_->directory);
+    gauges.log_lines_lost = parts_->log->lost();
+    return gauges;
+}
+
+}  // namespace starling::io

@@ -1,0 +1,295 @@
+#include "runtime/driver/driver_loop.hpp"
+
+#include "base/limits.hpp"
+#include "node/links/envelope.hpp"
+#include "runtime/identity/identity.hpp"
+#include "runtime/os/clocks.hpp"
+#include "runtime/os/thread.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace starling::io {
+namespace {
+
+// The watchdog counts seconds without a turn, so an idle driver turns more often than that.
+constexpr Duration idle_max = std::chrono::milliseconds{500};
+
+constexpr Duration watch_round = std::chrono::seconds{1};
+
+Error stalled(Duration within) {
+    return {
+        ErrorCode::failed, "node_stalled",
+        "the driver has not turned for " + std::to_string(within / std::chrono::seconds{1}) + " s",
+        "this is a bug: please report it with the log", Changed::unknown};
+}
+
+// Two processes with one key would contradict each other: the older one ends before it says more.
+Error superseded() {
+    return {ErrorCode::failed, "node_superseded",
+            "another process runs with this node's key and a higher boot",
+            "give each node a data directory of its own", Changed::unknown};
+}
+
+}  // namespace
+
+DriverLoop::DriverLoop(Parts parts, node::Setup setup)
+    : poller_(std::move(parts.poller)),
+      transport_(std::move(parts.transport)),
+      log_(*parts.log),
+      on_failure_(std::move(parts.on_failure)) {
+    const Moment now = read_clocks();
+    TurnStore::Turn first = turns_.next();
+    core_ =
+        std::make_unique<node::NodeCore>(std::move(setup), verifier_, *parts.journal, now, *first);
+    read_failure_ = parts.journal->read_failure();
+    watchdog_ = std::make_unique<Watchdog>(watching(parts));
+    journal_ = std::make_unique<JournalThread>(std::move(parts.journal),
+                                               [this](const Error& why) { end_by_itself(why); });
+    poller_->add(journal_->fd(), Interest::readable, nudge_);
+    poller_->add(calls_.fd(), Interest::readable, nudge_);
+    if (!read_failure_) carry_out(std::move(first), now);
+}
+
+DriverLoop::~DriverLoop() {
+    poller_->remove(calls_.fd());
+    poller_->remove(journal_->fd());
+}
+
+void DriverLoop::stop(Duration within) {
+    stop_within_ = within;
+    stopping_ = true;
+    calls_.close();
+    calls_.ring();
+}
+
+WatchdogOptions DriverLoop::watching(const Parts& parts) {
+    WatchdogOptions options;
+    options.round = watch_round;
+    options.rounds_max = static_cast<unsigned>(parts.turn_within / watch_round);
+    options.on_hang = [this, within = parts.turn_within] { end_by_itself(stalled(within)); };
+    options.directory = parts.directory;
+    options.silent = &silent_rounds_;
+    return options;
+}
+
+// I5.  The driver's thread may be the one that hangs: it need not help.
+void DriverLoop::end_by_itself(const Error& why) {
+    if (failed_.exchange(true)) return;
+    stopping_ = true;
+    ready_ = false;
+    calls_.end_all();
+    on_failure_(why);
+    calls_.ring();
+}
+
+bool DriverLoop::is_turning() const {
+    return silent_rounds_ < limits::turn_healthy_within / watch_round;
+}
+
+void DriverLoop::run() {
+    while (!stopping_) {
+        wait();
+        turn();
+    }
+    finish();
+}
+
+void DriverLoop::wait() {
+    if (backlog_ == node::Backlog::left || transport_->busy() || !own_frames_.empty()) {
+        poller_->wait(Duration{0});
+        return;
+    }
+    const BootTime now = read_clocks().boot_time;
+    const auto wake = wake_at();
+    const Duration pause = wake ? std::clamp(*wake - now, Duration{0}, idle_max) : idle_max;
+    poller_->wait(pause);
+}
+
+std::optional<BootTime> DriverLoop::wake_at() const {
+    return earlier(core_->next_deadline(), transport_->next_deadline());
+}
+
+void DriverLoop::turn() {
+    const Moment now = read_clocks();
+    TurnStore::Turn turn = turns_.next();
+    tell_health(now, *turn);
+    backlog_ = take_in(now, *turn);
+    core_->on_tick(now, backlog_, *turn);
+    ready_ = core_->ready() && !failed_;
+    if (const auto boot = core_->superseded()) return give_way(*boot);
+    release(now);
+    carry_out(std::move(turn), now);
+    release(now);
+    watchdog_->turned();
+    publish(now, read_clocks().boot_time - now.boot_time);
+}
+
+node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
+    transport_->step(now);
+    for (const node::LinkEvent& event : transport_->take_events()) core_->on_link(event, now, out);
+    const auto frames =
+        transport_->receive(limits::frames_per_turn, [&](const NodeId& from, ByteView frame) {
+            if (!transport_->is_cut(from, now)) core_->on_frame(from, frame, now, out);
+        });
+    for (const Bytes& frame : std::exchange(own_frames_, {})) {
+        core_->on_frame(core_->id(), frame, now, out);
+    }
+    const auto calls = take_calls(now, out);
+    take_fetched(now, out);
+    const bool left = frames == node::Backlog::left || calls == node::Backlog::left;
+    return left ? node::Backlog::left : node::Backlog::drained;
+}
+
+node::Backlog DriverLoop::take_calls(Moment now, Effects& out) {
+    for (PostedCall& call : calls_.take()) waiting_calls_.push_back(std::move(call));
+    // While the disk is far behind, calls wait: they are what makes it write most.
+    if (turns_.size() >= limits::journal_batches_waiting) return node::Backlog::drained;
+    for (std::size_t i = 0; i < limits::calls_per_turn && !waiting_calls_.empty(); ++i) {
+        const PostedCall call = std::move(waiting_calls_.front());
+        waiting_calls_.pop_front();
+        take_call(call, now, out);
+    }
+    return waiting_calls_.empty() ? node::Backlog::drained : node::Backlog::left;
+}
+
+void DriverLoop::take_call(const PostedCall& call, Moment now, Effects& out) {
+    if (!call.has_ended) return core_->on_call(call.id, call.request, now, out);
+    if (calls_.forget(call.id)) core_->on_call_ended(call.id);
+}
+
+void DriverLoop::take_fetched(Moment now, Effects& out) {
+    for (const Fetched& fetched : journal_->take_fetched()) {
+        core_->on_fetched(fetched.tag, fetched.records, now, out);
+    }
+}
+
+void DriverLoop::tell_health(Moment now, Effects& out) {
+    node::DriverHealth health;
+    if (const auto oldest = turns_.oldest()) health.oldest_batch = now.boot_time - *oldest;
+    health.last_turn = last_turn_;
+    health.free_bytes = watchdog_->free_bytes();
+    health.handed = handed_;
+    health.durable = journal_->durable();
+    core_->on_health(health, out);
+}
+
+void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {
+    const Effects& wanted = *turn;
+    log_.write(wanted.traced());
+    for (const LinkCommand& command : wanted.links()) {
+        transport_->run(command, starling::text_of(wanted.view(command.address)), now);
+    }
+    send(wanted, Gate::open, now);
+    answer(wanted, Gate::open);
+    const auto waits = [](const auto& each) { return each.gate == Gate::durable; };
+    const bool promises = std::ranges::any_of(wanted.outgoing(), waits) ||
+                          std::ranges::any_of(wanted.answers(), waits);
+    if (!wanted.stored().empty()) {
+        journal_->hand(wanted, ++handed_, promises);
+    } else if (promises) {
+        journal_->hurry();
+    }
+    order_fetches(wanted);
+    log_.write(transport_->take_traced());
+    if (promises || !wanted.stored().empty()) {
+        turns_.hold(std::move(turn), handed_, now.boot_time);
+    } else {
+        turns_.recycle(std::move(turn));
+    }
+}
+
+void DriverLoop::order_fetches(const Effects& turn) {
+    for (const Fetch& fetch : turn.fetches()) {
+        journal_->fetch({fetch.tag, fetch.table, copy_of(turn.view(fetch.first)),
+                         copy_of(turn.view(fetch.last))});
+    }
+}
+
+void DriverLoop::send(const Effects& turn, Gate gate, Moment now) {
+    for (const Outgoing& frame : turn.outgoing()) {
+        if (frame.gate != gate) continue;
+        if (frame.to == core_->id()) {
+            keep_own(frame.kind, turn.view(frame.body), now);
+        } else {
+            transport_->send(frame.to, frame.kind, turn.view(frame.body), now);
+        }
+    }
+}
+
+void DriverLoop::keep_own(Kind kind, ByteView body, Moment now) {
+    node::FrameHeader fields;
+    fields.kind = kind;
+    fields.sent_ms = node::sent_ms_of(now.boot_time);
+    const auto header = node::header_bytes(fields);
+    Bytes& frame = own_frames_.emplace_back(header.begin(), header.end());
+    frame.insert(frame.end(), body.begin(), body.end());
+}
+
+void DriverLoop::answer(const Effects& turn, Gate gate) {
+    for (const Answer& each : turn.answers()) {
+        if (each.gate == gate) calls_.answer(each.call, turn.view(each.body), each.last);
+    }
+}
+
+void DriverLoop::release(Moment now) {
+    const std::uint64_t durable = journal_->durable();
+    while (TurnStore::Turn due = turns_.take_due(durable)) {
+        send(*due, Gate::durable, now);
+        answer(*due, Gate::durable);
+        turns_.recycle(std::move(due));
+    }
+    log_.write(transport_->take_traced());
+}
+
+void DriverLoop::finish() {
+    // The rest of the time is for the threads to end.
+    const BootTime deadline = read_clocks().boot_time + stop_within_.load() / 4 * 3;
+    while (!failed_ && !turns_.empty() && read_clocks().boot_time < deadline) {
+        poller_->wait(std::chrono::milliseconds{10});
+        const Moment now = read_clocks();
+        transport_->step(now);
+        release(now);
+        watchdog_->turned();
+    }
+    ready_ = false;
+    for (const PostedCall& call : waiting_calls_) {
+        if (call.has_ended) calls_.forget(call.id);
+    }
+    calls_.end_all();
+    transport_.reset();
+    watchdog_.reset();  // the disk may take longer than a driver may
+    journal_->close();
+}
+
+// Where the boot was this node's own, on a disk that is gone, its next process goes beyond it
+// however far its clock is behind.
+void DriverLoop::give_way(Boot boot) {
+    const TurnStore::Turn last = turns_.next();
+    keep_boot(boot, *last);
+    journal_->hand(*last, ++handed_);
+    journal_->close();
+    end_by_itself(superseded());
+}
+
+void DriverLoop::publish(Moment now, Duration worked) {
+    last_turn_ = worked;
+    const std::scoped_lock lock(numbers_mutex_);
+    const auto oldest = turns_.oldest();
+    numbers_.oldest_batch = oldest ? now.boot_time - *oldest : Duration{0};
+    numbers_.last_turn = worked;
+    numbers_.longest_turn = std::max(numbers_.longest_turn, worked);
+    ++numbers_.turns;
+    numbers_.batches = handed_;
+    numbers_.batches_waiting = handed_ - journal_->durable();
+    numbers_.calls_open = calls_.open();
+    numbers_.transport = transport_->numbers();
+}
+
+LoopNumbers DriverLoop::numbers() const {
+    const std::scoped_lock lock(numbers_mutex_);
+    return numbers_;
+}
+
+}  // namespace starling::io

@@ -1,0 +1,194 @@
+#include "runtime/driver/trace_log.hpp"
+
+#include "runtime/identity/key_file.hpp"
+#include "runtime/os/clocks.hpp"
+#include "runtime/os/descriptor.hpp"
+#include "runtime/os/thread.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <condition_variable>
+#include <deque>
+#include <filesystem>
+#include <mutex>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+namespace starling::io {
+namespace {
+
+constexpr std::size_t records_waiting_max = 8192;
+constexpr Duration ends_within = std::chrono::seconds{1};
+
+void put_text(int fd, std::string_view text) {
+    while (!text.empty()) {
+        const auto count = ::write(fd, text.data(), text.size());
+        if (count < 0 && errno == EINTR) continue;
+        if (count <= 0) return;  // nobody can be told
+        text.remove_prefix(static_cast<std::size_t>(count));
+    }
+}
+
+}  // namespace
+
+class TraceLog::Desk {
+public:
+    Desk(LogHandler handler, Descriptor file, int fd)
+        : handler_(std::move(handler)), file_(std::move(file)), fd_(fd) {}
+
+    void put(const TraceRecord& record) {
+        const std::scoped_lock lock(mutex_);
+        if (ending_) return;
+        if (waiting_.size() >= records_waiting_max) {  // I1
+            waiting_.pop_front();
+            ++lost_;
+        }
+        waiting_.push_back({record, read_clocks().wall});
+        changed_.notify_all();
+    }
+
+    void put(std::function<void()> last) {
+        const std::scoped_lock lock(mutex_);
+        last_ = std::move(last);
+        changed_.notify_all();
+    }
+
+    // Whether the thread is through.
+    bool end(Duration within) {
+        std::unique_lock lock(mutex_);
+        ending_ = true;
+        changed_.notify_all();
+        changed_.wait_for(lock, within, [this] { return ended_; });
+        silent_ = true;
+        return ended_;
+    }
+
+    // From the desk's own thread: what runs now is the last.
+    void end_after_this() {
+        const std::scoped_lock lock(mutex_);
+        ending_ = silent_ = true;
+    }
+
+    void run() {
+        std::unique_lock lock(mutex_);
+        while (!silent_) {
+            changed_.wait(lock, [this] { return ending_ || !waiting_.empty() || last_; });
+            if (waiting_.empty() && !last_) break;
+            const auto waiting = std::exchange(waiting_, {});
+            const auto last = waiting.empty() ? std::exchange(last_, nullptr) : nullptr;
+            for (const Waiting& each : waiting) {
+                if (silent_) break;  // I2
+                lock.unlock();
+                tell(record_of(each.record, each.time));
+                lock.lock();
+            }
+            if (!last || silent_) continue;
+            lock.unlock();
+            try {
+                last();
+            } catch (...) {  // the program's own: there is nobody to tell
+            }
+            lock.lock();
+        }
+        ended_ = true;
+        changed_.notify_all();
+    }
+
+    [[nodiscard]] std::uint64_t lost() const { return lost_.load(); }
+
+private:
+    struct Waiting {
+        TraceRecord record;
+        WallTime time;
+    };
+
+    void tell(const LogRecord& record) const {
+        if (fd_ >= 0) put_text(fd_, record.line() + '\n');
+        if (!handler_) return;
+        try {
+            handler_(record);
+        } catch (...) {  // as above
+        }
+    }
+
+    const LogHandler handler_;
+    const Descriptor file_;
+    const int fd_;  // of the file, or standard error; -1: neither
+
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    std::deque<Waiting> waiting_;
+    std::function<void()> last_;
+    bool ending_ = false;
+    bool silent_ = false;  // nothing begins any more
+    bool ended_ = false;
+    std::atomic<std::uint64_t> lost_{0};
+};
+
+TraceLog::TraceLog() : counts_(all_events().size()) {}
+
+TraceLog::~TraceLog() {
+    end(ends_within);
+}
+
+Result<std::unique_ptr<TraceLog>> TraceLog::open(const LogOptions& options) {
+    std::unique_ptr<TraceLog> log(new TraceLog);
+    log->level_ = options.level;
+    log->on_ = options.on;
+    if (!options.on && !options.may_tell) return log;
+    Descriptor file;
+    int fd = options.on && !options.handler ? STDERR_FILENO : -1;
+    if (options.on && !options.file.empty()) {
+        // If the directory cannot be created, opening the file reports it.
+        make_private_directories(std::filesystem::path(options.file).parent_path());
+        file = Descriptor(
+            ::open(options.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+        fd = file.get();
+        if (!file.valid()) {
+            return failure(ErrorCode::failed, "log_unwritable",
+                           "cannot write the log " + options.file + ": " +
+                               std::system_category().message(errno),
+                           "choose another file with --log-file, or free space there");
+        }
+    }
+    log->desk_ = std::make_shared<Desk>(options.handler, std::move(file), fd);
+    log->thread_ = start_thread("starling-log", [desk = log->desk_] { desk->run(); });
+    return log;
+}
+
+void TraceLog::write(std::span<const TraceRecord> records) {
+    for (const TraceRecord& record : records) {
+        counts_[static_cast<std::size_t>(record.event)].fetch_add(1, std::memory_order_relaxed);
+        if (on_ && info_of(record.event).level >= level_) desk_->put(record);
+    }
+}
+
+void TraceLog::tell(std::function<void()> last) {
+    if (desk_) desk_->put(std::move(last));
+}
+
+void TraceLog::end(Duration within) {
+    if (!thread_.joinable()) return;
+    if (thread_.get_id() == std::this_thread::get_id()) {  // the program closes the node there
+        desk_->end_after_this();
+        thread_.detach();
+        return;
+    }
+    desk_->end(within) ? thread_.join() : thread_.detach();
+}
+
+std::vector<std::uint64_t> TraceLog::counts() const {
+    std::vector<std::uint64_t> counts;
+    counts.reserve(counts_.size());
+    for (const auto& count : counts_) counts.push_back(count.load(std::memory_order_relaxed));
+    return counts;
+}
+
+std::uint64_t TraceLog::lost() const {
+    return desk_ ? desk_->lost() : 0;
+}
+
+}  // namespace starling::io

@@ -1,0 +1,200 @@
+// Value::from_json(): the reading half of json_forms.hpp.
+#include "base/characters.hpp"
+#include "runtime/json/decimal.hpp"
+#include "runtime/json/json_forms.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <iterator>
+#include <utility>
+#include <vector>
+
+namespace starling::io {
+namespace {
+
+constexpr std::size_t levels_max = 64;  // a value has 15, each takes up to 3 in a $map
+
+// Goes through a text and tells how far it came: the library places only its own errors.
+class Tracked {
+public:
+    using iterator_category = std::input_iterator_tag;
+    using value_type = char;
+    using difference_type = std::ptrdiff_t;
+    using pointer = const char*;
+    using reference = const char&;
+
+    Tracked(const char* next, const char** reached) : next_(next), reached_(reached) {}
+
+    reference operator*() const { return *next_; }
+
+    Tracked& operator++() {
+        *reached_ = ++next_;
+        return *this;
+    }
+
+    Tracked operator++(int) {
+        const Tracked before = *this;
+        ++*this;
+        return before;
+    }
+
+    friend bool operator==(const Tracked& a, const Tracked& b) { return a.next_ == b.next_; }
+
+private:
+    const char* next_;
+    const char** reached_;
+};
+
+// The reason without what the library puts around it: "invalid literal; expected string literal".
+std::string reason_in(std::string what) {
+    constexpr std::string_view last_read = "; last read: ";
+    const std::size_t start = what.find(" - ");
+    what.erase(0, start == std::string::npos ? what.find("] ") + 2 : start + 3);
+    const std::size_t quoted = what.find(last_read);
+    if (quoted == std::string::npos) return what;
+    const std::size_t rest = what.rfind("; expected ");
+    const bool goes_on = rest != std::string::npos && rest > quoted;
+    return what.substr(0, quoted) + (goes_on ? what.substr(rest) : "");
+}
+
+// Builds the Value while the text is read, so that depth is bounded before anything is nested.
+class Builder : public nlohmann::json_sax<nlohmann::json> {
+public:
+    explicit Builder(std::string_view text) : text_(text), reached_(text.data()) {}
+
+    [[nodiscard]] Result<Value> build() {
+        const Tracked first(text_.data(), &reached_);
+        const Tracked last(text_.data() + text_.size(), &reached_);
+        if (nlohmann::json::sax_parse(first, last, this)) return std::move(root_);
+        return tl::unexpected(std::move(error_));
+    }
+
+    bool null() override { return add({}); }
+
+    bool boolean(bool value) override { return add(value); }
+
+    bool number_integer(number_integer_t value) override { return add(std::int64_t{value}); }
+
+    bool number_unsigned(number_unsigned_t value) override {
+        if (value > static_cast<std::uint64_t>(INT64_MAX)) return refuse(std::to_string(value));
+        return add(static_cast<std::int64_t>(value));
+    }
+
+    bool number_float(number_float_t value, const string_t& written) override {
+        const bool is_whole = written.find_first_of(".eE") == std::string::npos;
+        const bool is_ours = nlohmann::json(value).dump() == written;
+        if (is_whole || !(is_ours || is_held(value, written))) return refuse(written);
+        return add(value);
+    }
+
+    bool string(string_t& value) override { return add(std::move(value)); }
+
+    bool binary(binary_t& /*value*/) override { return malformed("binary", offset()); }
+
+    bool start_object(std::size_t /*size*/) override { return open(Value::Map{}); }
+
+    bool key(string_t& value) override {
+        Frame& frame = frames_.back();
+        if (std::get<Value::Map>(frame.open).contains(value)) {
+            return malformed(fmt::format("the key \"{}\" stands twice", printable(value)),
+                             offset() - 1);
+        }
+        frame.key = std::move(value);
+        return true;
+    }
+
+    bool end_object() override {
+        auto& map = std::get<Value::Map>(frames_.back().open);
+        if (is_broken_form(map)) {
+            return malformed("what stands under $base64 is no base64", offset() - 1);
+        }
+        auto meant = meant_by(map);
+        return close(meant ? std::move(*meant) : Value(std::move(map)));
+    }
+
+    bool start_array(std::size_t /*size*/) override { return open(Value::List{}); }
+
+    bool end_array() override {
+        return close(std::get<Value::List>(std::move(frames_.back().open)));
+    }
+
+    bool parse_error(std::size_t position, const std::string& token,
+                     const nlohmann::detail::exception& error) override {
+        constexpr int number_overflow = 406;
+        if (error.id == number_overflow) return refuse(token);
+        return malformed(reason_in(error.what()), std::max<std::size_t>(position, 1) - 1);
+    }
+
+private:
+    struct Frame {
+        Value::Alternatives open;
+        std::string key{};
+    };
+
+    [[nodiscard]] std::size_t offset() const {
+        return static_cast<std::size_t>(reached_ - text_.data());
+    }
+
+    bool malformed(const std::string& why, std::size_t offset) {
+        error_ = {ErrorCode::invalid, "json_malformed",
+                  fmt::format("this is no JSON: {}: {}",
+                              place_text(text_, std::min(offset, text_.size())), why),
+                  "check quotes, commas and brackets", Changed::no};
+        return false;
+    }
+
+    // A number that would come back as another one.
+    bool refuse(const std::string& number) {
+        const std::size_t end = text_.find_last_of("0123456789", offset() - 1) + 1;
+        error_ = {ErrorCode::invalid, "number_inexact",
+                  fmt::format("{}: neither a 64-bit integer nor a double holds {} exactly",
+                              place_text(text_, end - std::min(end, number.size())), number),
+                  fmt::format("write it as a text: \"{}\"", number), Changed::no};
+        return false;
+    }
+
+    bool open(Value::Alternatives container) {
+        if (frames_.size() == levels_max) {
+            return malformed(fmt::format("nested deeper than {}", levels_max), offset() - 1);
+        }
+        frames_.push_back({std::move(container)});
+        return true;
+    }
+
+    bool close(Value value) {
+        frames_.pop_back();
+        return add(std::move(value));
+    }
+
+    bool add(Value value) {
+        if (frames_.empty()) {
+            root_ = std::move(value);
+            return true;
+        }
+        Frame& frame = frames_.back();
+        if (auto* list = std::get_if<Value::List>(&frame.open)) list->push_back(std::move(value));
+        if (auto* map = std::get_if<Value::Map>(&frame.open)) {
+            map->emplace(std::move(frame.key), std::move(value));
+        }
+        return true;
+    }
+
+    std::string_view text_;
+    const char* reached_;  // how far the library has read
+    Value root_;
+    std::vector<Frame> frames_;
+    Error error_;
+};
+
+}  // namespace
+
+}  // namespace starling::io
+
+namespace starling {
+
+Result<Value> Value::from_json(std::string_view text) {
+    return io::Builder(text).build();
+}
+
+}  // namespace starling

@@ -1,0 +1,37 @@
+#include "runtime/os/descriptor.hpp"
+
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <system_error>
+
+namespace starling::io {
+
+Descriptor::~Descriptor() {
+    if (fd_ >= 0) ::close(fd_);
+}
+
+Wake::Wake() : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+    if (!fd_.valid()) throw std::system_error(errno, std::generic_category(), "eventfd");
+}
+
+void Wake::ring() const {
+    // Fails only when the counter is full: then the loop is awake already.
+    const std::uint64_t one = 1;
+    [[maybe_unused]] const auto written = ::write(fd_.get(), &one, sizeof one);
+}
+
+void Wake::quiet() const {
+    std::uint64_t count = 0;
+    [[maybe_unused]] const auto read = ::read(fd_.get(), &count, sizeof count);
+}
+
+unsigned long descriptor_limit() {
+    rlimit limit{};
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+}  // namespace starling::io

@@ -1,0 +1,377 @@
+#include "runtime/transport/transport.hpp"
+
+#include "base/limits.hpp"
+#include "node/links/envelope.hpp"
+
+#include <algorithm>
+#include <cerrno>
+
+namespace starling::io {
+namespace {
+
+constexpr std::size_t late_frames_max = 16'384;
+constexpr Duration told_again = std::chrono::seconds{10};
+constexpr std::uint64_t never_answered = UINT64_MAX;  // a ticket that no resolver gave
+
+QueuedFrame framed(const node::FrameHeader& header, ByteView body) {
+    QueuedFrame frame{header.kind, limits::frame_header_bytes + body.size(),
+                      Message(limits::frame_header_bytes + body.size())};
+    const std::span room(frame.message.data(), frame.message.size());
+    copy_into(room, node::header_bytes(header));
+    copy_into(room.subspan(limits::frame_header_bytes), body);
+    return frame;
+}
+
+// An IPv4 address as a number, also one that came over a socket for both; zero for everything else.
+std::uint64_t packed(std::string address) {
+    constexpr std::string_view mapped = "::ffff:";
+    if (address.starts_with(mapped)) address.erase(0, mapped.size());
+    const auto endpoint = lookup({std::move(address), 0}, Names::numeric_only);
+    if (!endpoint || endpoint->family() != AF_INET) return 0;
+    return ntohl(reinterpret_cast<const sockaddr_in*>(endpoint->get())->sin_addr.s_addr);
+}
+
+}  // namespace
+
+Transport::Transport(const CurvePair& own, Poller& poller) : own_(own), poller_(poller) {
+    poller_.add(resolver_.fd(), Interest::readable, *this);
+}
+
+Result<std::unique_ptr<Transport>> Transport::open(const CurvePair& own, const std::string& bind,
+                                                   Poller& poller) {
+    std::unique_ptr<Transport> transport(new Transport(own, poller));
+    auto inlet = Inlet::open(transport->context_, poller, own, bind);
+    if (!inlet) return tl::unexpected<Error>(std::move(inlet.error()));
+    transport->inlet_ = std::move(*inlet);
+    return transport;
+}
+
+Transport::~Transport() {
+    poller_.remove(resolver_.fd());
+}
+
+void Transport::run(const LinkCommand& command, std::string_view address, Moment now) {
+    switch (command.action) {
+        case LinkAction::dial:
+            return dial(command, address, now);
+        case LinkAction::probe:
+            return probe(command, address, now);
+        case LinkAction::admit:
+            return admit(command.peer, command.curve);
+        case LinkAction::expel:
+            return expel(command.curve);
+        case LinkAction::hang_up:
+            break;
+    }
+    const auto found = links_.find(command.peer);
+    if (found == links_.end()) return;
+    drop_queue(*found->second, DropReason::link_ended);
+    links_.erase(found);
+}
+
+void Transport::dial(const LinkCommand& command, std::string_view address, Moment now) {
+    const auto older = links_.find(command.peer);
+    if (older != links_.end()) {  // I1
+        drop_queue(*older->second, DropReason::link_replaced);
+        links_.erase(older);
+    }
+    auto made =
+        std::make_unique<Link>(poller_, command.peer, command.link, command.curve, now.boot_time);
+    Link& link = *made;
+    links_.emplace(command.peer, std::move(made));
+    if (disturbances_->of(command.peer, now.boot_time).cut) return;  // until its deadline
+    const auto parsed = parse_address(address);
+    if (!parsed) return end(link, {node::LinkNews::unreachable, EINVAL});
+    link.ways = Ways(lookup_all(*parsed, Names::numeric_only));
+    if (link.ways.has_next()) return connect(link, now);
+    link.ticket = ask_name(*parsed);
+}
+
+// The next address of the host; the link ends when there is none.
+void Transport::connect(Link& link, Moment now) {
+    while (const auto to = link.ways.next()) {
+        auto socket = PushSocket::open(context_, poller_, own_, link.curve(), *to);
+        if (socket) {
+            link.connect(std::move(socket), *to, now.boot_time);
+            stirred_ = true;
+            return;
+        }
+        link.ways.note({node::LinkNews::unreachable, static_cast<std::uint32_t>(errno)});
+    }
+    const Probe::Outcome all = link.ways.verdict();
+    end(link, {all.news, all.detail});
+}
+
+void Transport::probe(const LinkCommand& command, std::string_view address, Moment now) {
+    const auto parsed = parse_address(address);
+    if (!parsed) return tell(command.peer, command.link, node::LinkNews::unreachable, EINVAL);
+    NamedProbe probe{command.peer, command.link, 0, now.boot_time + limits::probe_timeout};
+    if (disturbances_->of(command.peer, now.boot_time).cut) {
+        probe.ticket = never_answered;
+    } else {
+        probe.ways = Ways(lookup_all(*parsed, Names::numeric_only));
+        if (probe.ways.has_next()) {
+            probe_next(probe, now);
+        } else {
+            probe.ticket = ask_name(*parsed);
+        }
+    }
+    probes_.push_back(std::move(probe));
+    stirred_ = true;
+}
+
+void Transport::probe_next(NamedProbe& probe, Moment now) {
+    probe.deadline = now.boot_time + limits::probe_timeout;
+    probe.probe = std::make_unique<Probe>(poller_, *probe.ways.next(), probe.deadline);
+}
+
+std::uint64_t Transport::ask_name(const Address& address) {
+    resolver_.ask(++last_ticket_, address);
+    return last_ticket_;
+}
+
+SendVerdict Transport::send(const NodeId& to, Kind kind, ByteView body, Moment now) {
+    if (body.size() > limits::body_bytes) {
+        drop(to, kind, DropReason::too_large);
+        return SendVerdict::too_large;
+    }
+    const auto found = links_.find(to);
+    if (found == links_.end()) {
+        drop(to, kind, DropReason::no_link);
+        return SendVerdict::no_link;
+    }
+    Link& link = *found->second;
+    const LinkRule rule = disturbances_->of(to, now.boot_time);
+    if (rule.cut || lossy_.contains(to)) {
+        lossy_.insert(to);
+        drop(to, kind, DropReason::cut);
+        return SendVerdict::no_link;
+    }
+    QueuedFrame frame = framed({protocol, kind, link.id(), node::sent_ms_of(now.boot_time)}, body);
+    if (rule.delay <= Duration{0}) return put(link, frame);
+    if (late_.size() >= late_frames_max) {
+        drop(to, kind, DropReason::all_full);
+        return SendVerdict::all_full;
+    }
+    late_.emplace(now.boot_time + rule.delay, LateFrame{to, link.id(), std::move(frame)});
+    return SendVerdict::queued;
+}
+
+SendVerdict Transport::put(Link& link, QueuedFrame& frame) {
+    const NodeId to = link.peer();
+    const Kind kind = frame.kind;
+    const std::size_t size = frame.size;
+    if (link.send_at_once(frame)) {
+        ++frames_sent_;
+        return SendVerdict::sent;
+    }
+    if (queued_bytes_ + size > limits::all_queues_bytes) {
+        drop(to, kind, DropReason::all_full);
+        return SendVerdict::all_full;
+    }
+    const bool greeted = kind == Kind::hello && link.greet(frame);  // I2
+    if (!greeted && !link.queue().push(frame)) {
+        drop(to, kind, DropReason::queue_full);
+        return SendVerdict::queue_full;
+    }
+    const std::size_t before = link.queue().bytes();
+    queued_bytes_ += size;
+    frames_sent_ += link.flush();
+    queued_bytes_ -= before - link.queue().bytes();
+    return link.queue().empty() ? SendVerdict::sent : SendVerdict::queued;
+}
+
+void Transport::deliver_late(Moment now) {
+    while (!late_.empty() && late_.begin()->first <= now.boot_time) {
+        LateFrame late = std::move(late_.begin()->second);
+        late_.erase(late_.begin());
+        const auto found = links_.find(late.to);
+        if (found == links_.end() || found->second->id() != late.link) {
+            drop(late.to, late.frame.kind, DropReason::link_ended);
+        } else {
+            put(*found->second, late.frame);
+        }
+    }
+}
+
+void Transport::end_lossy(Moment now) {  // I6
+    for (auto each = lossy_.begin(); each != lossy_.end();) {
+        if (disturbances_->of(*each, now.boot_time).cut) {
+            ++each;
+            continue;
+        }
+        const auto link = links_.find(*each);
+        if (link != links_.end()) end(*link->second, {node::LinkNews::lost, 0});
+        each = lossy_.erase(each);
+    }
+}
+
+void Transport::step(Moment now) {
+    stirred_ = false;
+    if (!lossy_.empty()) end_lossy(now);
+    deliver_late(now);
+    take_names(now);
+    step_links(now);
+    step_probes(now);
+    trace_denials();
+    keep_door(now);
+}
+
+void Transport::take_names(Moment now) {
+    for (Resolver::Answer& answer : resolver_.take()) {
+        bool is_awaited = false;
+        for (const std::uint64_t ticket : answer.tickets) {
+            is_awaited = take_name(ticket, answer.endpoints, now) || is_awaited;
+        }
+        if (!is_awaited) resolver_.keep(std::move(answer));
+    }
+}
+
+// False: nobody waits for it any more.
+bool Transport::take_name(std::uint64_t ticket, const std::vector<Endpoint>& endpoints,
+                          Moment now) {
+    const auto probe = std::ranges::find(probes_, ticket, &NamedProbe::ticket);
+    if (probe != probes_.end()) {
+        probe->ticket = 0;
+        probe->ways = Ways(endpoints);
+        if (probe->ways.has_next()) probe_next(*probe, now);
+        return true;
+    }
+    const auto waiting = std::ranges::find_if(
+        links_, [&](const auto& entry) { return entry.second->ticket == ticket; });
+    if (waiting == links_.end()) return false;
+    Link& link = *waiting->second;
+    link.ticket = 0;
+    link.ways = Ways(endpoints);
+    connect(link, now);
+    return true;
+}
+
+void Transport::step_links(Moment now) {
+    std::vector<std::pair<Link*, Link::End>> ended;
+    for (const auto& [peer, link] : links_) {
+        bool connected = false;
+        const auto how = link->step(now, connected);
+        if (connected) tell(peer, link->id(), node::LinkNews::connected, 0);
+        if (how) {
+            ended.emplace_back(link.get(), *how);
+            continue;
+        }
+        const std::size_t before = link->queue().bytes();
+        frames_sent_ += link->flush();
+        queued_bytes_ -= before - link->queue().bytes();
+    }
+    for (const auto& [link, how] : ended) {
+        if (link->is_connected()) {
+            end(*link, how);
+            continue;
+        }
+        link->ways.note({how.news, how.detail});
+        connect(*link, now);
+    }
+}
+
+void Transport::step_probes(Moment now) {
+    std::erase_if(probes_, [&](NamedProbe& each) {
+        const auto outcome = outcome_of(each, now);
+        if (outcome) tell(each.peer, each.link, outcome->news, outcome->detail);
+        return outcome.has_value();
+    });
+}
+
+// Once every address was tried, or one accepted.
+std::optional<Probe::Outcome> Transport::outcome_of(NamedProbe& probe, Moment now) {
+    while (probe.probe) {
+        const auto outcome = probe.probe->outcome(now.boot_time);
+        if (!outcome || outcome->news == node::LinkNews::probe_accepted) return outcome;
+        probe.ways.note(*outcome);
+        probe.probe.reset();
+        if (probe.ways.has_next()) probe_next(probe, now);
+    }
+    if (probe.ticket == 0) return probe.ways.verdict();
+    if (now.boot_time < probe.deadline) return std::nullopt;
+    return Probe::Outcome{node::LinkNews::timed_out, ETIMEDOUT};
+}
+
+void Transport::end(Link& link, Link::End end) {
+    drop_queue(link, DropReason::link_ended);
+    tell(link.peer(), link.id(), end.news, end.detail);  // I4
+    links_.erase(links_.find(link.peer()));
+}
+
+void Transport::drop_queue(Link& link, DropReason reason) {
+    queued_bytes_ -= link.queue().bytes();
+    while (const QueuedFrame* frame = link.queue().front()) {
+        drop(link.peer(), frame->kind, reason);
+        link.queue().pop();
+    }
+}
+
+void Transport::drop(const NodeId& to, Kind kind, DropReason reason) {
+    ++frames_dropped_;
+    traced_.push_back(
+        {Event::send_dropped,
+         3,
+         {to.prefix(), static_cast<std::uint64_t>(kind), static_cast<std::uint64_t>(reason)}});
+}
+
+void Transport::tell(const NodeId& peer, LinkId link, node::LinkNews news, std::uint32_t detail) {
+    events_.push_back({peer, link, news, detail});
+}
+
+void Transport::trace_denials() {
+    for (const Denial& denial : inlet_->allowed().take_denials()) {
+        traced_.push_back({Event::key_refused, 2, {denial.curve.prefix(), packed(denial.address)}});
+    }
+}
+
+void Transport::keep_door(Moment now) {
+    const auto sent_away = inlet_->door_keeper().step(now.boot_time);
+    stirred_ = stirred_ || inlet_->door_keeper().is_stirred();
+    if (!sent_away) return;
+    sent_away_ += *sent_away;
+    const bool is_told = told_of_descriptors_ && now.boot_time - *told_of_descriptors_ < told_again;
+    if (is_told) return;
+    told_of_descriptors_ = now.boot_time;
+    traced_.push_back(
+        {Event::descriptors_out, 2, {descriptor_limit(), std::exchange(sent_away_, 0)}});
+}
+
+node::Backlog Transport::receive(std::size_t frames_max, const Inlet::OnFrame& on_frame) {
+    if (!inlet_->ready()) return node::Backlog::drained;
+    return inlet_->receive(frames_max, [&](const NodeId& from, ByteView frame) {
+        ++frames_received_;
+        on_frame(from, frame);
+    });
+}
+
+std::vector<node::LinkEvent> Transport::take_events() {
+    return std::exchange(events_, {});
+}
+
+std::vector<TraceRecord> Transport::take_traced() {
+    return std::exchange(traced_, {});
+}
+
+std::optional<BootTime> Transport::next_deadline() const {
+    std::optional<BootTime> next = inlet_->door_keeper().next_deadline();
+    for (const auto& [peer, link] : links_) next = earlier(next, link->deadline());
+    for (const NamedProbe& probe : probes_) next = earlier(next, probe.deadline);
+    if (!late_.empty()) next = earlier(next, late_.begin()->first);
+    return next;
+}
+
+TransportNumbers Transport::numbers() const {
+    TransportNumbers numbers;
+    numbers.links = static_cast<std::size_t>(std::ranges::count_if(
+        links_, [](const auto& entry) { return entry.second->is_connected(); }));
+    numbers.queued_bytes = queued_bytes_;
+    numbers.frames_sent = frames_sent_;
+    numbers.frames_received = frames_received_;
+    numbers.frames_dropped = frames_dropped_;
+    numbers.frames_ignored = inlet_->ignored();
+    numbers.keys_denied = inlet_->allowed().denied();
+    return numbers;
+}
+
+}  // namespace starling::io

@@ -1,0 +1,116 @@
+#include "server/common/words.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <numeric>
+
+namespace starling::cli {
+namespace {
+
+using std::chrono::milliseconds;
+
+}  // namespace
+
+std::optional<std::uint64_t> parse_number(std::string_view text) {
+    std::uint64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (text.empty() || error != std::errc{} || end != text.data() + text.size())
+        return std::nullopt;
+    return number;
+}
+
+std::optional<std::uint64_t> parse_size(std::string_view text) {
+    constexpr std::string_view units = "KMGT";
+    const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+    const auto count = parse_number(text.substr(0, digits));
+    std::string_view unit = text.substr(digits);
+    if (unit.ends_with("iB")) unit.remove_suffix(2);
+    if (!count || unit.size() > 1) return std::nullopt;
+    if (unit.empty()) return count;
+    const std::size_t place = units.find(static_cast<char>(std::toupper(unit[0])));
+    if (place == std::string_view::npos) return std::nullopt;
+    const std::size_t shift = 10 * (place + 1);
+    if (*count > (UINT64_MAX >> shift)) return std::nullopt;
+    return *count << shift;
+}
+
+std::string duration_text(std::chrono::nanoseconds duration) {
+    const auto ms = std::max<std::int64_t>(0, duration / milliseconds(1));
+    if (ms < 10) return "now";
+    if (ms < 1000) return fmt::format("{}ms", ms);
+    if (ms < 60'000) return fmt::format("{}.{}s", ms / 1000, ms % 1000 / 100);
+    if (ms < 3'600'000) return fmt::format("{}m{:02}s", ms / 60'000, ms / 1000 % 60);
+    return fmt::format("{}h{:02}m", ms / 3'600'000, ms / 60'000 % 60);
+}
+
+std::string time_text(std::uint64_t ms_since_1970) {
+    const auto time = std::chrono::sys_time<milliseconds>(milliseconds(
+        static_cast<std::int64_t>(std::min<std::uint64_t>(ms_since_1970, 253'402'300'799'999))));
+    const auto day = std::chrono::floor<std::chrono::days>(time);
+    const std::chrono::year_month_day date(day);
+    const std::chrono::hh_mm_ss clock(time - day);
+    return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", static_cast<int>(date.year()),
+                       static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                       clock.hours().count(), clock.minutes().count(), clock.seconds().count(),
+                       clock.subseconds().count());
+}
+
+std::optional<std::uint64_t> ms_since_1970(std::string_view time) {
+    constexpr std::string_view form = "0000-00-00T00:00:00.000Z";
+    if (time.size() != form.size()) return std::nullopt;
+    std::vector<unsigned> numbers{0};
+    for (std::size_t i = 0; i < form.size(); ++i) {
+        const bool is_digit = time[i] >= '0' && time[i] <= '9';
+        if (is_digit != (form[i] == '0') || (!is_digit && time[i] != form[i])) return std::nullopt;
+        if (is_digit)
+            numbers.back() = numbers.back() * 10 + static_cast<unsigned>(time[i] - '0');
+        else
+            numbers.push_back(0);
+    }
+    const std::chrono::year_month_day date(std::chrono::year(static_cast<int>(numbers[0])),
+                                           std::chrono::month(numbers[1]),
+                                           std::chrono::day(numbers[2]));
+    if (!date.ok()) return std::nullopt;
+    const auto since = std::chrono::sys_days(date).time_since_epoch() +
+                       std::chrono::hours(numbers[3]) + std::chrono::minutes(numbers[4]) +
+                       std::chrono::seconds(numbers[5]) + milliseconds(numbers[6]);
+    if (since.count() < 0) return std::nullopt;
+    return static_cast<std::uint64_t>(since.count());
+}
+
+std::vector<std::string> split(std::string_view text, char separator) {
+    std::vector<std::string> parts;
+    std::size_t start = 0;
+    while (start <= text.size()) {
+        const std::size_t end = std::min(text.find(separator, start), text.size());
+        if (end > start) parts.emplace_back(text.substr(start, end - start));
+        start = end + 1;
+    }
+    return parts;
+}
+
+std::string shortened(std::string_view text, std::size_t most) {
+    if (text.size() <= most) return std::string(text);
+    const auto continues = [&] {
+        return (static_cast<unsigned char>(text[most]) & 0xc0U) == 0x80U;
+    };
+    while (most > 0 && continues()) --most;
+    return std::string(text.substr(0, most)) + "...";
+}
+
+std::string shell_word(std::string_view word) {
+    constexpr std::string_view plain =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./,:=@%+";
+    if (!word.empty() && word.find_first_not_of(plain) == std::string_view::npos) {
+        return std::string(word);
+    }
+    std::string quoted = "'";
+    for (const char letter : word)
+        quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+    return quoted + '\'';
+}
+
+}  // namespace starling::cli

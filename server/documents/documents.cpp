@@ -1,0 +1,126 @@
+#include "server/documents/documents.hpp"
+
+#include "server/documents/fields.hpp"
+
+namespace starling::cli {
+namespace {
+
+// The document that the field list gives, where a function above stands in its way.
+template <Described T>
+Value::Map all_fields(const T& whole) {
+    return document_of<T>(whole);
+}
+
+bool is_mark(Phase phase) {
+    return phase == Phase::caught_up || phase == Phase::lagged;
+}
+
+Value::Map phase_alone(Phase phase) {
+    return {{"phase", text_value(name_of(phase))}};
+}
+
+}  // namespace
+
+// All ones until the node has looked for the first time.
+Value::Map document_of(const Status& status) {
+    Value::Map document = all_fields(status);
+    if (status.free_bytes == UINT64_MAX) document["free_bytes"] = Value();
+    return document;
+}
+
+Value::Map document_of(const MemberEvent& event) {
+    return is_mark(event.phase) ? phase_alone(event.phase) : all_fields(event);
+}
+
+Value::Map document_of(const Entry& entry) {
+    Value::Map document = all_fields(entry);
+    document.erase("sum");
+    const bool is_undecided = entry.type == KeyType::last_writer && entry.values.size() > 1;
+    if (entry.type == KeyType::multi_value || is_undecided) {
+        document["siblings"] = document["values"];
+    }
+    document.erase("values");
+    if (entry.type != KeyType::strict) {
+        document.erase("acts");
+        document.erase("behind");
+    }
+    document["value"] = entry.value();
+    return document;
+}
+
+Value::Map document_of(const PastChange& change) {
+    Value::Map document = all_fields(change);
+    if (change.act.empty()) document.erase("act");
+    return document;
+}
+
+Value::Map document_of(const StateChange& change) {
+    if (is_mark(change.phase)) return phase_alone(change.phase);
+    if (change.phase == Phase::change) return all_fields(change);
+    Value::Map document = phase_alone(change.phase);
+    document["entry"] = document_of(change.entry);
+    return document;
+}
+
+Value::Map document_of(const RegisterState& state) {
+    Value::Map document = all_fields(state);
+    document["present"] = state.value.has_value();
+    document["operation"] = text_or_null(operation_text(state.operation));
+    return document;
+}
+
+Value::Map document_of(const TaskInfo& task) {
+    Value::Map document = all_fields(task);
+    if (!task.result) document.erase("result");
+    if (!task.offer) document.erase("offer");
+    return document;
+}
+
+Value::Map document_of(const Task& task) {
+    return {{"id", task.award().task},
+            {"epoch", task.award().epoch},
+            {"skill", task.skill()},
+            {"payload", task.payload()},
+            {"key", task.key()},
+            {"trace", task.trace()},
+            {"attempt", number_value(task.attempt())},
+            {"deadline_ms", ms_value(task.deadline())},
+            {"run_limit_ms", ms_value(task.run_limit())},
+            {"agent", task.agent()},
+            {"deadline_left_ms", ms_value(task.deadline_left())},
+            {"behind", task.behind()}};
+}
+
+Value::Map document_of(const Award& award, TaskStop why) {
+    return {{"id", award.task}, {"epoch", award.epoch}, {"why", std::string(name_of(why))}};
+}
+
+std::string operation_text(const std::string& operation) {
+    constexpr std::string_view digits = "0123456789abcdef";
+    const bool plain = std::ranges::all_of(
+        operation, [](unsigned char byte) { return byte > 0x20 && byte < 0x7f; });
+    if (plain && !operation.starts_with("hex:")) return operation;
+    std::string text = "hex:";
+    for (const char each : operation) {
+        const auto byte = static_cast<unsigned char>(each);
+        text += digits[byte >> 4U];
+        text += digits[byte & 0x0fU];
+    }
+    return text;
+}
+
+std::string operation_from(const std::string& text) {
+    if (!text.starts_with("hex:")) return text;
+    std::string operation;
+    int high = -1;
+    for (const char digit : std::string_view(text).substr(4)) {
+        const auto place = std::string_view("0123456789abcdef").find(digit);
+        if (place == std::string_view::npos) return text;
+        const int low = static_cast<int>(place);
+        if (high >= 0) operation += static_cast<char>(high << 4 | low);
+        high = high >= 0 ? -1 : low;
+    }
+    return operation;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,190 @@
+#include "server/documents/members.hpp"
+
+#include "cli/terminal.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
+#include <starling/policy.hpp>
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace starling::cli {
+namespace {
+
+using std::chrono::milliseconds;
+
+std::string brief(const std::string& id) {
+    return id.substr(0, 8);
+}
+
+std::string shown_name(const Value& member) {
+    const std::string name = printable(text_at(member, "name"));
+    return name.empty() ? brief(text_at(member, "id")) : name;
+}
+
+std::string first_address(const Value& member) {
+    const auto& addresses = list_at(member, "addresses");
+    const auto* address = addresses.empty() ? nullptr : addresses.front().as<std::string>();
+    return address == nullptr ? "-" : printable(*address);
+}
+
+std::string age_text(const Value& map, std::string_view key) {
+    if (at(map, key).is_null()) return "-";
+    return duration_text(milliseconds(number_at(map, key)));
+}
+
+std::string state_text(const Value& member) {
+    const std::string mode = text_at(member, "mode");
+    const std::string state = text_at(member, "state");
+    return mode == "up" || state != "alive" ? state : state + " " + mode;
+}
+
+std::string seen_text(const Value& member) {
+    return flag_at(member, "self") ? "this node" : age_text(member, "last_heard_ms");
+}
+
+std::vector<std::string> member_row(const Value& member) {
+    return {shown_name(member),
+            state_text(member),
+            first_address(member),
+            brief(text_at(member, "id")),
+            std::to_string(number_at(member, "incarnation")),
+            flag_at(member, "vacant")  ? "vacant seat"
+            : flag_at(member, "voter") ? "voter"
+                                       : "-",
+            seen_text(member)};
+}
+
+std::string counted(std::int64_t count, std::string_view what) {
+    return count == 0 ? std::string{} : fmt::format(" · {} {}", count, what);
+}
+
+std::string trouble_text(const Value& status) {
+    return counted(number_at(status, "suspect"), "suspect") +
+           counted(number_at(status, "dead"), "dead") + counted(number_at(status, "left"), "left") +
+           counted(number_at(status, "absent"), "absent");
+}
+
+std::string free_text(const Value& status) {
+    if (at(status, "free_bytes").is_null()) return {};
+    return fmt::format(", {} MiB free", number_at(status, "free_bytes") / (1024 * 1024));
+}
+
+std::string links_text(const Value& status) {
+    const auto count = number_at(status, "links");
+    if (!flag_at(status, "unreached")) {
+        return fmt::format("{} up, membership {}", count,
+                           flag_at(status, "converged") ? "converged" : "spreading");
+    }
+    return fmt::format("{} up, but nobody reaches this node", count);
+}
+
+// What to do about it.
+std::string advice_text(const Value& status) {
+    return fmt::format(
+        "others have to dial {}: name another address with --advertise, publish the port, or open "
+        "the firewall",
+        first_address(status));
+}
+
+std::string kept_text(const Value& status) {
+    constexpr std::int64_t mib = 1024 * 1024;
+    return fmt::format("{} of {} MiB", number_at(status, "history_bytes") / mib,
+                       number_at(status, "history_limit") / mib);
+}
+
+std::string replica_text(const Value& status) {
+    if (!flag_at(status, "ready")) return "still coming from the neighbours";
+    if (at(status, "as_of_ms").is_null()) return "as the neighbours had it when this node joined";
+    const std::string age = age_text(status, "as_of_ms");
+    return age == "now" ? "as the neighbours have it" : "as the neighbours had it " + age + " ago";
+}
+
+std::string mesh_text(const Value& status) {
+    const std::string name = printable(text_at(status, "mesh_name"));
+    return fmt::format("{} ({})", name.empty() ? "without a name" : name,
+                       brief(text_at(status, "mesh")));
+}
+
+}  // namespace
+
+std::string rules_text(const std::string& version, const Value& policy) {
+    if (version.empty()) return "none yet; everybody may apply a policy";
+    const std::size_t count = policy_warnings(policy).size();
+    const std::string head = count == 0
+                                 ? "policy " + version
+                                 : fmt::format("policy {} ({} warning{}: starling policy show)",
+                                               version, count, count == 1 ? "" : "s");
+    const Value& allowed = at(policy, "may_apply");
+    if (allowed.is_null()) return head + "; everybody may change it";
+    std::string agents;
+    if (const auto* name = allowed.as<std::string>()) agents = printable(*name) + ", ";
+    for (const Value& agent : list_at(policy, "may_apply")) {
+        if (const auto* name = agent.as<std::string>()) agents += printable(*name) + ", ";
+    }
+    return head + "; changed only by " + agents + "the root key";
+}
+
+std::string status_text(const Value& status, const std::string& rules) {
+    std::vector<std::vector<std::string>> rows{
+        {"node", shown_name(status) + (flag_at(status, "ready") ? "  ready" : "  not ready")},
+        {"id", text_at(status, "id")},
+        {"mesh", mesh_text(status)},
+        {"address", first_address(status) + "  (bound to " + text_at(status, "bound") + ")"},
+        {"mode",
+         text_at(status, "mode") + (flag_at(status, "voter") ? ", votes in registers" : "")},
+        {"members", fmt::format("{} alive{}{}", number_at(status, "alive"), trouble_text(status),
+                                counted(number_at(status, "vacant_seats"),
+                                        "voters away for long, their seats are vacant"))},
+        {"links", links_text(status)},
+        {"state", replica_text(status)},
+        {"rules", rules},
+        {"history", kept_text(status)},
+        {"journal",
+         "oldest unsynced batch " + age_text(status, "oldest_batch_ms") + free_text(status)},
+    };
+    if (flag_at(status, "unreached")) rows.push_back({"advice", advice_text(status)});
+    return table_text(rows);
+}
+
+std::string members_text(const Value::List& members, const Value& status) {
+    std::vector<std::vector<std::string>> rows{
+        {"NODE", "STATE", "ADDR", "ID", "INC", "VOTES", "SEEN"}};
+    for (const Value& member : members) rows.push_back(member_row(member));
+    return table_text(rows) + fmt::format("{} nodes · mesh {}{}\n", members.size(),
+                                          mesh_text(status), trouble_text(status));
+}
+
+std::string agents_text(const Value::List& agents, const Value::List& members) {
+    std::vector<std::vector<std::string>> rows{{"AGENT", "NODE", "SKILLS"}};
+    for (const Value& agent : agents) {
+        const std::string name = printable(text_at(agent, "agent"));
+        const std::string node = text_at(agent, "node");
+        const auto member = std::ranges::find_if(
+            members, [&](const Value& each) { return text_at(each, "id") == node; });
+        std::string skills;
+        for (const Value& skill : list_at(agent, "skills")) {
+            const auto* text = skill.as<std::string>();
+            if (text != nullptr) skills += (skills.empty() ? "" : ", ") + printable(*text);
+        }
+        rows.push_back({name.empty() ? "-" : name,
+                        member == members.end() ? brief(node) : shown_name(*member),
+                        skills.empty() ? "-" : skills});
+    }
+    return agents.empty() ? "no agents\n" : table_text(rows);
+}
+
+std::string member_event_text(const Value& event) {
+    const std::string phase = text_at(event, "phase");
+    if (phase == "caught_up") return "--- changes from here on";
+    if (phase == "lagged") return "--- some changes were missed; members again:";
+    const Value& member = at(event, "member");
+    const std::string before = text_at(event, "before");
+    const std::string cause = text_at(event, "cause");
+    return fmt::format("{}  {}{}{}", shown_name(member), before.empty() ? "" : before + " -> ",
+                       state_text(member), cause.empty() ? "" : "  (" + cause + ")");
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,212 @@
+// Metrics of a node as Prometheus reads them: the text format, version 0.0.4.
+//
+//   Metric {"turn_ns", 31} ──> starling_turn_seconds 0.000000031
+//                              starling_turn_ns 31                  as earlier versions called it
+//
+// Each has a line below that says what it is.
+#include "server/common/words.hpp"
+#include "server/documents/members.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_view>>({
+    {"award", "From the offer of a task to its award."},
+    {"calls_open", "Calls of programs that wait for their answer."},
+    {"decision", "From a change of a register, lease or decision to its answer."},
+    {"disk_free_bytes", "Free on the disk of the data directory."},
+    {"driver_last_turn_ns", "The last turn of the node's loop."},
+    {"driver_longest_turn_ns", "The longest turn of the node's loop of late."},
+    {"driver_turns", "Turns of the node's loop."},
+    {"frames_dropped", "Frames that a full link dropped."},
+    {"frames_ignored", "Frames from nodes that are no members."},
+    {"frames_received", "Frames from other nodes."},
+    {"frames_refused", "Frames that could not be read or were not allowed."},
+    {"frames_sent", "Frames to other nodes."},
+    {"group_ack", "From the publication of an event until a member at this node has handled it."},
+    {"heartbeat_deviation_ns", "How much the round trips of heartbeats differ."},
+    {"heartbeat_round_trip_ns", "The typical round trip of a heartbeat."},
+    {"journal_batches", "Batches that the journal got."},
+    {"journal_batches_waiting", "Batches that are not durable yet."},
+    {"journal_busy_ns", "Time that the journal spent writing."},
+    {"journal_bytes", "Size of the journal's file."},
+    {"journal_commits", "Commits of the journal."},
+    {"journal_oldest_batch_ns", "Age of the oldest batch that is not durable yet."},
+    {"keys_denied", "Connections whose key no member has."},
+    {"links_open", "Connections to other nodes."},
+    {"links_queued_bytes", "What waits to be sent to other nodes."},
+    {"links_up", "Members that this node is connected to."},
+    {"log_lines_lost", "Lines that the log had no room for."},
+    {"members_absent", "Members that were never heard of since they were admitted."},
+    {"members_alive", "Members that live, this node included."},
+    {"members_dead", "Members that a majority of their observers takes for dead."},
+    {"members_left", "Members that left by themselves."},
+    {"members_suspect", "Members that some observers do not hear."},
+    {"register_bytes", "What this voter keeps of registers, leases and decisions."},
+    {"register_names", "Registers, leases and decisions that this voter keeps."},
+    {"results_offered", "Results that wait to be accepted."},
+    {"results_refused_stale", "Results that came after their task was taken over."},
+    {"staleness", "From a write on another node until it is visible here."},
+    {"state_batches_waiting", "Changes of the state that wait for earlier ones."},
+    {"state_conflicts", "Values that a concurrent write displaced."},
+    {"state_changes", "Changes of keys, made here or elsewhere."},
+    {"state_conflicts_listed", "Changes that left concurrent values for somebody to decide."},
+    {"state_conflicts_settled", "Changes that left concurrent values which a rule settles."},
+    {"events_kept_bytes", "Events on the disk."},
+    {"state_log_bytes", "Stored changes of the state."},
+    {"state_values", "Values of the state."},
+    {"state_values_staged",
+     "Values of a snapshot that came and are not stored in their place yet."},
+    {"task_messages", "Messages about tasks."},
+    {"tasks_adopted", "Tasks taken over from an announcer that is gone."},
+    {"tasks_cancelled", "Tasks that somebody cancelled."},
+    {"tasks_completed", "Tasks that ended with a result."},
+    {"tasks_completed_twice", "Tasks with two accepted results: always 0."},
+    {"tasks_dead_lettered", "Tasks that were given up."},
+    {"tasks_executed", "Executions that began on this node."},
+    {"tasks_finished_kept", "Ended tasks that this custodian keeps."},
+    {"tasks_in_custody", "Unfinished tasks that this custodian keeps."},
+    {"tasks_offered", "Tasks that programs of this node offered."},
+    {"tasks_open", "Tasks that this node looks for a worker for."},
+    {"tasks_reassigned", "Tasks that went to another worker."},
+    {"tasks_retried", "Attempts after a failure."},
+    {"tasks_running", "Tasks that run on this node."},
+    {"tasks_waiting", "Tasks that no worker can take now."},
+    {"voters_reachable", "Voters that this node can reach."},
+});
+
+constexpr std::string_view nanoseconds_end = "_ns";
+
+// Its words, when nobody has written a line for it yet.
+std::string meaning_of(std::string_view name) {
+    const auto* found =
+        std::ranges::find(meanings, name, &std::pair<std::string_view, std::string_view>::first);
+    if (found != meanings.end()) return std::string(found->second);
+    std::string words(name);
+    std::ranges::replace(words, '_', ' ');
+    return words;
+}
+
+void begin_family(std::string& out, std::string_view name, std::string_view help,
+                  std::string_view type) {
+    out += fmt::format("# HELP starling_{0} {1}\n# TYPE starling_{0} {2}\n", name, help, type);
+}
+
+// Seconds without floating point: 1234567890 ns is "1.234567890".
+std::string seconds_text(std::uint64_t nanoseconds) {
+    constexpr std::uint64_t second = 1'000'000'000;
+    return fmt::format("{}.{:09}", nanoseconds / second, nanoseconds % second);
+}
+
+std::string seconds_text(std::chrono::nanoseconds duration) {
+    return seconds_text(static_cast<std::uint64_t>(std::max<std::int64_t>(0, duration.count())));
+}
+
+void add_metric(std::string& out, const Metric& metric, std::string_view type, std::string_view end,
+                MetricNames names) {
+    const std::string old = metric.name + std::string(end);
+    const bool lasts = metric.name.ends_with(nanoseconds_end);
+    if (lasts) {
+        const std::string name =
+            metric.name.substr(0, metric.name.size() - nanoseconds_end.size()) + "_seconds" +
+            std::string(end);
+        begin_family(out, name, meaning_of(metric.name), type);
+        out += fmt::format("starling_{} {}\n", name, seconds_text(metric.value));
+        if (names == MetricNames::current) return;
+        begin_family(out, old, "The same in nanoseconds, as earlier versions called it.", type);
+    } else {
+        begin_family(out, old, meaning_of(metric.name), type);
+    }
+    out += fmt::format("starling_{} {}\n", old, metric.value);
+}
+
+std::string group_label(std::string_view group) {
+    std::string label = "group=\"";
+    for (const char each : printable(group)) {
+        if (each == '"' || each == '\\') label += '\\';
+        label += each;
+    }
+    return label + '"';
+}
+
+// Those of groups are called FAMILY/GROUP, and follow each other.
+void add_histograms(std::string& out, const std::vector<Histogram>& histograms) {
+    std::string last;
+    for (const Histogram& histogram : histograms) {
+        const std::size_t slash = histogram.name.find('/');
+        const std::string name = histogram.name.substr(0, slash);
+        const std::string label =
+            slash == std::string::npos ? "" : group_label(histogram.name.substr(slash + 1));
+        if (std::exchange(last, name) != name)
+            begin_family(out, name + "_seconds", meaning_of(name), "histogram");
+        std::uint64_t total = 0;
+        for (std::size_t i = 0; i < histogram.counts.size(); ++i) {
+            total += histogram.counts[i];
+            const bool bounded = i < histogram.bounds.size();
+            out += fmt::format("starling_{}_seconds_bucket{{{}le=\"{}\"}} {}\n", name,
+                               label.empty() ? "" : label + ',',
+                               bounded ? seconds_text(histogram.bounds[i]) : "+Inf", total);
+        }
+        out += fmt::format("starling_{0}_seconds_sum{1} {2}\nstarling_{0}_seconds_count{1} {3}\n",
+                           name, label.empty() ? "" : '{' + label + '}',
+                           seconds_text(histogram.sum), total);
+    }
+}
+
+// Trace events are named folder.verb; a metric's name has no dots.
+bool is_event(const Metric& counter) {
+    return counter.name.find('.') != std::string::npos;
+}
+
+}  // namespace
+
+std::string metrics_text(const Metrics& metrics, MetricNames names) {
+    std::string out;
+    begin_family(out, "events_total", "What happened, by the name that it has in the log.",
+                 "counter");
+    for (const Metric& event : metrics.counters) {
+        if (!is_event(event)) continue;
+        out += fmt::format("starling_events_total{{event=\"{}\"}} {}\n", event.name, event.value);
+    }
+    for (const Metric& counter : metrics.counters) {
+        if (!is_event(counter)) add_metric(out, counter, "counter", "_total", names);
+    }
+    for (const Metric& gauge : metrics.gauges) {
+        // Of a disk that does not know its size.
+        if (gauge.value != UINT64_MAX) add_metric(out, gauge, "gauge", "", names);
+    }
+    add_histograms(out, metrics.histograms);
+    return out;
+}
+
+std::string metrics_text(const GroupList& list) {
+    std::string out;
+    const auto add = [&](std::string_view name, std::string_view help, const auto& value) {
+        if (list.groups.empty()) return;
+        begin_family(out, name, help, name.ends_with("_total") ? "counter" : "gauge");
+        for (const GroupInfo& each : list.groups) {
+            out += fmt::format("starling_{}{{{}}} {}\n", name, group_label(each.group),
+                               std::invoke(value, each));
+        }
+    };
+    add("group_lag", "Events that the group has not done.", &GroupInfo::lag);
+    add("group_lag_seconds", "Age of the oldest of them.", [](const GroupInfo& group) {
+        return seconds_text(group.oldest.value_or(std::chrono::nanoseconds{}));
+    });
+    add("group_alarm", "1 while an event waits for longer than max_lag of the policy.",
+        [](const GroupInfo& group) { return group.alarm ? 1 : 0; });
+    add("group_members", "Programs that handle events of the group.", &GroupInfo::members);
+    add("group_dead", "Events that the group rejected.",
+        [](const GroupInfo& group) { return group.dead + group.dropped; });
+    add("group_repeated_total", "Events that may have been handled twice.", &GroupInfo::repeated);
+    return out;
+}
+
+}  // namespace starling::cli

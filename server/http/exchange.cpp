@@ -1,0 +1,114 @@
+// Exchange: how handlers answer (server.hpp).
+#include "server/common/json.hpp"
+#include "server/http/server.hpp"
+
+#include <utility>
+
+namespace starling::cli {
+
+void Exchange::reply(const HttpResponse& response) const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::handling) return;
+    server_->send(*client, response);
+    server_->write_to(*client);
+}
+
+void Exchange::reply(const Value& document, unsigned status) const {
+    const auto* client = server_->client(connection_, request_);
+    const auto* map = document.as<Value::Map>();
+    const bool is_list = map != nullptr && map->contains("items");
+    if (client == nullptr || client->remark.empty() || !is_list ||
+        !list_at(document, "items").empty()) {
+        return reply(HttpResponse{status, "application/json", json_text(document), {}});
+    }
+    Value::Map remarked = *map;
+    remarked["message"] = client->remark;
+    reply(HttpResponse{status, "application/json", json_text(remarked), {}});
+}
+
+void Exchange::fail(const Error& error) const {
+    const auto* client = server_->client(connection_, request_);
+    const bool is_remarked =
+        client != nullptr && !client->remark.empty() && error.code == ErrorCode::not_found;
+    if (!is_remarked) return reply(problem(error));
+    Error remarked = error;
+    remarked.message += "; " + client->remark;
+    reply(problem(remarked));
+}
+
+void Exchange::remark_when_empty(std::string remark) const {
+    if (auto* client = server_->client(connection_, request_)) client->remark = std::move(remark);
+}
+
+void Exchange::reply_stream_head() const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::handling) return;
+    client->output += http_stream_head();
+    client->state = HttpServer::State::last_words;
+    client->since = HttpServer::Clock::now();
+    server_->write_to(*client);
+}
+
+bool Exchange::be_patient() const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->patient) return true;
+    client->patient = server_->is_free(HttpServer::Seat::waiting);
+    if (!client->patient) fail(HttpServer::full("1024 programs wait for its answers"));
+    return client->patient;
+}
+
+void Exchange::begin_stream(std::function<void()> ended) const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::handling) return ended();
+    if (!server_->is_free(HttpServer::Seat::streaming)) {
+        fail(HttpServer::full("1024 programs read streams of it"));
+        return ended();
+    }
+    client->state = HttpServer::State::streaming;
+    client->output += http_stream_head();
+    client->ended = std::move(ended);
+    client->since = HttpServer::Clock::now();
+}
+
+void Exchange::push(std::string_view event, std::string_view text) const {
+    if (auto* client = server_->client(connection_, request_)) server_->push(*client, event, text);
+}
+
+bool Exchange::has_room() const {
+    const auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::streaming) return false;
+    return client->output.size() < http_room_below;
+}
+
+void Exchange::when_drained(std::function<void()> then) const {
+    auto* client = server_->client(connection_, request_);
+    const bool streams = client != nullptr && client->state == HttpServer::State::streaming;
+    if (streams) client->drained = std::move(then);
+}
+
+void Exchange::end_stream() const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::streaming) return;
+    client->state = HttpServer::State::last_words;
+    client->since = HttpServer::Clock::now();
+}
+
+void Exchange::end_stream(const Error& why) const {
+    push("error", problem(why).body);
+    end_stream();
+}
+
+bool Exchange::is_open() const {
+    return server_->client(connection_, request_) != nullptr;
+}
+
+std::optional<std::uint32_t> Exchange::peer_user() const {
+    const auto* client = server_->client(connection_, request_);
+    return client == nullptr ? std::nullopt : loopback_peer_user(client->fd.get());
+}
+
+void Exchange::later(std::chrono::milliseconds delay, std::function<void()> then) const {
+    server_->due_.emplace(HttpServer::Clock::now() + delay, std::move(then));
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,419 @@
+#include "server/http/server.hpp"
+
+#include "server/http/channel.hpp"
+
+#include <poll.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+
+namespace starling::cli {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t request_read_bytes = 16 * 1024;
+constexpr auto silent_after = 200ms;  // a request follows its connection sooner than that
+constexpr auto accept_pause = 200ms;
+
+Error http_error(ErrorCode code, std::string name, std::string message) {
+    return Error{code, std::move(name), std::move(message), "", Changed::no};
+}
+
+Error error_of(Reading why) {
+    if (why == Reading::body_too_large) {
+        return http_error(ErrorCode::invalid, "body_too_large",
+                          "the body is larger than 1 MiB, or 97 MiB with a task's result");
+    }
+    if (why == Reading::headers_too_large) {
+        return http_error(ErrorCode::invalid, "http_malformed",
+                          "the headers are larger than 16 KiB");
+    }
+    return http_error(ErrorCode::invalid, "http_malformed", "this is no HTTP/1.1 request");
+}
+
+// The journal and the links need some, too: a process without any cannot accept its peers.
+int descriptors_for_clients() {
+    constexpr rlim_t unlimited = 1'000'000;
+    rlimit limit{unlimited, unlimited};
+    ::getrlimit(RLIMIT_NOFILE, &limit);
+    const rlim_t most = std::min(limit.rlim_cur, unlimited);
+    return static_cast<int>(most - std::clamp<rlim_t>(most / 8, 1, 64));
+}
+
+bool is_shortage(int number) {
+    return number == EMFILE || number == ENFILE || number == ENOBUFS || number == ENOMEM;
+}
+
+// Bytes that came, or nothing left; false once the connection is over.
+bool receive(int fd, std::string& input) {
+    std::array<char, request_read_bytes> buffer{};
+    const auto count = ::recv(fd, buffer.data(), buffer.size(), 0);
+    if (count > 0) input.append(buffer.data(), static_cast<std::size_t>(count));
+    return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR));
+}
+
+// As receive(), without a use for the bytes: many at a time, so that their sender gets to its end.
+bool pass_over(int fd) {
+    constexpr int reads_per_turn = 64;
+    for (int i = 0; i < reads_per_turn; ++i) {
+        std::string ignored;
+        if (!receive(fd, ignored)) return false;
+        if (ignored.empty()) break;
+    }
+    return true;
+}
+
+}  // namespace
+
+Error HttpServer::full(std::string_view what) {
+    Error error = http_error(ErrorCode::overloaded, "too_many_connections",
+                             "this node is full: " + std::string(what));
+    error.hint = "wait and ask again, or ask another node (--node)";
+    return error;
+}
+
+Result<HttpServer> HttpServer::listen(const std::string& path, Handler handler,
+                                      const HttpPatience& patience) {
+    auto listener = listen_unix(path);
+    if (!listener) return tl::unexpected(listener.error());
+    return HttpServer(Place::unix_socket, path, std::move(*listener), std::move(handler), patience);
+}
+
+Result<HttpServer> HttpServer::listen_tcp(const std::string& address, Handler handler,
+                                          const HttpPatience& patience) {
+    auto listener = listen_loopback(address);
+    if (!listener) return tl::unexpected(listener.error());
+    return HttpServer(Place::tcp_port, std::move(listener->address), std::move(listener->fd),
+                      std::move(handler), patience);
+}
+
+HttpServer::HttpServer(Place place, std::string path, Descriptor listener, Handler handler,
+                       const HttpPatience& patience)
+    : path_(std::move(path)),
+      handler_(std::move(handler)),
+      patience_(patience),
+      descriptors_max_(descriptors_for_clients()) {
+    if (place == Place::unix_socket) mark_ = mark_of(path_);
+    doors_.push_back({place, std::move(listener)});
+}
+
+bool HttpServer::is_lost() const {
+    return mark_ && mark_of(path_) != mark_;
+}
+
+Result<void> HttpServer::move_to(const std::string& path) {
+    auto listener = listen_unix(path);
+    if (!listener) return tl::unexpected(listener.error());
+    doors_.front().listener = std::move(*listener);
+    path_ = path;
+    mark_ = mark_of(path);
+    return {};
+}
+
+Result<std::string> HttpServer::also_listen(const std::string& address) {
+    auto listener = listen_loopback(address);
+    if (!listener) return tl::unexpected(listener.error());
+    doors_.push_back({Place::tcp_port, std::move(listener->fd)});
+    return std::move(listener->address);
+}
+
+HttpServer::~HttpServer() {
+    const bool has_socket = !doors_.empty() && doors_.front().place == Place::unix_socket;
+    if (has_socket && !is_lost()) ::unlink(path_.c_str());
+}
+
+void HttpServer::watch(int fd, std::function<void()> ready) {
+    watched_.emplace_back(fd, std::move(ready));
+}
+
+HttpServer::Client* HttpServer::client(std::uint64_t id, std::uint64_t request) {
+    const auto found = clients_.find(id);
+    if (found == clients_.end() || found->second.gone) return nullptr;
+    return found->second.request == request ? &found->second : nullptr;  // I5
+}
+
+// A client that does not take its answers is not read from either: its output stays bounded.
+bool HttpServer::may_read(const Client& client) {
+    return client.state == State::streaming || client.state == State::parting ||
+           (client.state == State::reading && client.output.empty());
+}
+
+// The listeners, what is watched, then the clients in the order of the map.
+std::vector<pollfd> HttpServer::polled() const {
+    const bool accepts = Clock::now() >= accept_again_;
+    std::vector<pollfd> fds;
+    for (const Door& door : doors_) fds.push_back({accepts ? door.listener.get() : -1, POLLIN, 0});
+    for (const auto& [fd, ready] : watched_) fds.push_back({fd, POLLIN, 0});
+    for (const auto& [id, client] : clients_) {
+        int events = (may_read(client) ? POLLIN : 0) | (client.output.empty() ? 0 : POLLOUT);
+        // A client that leaves a Unix socket is noticed without asking.
+        const bool waits = client.place == Place::tcp_port && client.state == State::handling;
+        if (waits) events |= POLLRDHUP;
+        fds.push_back({client.fd.get(), static_cast<short>(events), 0});
+    }
+    return fds;
+}
+
+std::chrono::milliseconds HttpServer::until_due(std::chrono::milliseconds most) const {
+    if (due_.empty()) return most;
+    const auto left =
+        std::chrono::ceil<std::chrono::milliseconds>(due_.begin()->first - Clock::now());
+    return std::clamp(left, std::chrono::milliseconds(0), most);
+}
+
+// Connections that are added meanwhile have their turn with the next round.
+void HttpServer::run_due() {
+    std::vector<std::function<void()>> now;
+    const auto end = due_.upper_bound(Clock::now());
+    for (auto each = due_.begin(); each != end; ++each) now.push_back(std::move(each->second));
+    due_.erase(due_.begin(), end);
+    for (const auto& then : now) then();
+}
+
+void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Pollable*>& others) {
+    read_waiting();
+    std::vector<pollfd> fds = polled();
+    const std::size_t own = fds.size();
+    for (const Pollable* each : others) fds.push_back({each->fd(), each->events(), 0});
+    constexpr std::chrono::milliseconds sweep = 1s;
+    const bool more = std::ranges::any_of(clients_, [](const auto& each) {
+        return may_read(each.second) && !each.second.in_request && !each.second.input.empty();
+    });
+    auto wait = more ? 0ms : clients_.empty() ? timeout : std::min(timeout, sweep);
+    if (fds.front().fd < 0) wait = std::min<std::chrono::milliseconds>(wait, accept_pause);
+    if (::poll(fds.data(), fds.size(), static_cast<int>(until_due(wait).count())) > 0) {
+        auto fd = fds.begin() + static_cast<std::ptrdiff_t>(doors_.size() + watched_.size());
+        for (auto& [id, client] : clients_) serve(id, client, (fd++)->revents);
+        for (std::size_t i = 0; i < watched_.size(); ++i) {
+            if (fds[i + doors_.size()].revents != 0) watched_[i].second();
+        }
+        for (std::size_t i = 0; i < doors_.size(); ++i) {
+            if (fds[i].revents != 0) accept_all(doors_[i]);
+        }
+        for (std::size_t i = own; i < fds.size(); ++i) {
+            Pollable& other = *others[i - own];  // a callback may have closed it
+            if (fds[i].revents != 0 && other.fd() == fds[i].fd) other.on_ready();
+        }
+    }
+    run_due();
+    drop_stalled();
+    drop_gone();
+}
+
+void HttpServer::accept_all(const Door& door) {
+    constexpr int accepts_per_turn = 64;
+    for (int i = 0; i < accepts_per_turn; ++i) {
+        Descriptor fd(
+            ::accept4(door.listener.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+        if (!fd.is_open()) {
+            if (is_shortage(errno)) accept_again_ = Clock::now() + accept_pause;  // I6
+            return;
+        }
+        admit(std::move(fd), door.place);
+    }
+}
+
+void HttpServer::admit(Descriptor fd, Place place) {
+    const bool spare = fd.get() < descriptors_max_;  // the system gives the lowest that is free
+    const bool is_turned_away = place == Place::tcp_port && is_port_full();
+    const bool fits = !is_turned_away && ((spare && is_free(Seat::asking)) || drop_silent());
+    Client client{std::move(fd), place};
+    client.since = Clock::now();
+    client.is_writing = !fits && spare && is_free(Seat::parting);
+    Client& kept = clients_.emplace(next_++, std::move(client)).first->second;
+    if (fits) return;
+    kept.keep_alive = false;  // I1
+    send(kept, problem(full(is_turned_away ? "its port has 64 connections"
+                            : spare        ? "256 programs ask it at the same time"
+                                           : "it has no descriptors left for programs")));
+    write_to(kept);
+    kept.gone = kept.state != State::parting;
+}
+
+bool HttpServer::is_port_full() const {
+    const auto taken = std::ranges::count_if(clients_, [](const auto& each) {
+        const Client& client = each.second;
+        return !client.gone && client.place == Place::tcp_port && client.state != State::parting;
+    });
+    return doors_.size() > 1 && static_cast<std::size_t>(taken) >= http_port_connections;
+}
+
+HttpServer::Seat HttpServer::seat_of(const Client& client) {
+    if (client.state == State::streaming) return Seat::streaming;
+    if (client.state == State::parting) return Seat::parting;
+    return client.state == State::handling && client.patient ? Seat::waiting : Seat::asking;
+}
+
+bool HttpServer::is_free(Seat seat) const {
+    const std::size_t most = seat == Seat::asking    ? http_connections
+                             : seat == Seat::waiting ? http_waiting
+                             : seat == Seat::parting ? http_parting
+                                                     : http_streams;
+    if (clients_.size() < most) return true;
+    const auto taken = std::ranges::count_if(clients_, [&](const auto& each) {
+        return !each.second.gone && seat_of(each.second) == seat;
+    });
+    return static_cast<std::size_t>(taken) < most;
+}
+
+// Closes the connection that has been silent longest, if there is one.
+bool HttpServer::drop_silent() {
+    Client* longest = nullptr;
+    for (auto& [id, client] : clients_) {
+        const bool silent = !client.gone && client.state == State::reading && !client.in_request &&
+                            client.input.empty() && client.output.empty();
+        if (silent && (longest == nullptr || client.since < longest->since)) longest = &client;
+    }
+    if (longest == nullptr || Clock::now() - longest->since < silent_after) return false;
+    longest->fd = Descriptor();
+    longest->gone = true;
+    return true;
+}
+
+void HttpServer::serve(std::uint64_t id, Client& client, short events) {
+    if (client.gone || events == 0) return;
+    if ((events & POLLOUT) != 0) write_to(client);
+    if ((events & POLLIN) != 0) return read_from(id, client);
+    if ((events & (POLLHUP | POLLERR | POLLRDHUP)) != 0) client.gone = true;
+}
+
+void HttpServer::read_from(std::uint64_t id, Client& client) {
+    const bool is_heard = client.state == State::reading;  // others have nothing more to say
+    const int fd = client.fd.get();
+    if (!(is_heard ? receive(fd, client.input) : pass_over(fd))) {
+        client.gone = true;
+        return;
+    }
+    if (is_heard) read_request(id, client);
+}
+
+// Requests that came together with the one before them.
+void HttpServer::read_waiting() {
+    for (auto& [id, client] : clients_) {
+        const bool waits = !client.gone && client.state == State::reading && !client.in_request;
+        if (waits && may_read(client) && !client.input.empty()) read_request(id, client);
+    }
+}
+
+void HttpServer::read_request(std::uint64_t id, Client& client) {
+    if (!client.in_request) client.since = Clock::now();
+    client.in_request = true;
+    const Reading reading = client.reader.feed(client.input);
+    if (reading == Reading::more && client.reader.is_asked_to_go_ahead(client.input)) {
+        client.output += http_go_ahead;
+        write_to(client);
+    }
+    if (reading == Reading::more) return;
+    client.in_request = false;
+    client.since = Clock::now();
+    if (reading != Reading::complete) return refuse(client, reading);
+    HttpRequest request = client.reader.take();
+    request.is_from_port = client.place == Place::tcp_port;
+    client.state = State::handling;
+    client.patient = false;
+    client.keep_alive = request.keep_alive;
+    client.body = request.method == "HEAD" ? Body::none : Body::whole;
+    client.remark.clear();
+    const Exchange exchange(*this, id, ++client.request);
+    const bool judged = request.is_from_port || !request.from_web_page;  // I7
+    if (judged) return handler_(request, exchange);
+    exchange.fail(http_error(ErrorCode::invalid, "origin_refused",
+                             "a request of a web page (it has an Origin header)"));
+}
+
+void HttpServer::refuse(Client& client, Reading why) {
+    client.body = Body::whole;
+    client.keep_alive = false;
+    client.is_writing = is_free(Seat::parting);
+    send(client, problem(error_of(why)));
+}
+
+void HttpServer::send(Client& client, const HttpResponse& response) {
+    const auto connection = client.keep_alive ? Connection::keep : Connection::close;
+    client.output += http_text(response, connection, client.body);
+    client.state = client.keep_alive ? State::reading : State::last_words;
+    client.since = Clock::now();
+}
+
+void HttpServer::push(Client& client, std::string_view event, std::string_view text) {
+    if (client.state != State::streaming) return;
+    if (client.output.empty()) client.since = Clock::now();  // it was quiet, not stalled
+    if (client.output.empty() || client.output.size() + text.size() <= http_queued_bytes) {
+        client.output += http_event(event, text);
+        return;
+    }
+    client.output += http_event("lagged", "{}");  // I2
+    client.state = State::last_words;
+}
+
+void HttpServer::write_to(Client& client) {
+    if (client.output.empty()) return;
+    const auto count =
+        ::send(client.fd.get(), client.output.data(), client.output.size(), MSG_NOSIGNAL);
+    if (count < 0 && errno != EAGAIN && errno != EINTR) client.gone = true;
+    if (count <= 0) return;
+    client.output.erase(0, static_cast<std::size_t>(count));
+    client.since = Clock::now();
+    if (client.output.empty() && client.state == State::last_words) part_from(client);
+    if (client.drained && client.output.size() < http_room_below) {
+        std::exchange(client.drained, {})();
+    }
+}
+
+// A connection that is closed while the other side writes fails there, before the answer is read.
+void HttpServer::part_from(Client& client) {
+    client.gone = !client.is_writing || ::shutdown(client.fd.get(), SHUT_WR) != 0;
+    if (!client.gone) client.state = State::parting;
+}
+
+bool HttpServer::is_stalled(const Client& client, Clock::time_point now) const {
+    const auto stands = now - client.since;
+    switch (client.state) {
+        case State::reading:
+            return stands > (client.in_request ? patience_.request : patience_.idle);
+        case State::handling:
+            return !client.patient && stands > patience_.stalled;
+        case State::streaming:
+            return !client.output.empty() && stands > patience_.stalled;
+        case State::last_words:
+            return stands > patience_.stalled;
+        case State::parting:
+            return stands > patience_.request;
+    }
+    return false;
+}
+
+void HttpServer::drop_stalled() {
+    const auto now = Clock::now();
+    for (auto& [id, client] : clients_) {
+        if (client.gone || !is_stalled(client, now)) continue;
+        if (client.state == State::handling) {
+            send(client, problem(http_error(ErrorCode::unknown, "timed_out",
+                                            "the node did not answer within 30 s")));
+            continue;
+        }
+        client.gone = true;
+    }
+}
+
+void HttpServer::drop_gone() {
+    for (auto each = clients_.begin(); each != clients_.end();) {
+        if (!each->second.gone && each->second.state == State::last_words && each->second.ended) {
+            std::exchange(each->second.ended, {})();
+        }
+        if (!each->second.gone) {
+            ++each;
+            continue;
+        }
+        const auto ended = std::move(each->second.ended);
+        each = clients_.erase(each);
+        if (ended) ended();
+    }
+}
+
+}  // namespace starling::cli

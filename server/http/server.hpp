@@ -1,0 +1,224 @@
+// HTTP/1.1 over a Unix socket, a loopback TCP port, or both: a loop that a thread turns, and
+// handlers called in that thread.
+//
+//   accept ──> reading ──request──> handling ──reply──> writing ──> reading (kept alive) | closed
+//                                      └──begin_stream──> streaming ──> closed
+//
+// Invariants:
+//   I1  At most 256 connections ask, 1,024 wait for a late answer and 1,024 read streams: those
+//       that wait never lock out those that ask.  One more is answered with 503, unless there is a
+//       connection that says nothing: the one that is silent longest makes room.
+//       Others of this machine can dial a port: one beside a Unix socket has 64 connections in all,
+//       and so never takes the seats of the socket.
+//   I2  At most 1 MiB, or one event, waits for a reader of a stream; past that it gets the event
+//       `lagged` and the end.
+//   I3  A request is handled after the one before it on its connection was answered.
+//   I4  A connection that stalls is closed: 10 s for a request, 60 s idle, 30 s for handling or
+//       writing.  Whoever is refused while it writes has 10 s to read why, if there are not more
+//       than 64 such.
+//   I5  An answer that comes after its request was given up never answers the next one.
+//   I6  The last descriptors of the process are left to the rest of it.  When there are none,
+//       accepting pauses.
+//   I7  A request of a web page (it has an Origin) reaches no handler of a Unix socket.  On a TCP
+//       port, which web pages can reach, the handler judges Origin and Host.
+//
+// Not thread safe: one thread turns it and replies.
+#pragma once
+
+#include "server/common/descriptor.hpp"
+#include "server/http/message.hpp"
+#include <starling/error.hpp>
+#include <starling/value.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+struct pollfd;
+
+namespace starling::cli {
+
+inline constexpr std::size_t http_connections = 256;  // that ask, or say nothing
+inline constexpr std::size_t http_waiting = 1024;     // for an answer without a deadline
+inline constexpr std::size_t http_streams = 1024;
+inline constexpr std::size_t http_port_connections = 64;  // of a port beside a Unix socket
+inline constexpr std::size_t http_parting = 64;           // that were refused and still write
+inline constexpr std::size_t http_queued_bytes = 1024 * 1024;
+inline constexpr std::size_t http_room_below = http_queued_bytes / 4;  // has_room() of a stream
+
+class HttpServer;
+class Pollable;
+
+// One request on its way to an answer.  Copyable; answering after the client is gone does nothing.
+class Exchange {
+public:
+    Exchange(HttpServer& server, std::uint64_t connection, std::uint64_t request)
+        : server_(&server), connection_(connection), request_(request) {}
+
+    void reply(const HttpResponse& response) const;
+    void reply(const Value& document, unsigned status = 200) const;
+    void fail(const Error& error) const;  // as application/problem+json
+    void reply_stream_head() const;       // to HEAD, where GET would begin a stream
+
+    // Says this in an answer that has nothing found, too.
+    void remark_when_empty(std::string remark) const;
+
+    // This answer may take as long as the client waits for it.  False: as many wait as may, and the
+    // client was told so; do nothing for it.
+    [[nodiscard]] bool be_patient() const;
+
+    // Begins a stream of events; `ended` is called once, when the client is gone or too slow, or at
+    // once when there are as many streams as there may be.
+    void begin_stream(std::function<void()> ended) const;
+    void push(std::string_view event, std::string_view text) const;
+
+    // Little waits for the reader of the stream: whoever has a choice pushes only then.
+    [[nodiscard]] bool has_room() const;
+    // Calls this once when there is room again, if the client is still there.
+    void when_drained(std::function<void()> then) const;
+    // What waits is still sent.
+    void end_stream() const;
+    void end_stream(const Error& why) const;  // told by the event `error`
+
+    [[nodiscard]] bool is_open() const;
+
+    // The Unix user id of a client on a loopback port; nothing if it cannot be determined.
+    [[nodiscard]] std::optional<std::uint32_t> peer_user() const;
+
+    // Calls this once, in the server's thread, when the delay has passed; whether the client is
+    // still there or not.  What is due after the server's end is dropped.
+    void later(std::chrono::milliseconds delay, std::function<void()> then) const;
+
+private:
+    HttpServer* server_;
+    std::uint64_t connection_;
+    std::uint64_t request_;  // its number on the connection
+};
+
+// How long a connection may stand still.
+struct HttpPatience {
+    std::chrono::milliseconds request = std::chrono::seconds{10};  // from its first byte on
+    std::chrono::milliseconds idle = std::chrono::seconds{60};     // between two requests
+    std::chrono::milliseconds stalled = std::chrono::seconds{30};  // in handling, or in writing
+};
+
+class HttpServer {
+public:
+    using Handler = std::function<void(const HttpRequest& request, const Exchange& exchange)>;
+
+    [[nodiscard]] static Result<HttpServer> listen(const std::string& path, Handler handler,
+                                                   const HttpPatience& patience = {});
+
+    // On a TCP port that only this machine reaches; see listen_loopback().
+    [[nodiscard]] static Result<HttpServer> listen_tcp(const std::string& address, Handler handler,
+                                                       const HttpPatience& patience = {});
+
+    // Serves a loopback port as well; where it is.
+    [[nodiscard]] Result<std::string> also_listen(const std::string& address);
+
+    HttpServer(HttpServer&&) noexcept = default;
+    HttpServer& operator=(HttpServer&&) = delete;
+    ~HttpServer();  // closes everything and removes the socket
+
+    // Calls `ready` in turn() whenever `fd`, which outlives the server, is readable.
+    void watch(int fd, std::function<void()> ready);
+
+    // Serves what is there, waiting up to `timeout` for something.  Looks after `others`, too.
+    void turn(std::chrono::milliseconds timeout, const std::vector<Pollable*>& others = {});
+
+    // Its Unix socket is not where it was made: somebody removed it.
+    [[nodiscard]] bool is_lost() const;
+
+    // Makes the Unix socket anew, at this path; whoever is connected stays.
+    [[nodiscard]] Result<void> move_to(const std::string& path);
+
+    // Of the Unix socket, or host:port.
+    [[nodiscard]] const std::string& path() const { return path_; }
+
+    [[nodiscard]] std::size_t connections() const { return clients_.size(); }
+
+private:
+    friend class Exchange;
+    using Clock = std::chrono::steady_clock;
+    // Parting: it was refused and may not have read that yet; what it still writes is dropped.
+    enum class State : std::uint8_t { reading, handling, streaming, last_words, parting };
+    enum class Seat : std::uint8_t { asking, waiting, streaming, parting };  // each has its bound
+    enum class Place : std::uint8_t { unix_socket, tcp_port };
+
+    struct Door {
+        Place place{};
+        Descriptor listener;
+    };
+
+    struct Client {
+        Descriptor fd;
+        Place place{};
+        RequestReader reader{};
+        std::string input{};
+        std::string output{};
+        State state = State::reading;
+        bool keep_alive = true;
+        Body body = Body::whole;  // what it gets of an answer
+        std::string remark{};     // see Exchange::remark_when_empty
+        bool patient = false;     // the answer has no deadline
+        bool in_request = false;  // its first bytes came
+        bool is_writing = false;  // a request that nobody will read
+        bool gone = false;
+        std::uint64_t request = 0;  // how many began
+        Clock::time_point since{};  // of the first byte of a request, or of the last progress
+        std::function<void()> ended{};
+        std::function<void()> drained{};
+    };
+
+    HttpServer(Place place, std::string path, Descriptor listener, Handler handler,
+               const HttpPatience& patience);
+
+    void accept_all(const Door& door);
+    void admit(Descriptor fd, Place place);
+    [[nodiscard]] bool drop_silent();
+    [[nodiscard]] bool is_port_full() const;
+    [[nodiscard]] static Seat seat_of(const Client& client);
+    [[nodiscard]] bool is_free(Seat seat) const;
+    void serve(std::uint64_t id, Client& client, short events);
+    void read_from(std::uint64_t id, Client& client);
+    void read_request(std::uint64_t id, Client& client);
+    void read_waiting();
+    void refuse(Client& client, Reading why);
+    void write_to(Client& client);
+    static void part_from(Client& client);
+    [[nodiscard]] static Error full(std::string_view what);
+    void send(Client& client, const HttpResponse& response);
+    void push(Client& client, std::string_view event, std::string_view text);
+    [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;
+    void drop_stalled();
+    void drop_gone();
+    void run_due();
+    [[nodiscard]] std::chrono::milliseconds until_due(std::chrono::milliseconds most) const;
+    [[nodiscard]] Client* client(std::uint64_t id, std::uint64_t request);
+    [[nodiscard]] static bool may_read(const Client& client);
+    [[nodiscard]] std::vector<pollfd> polled() const;
+
+    std::string path_;
+    std::optional<FileMark> mark_;  // of the Unix socket
+    std::vector<Door> doors_;
+    Handler handler_;
+    HttpPatience patience_;
+    std::map<std::uint64_t, Client> clients_;  // by a number that is never used again
+    std::uint64_t next_ = 1;
+    int descriptors_max_;               // those from here on are not for clients
+    Clock::time_point accept_again_{};  // no descriptor was left
+    std::vector<std::pair<int, std::function<void()>>> watched_;
+    std::multimap<Clock::time_point, std::function<void()>> due_;  // see Exchange::later
+};
+
+// An error as application/problem+json, with the HTTP status that fits.
+[[nodiscard]] HttpResponse problem(const Error& error);
+
+// The error of a body made by problem(); answer_malformed for anything else.
+[[nodiscard]] Error error_of_problem(std::string_view body);
+
+}  // namespace starling::cli

@@ -1,0 +1,68 @@
+#include "server/routes/port.hpp"
+
+#include "server/common/places.hpp"
+#include "server/common/random_name.hpp"
+
+#include <strings.h>
+
+#include <filesystem>
+#include <string_view>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t token_digits = 64;
+
+bool is_equal(std::string_view said, std::string_view token) {
+    unsigned differs = said.size() == token.size() ? 0U : 1U;
+    for (std::size_t i = 0; i < token.size(); ++i) {
+        const char letter = i < said.size() ? said[i] : '\0';
+        differs += letter == token[i] ? 0U : 1U;
+    }
+    return differs == 0;
+}
+
+}  // namespace
+
+std::string token_path(const std::string& directory) {
+    return directory + "/http.token";
+}
+
+Result<std::string> port_token(const std::string& directory) {
+    const std::string path = token_path(directory);
+    std::error_code ignored;
+    if (!std::filesystem::exists(path, ignored)) {
+        const auto written = write_text(path, random_name() + random_name() + "\n");
+        if (!written) return tl::unexpected(written.error());
+    }
+    auto token = read_text(path);
+    if (!token) return token;
+    token->erase(token->find_last_not_of(" \r\n") + 1);
+    if (token->size() >= token_digits / 2) return token;
+    return failure(ErrorCode::invalid, "file_unreadable", path + " holds no token",
+                   "remove it: the next start makes another");
+}
+
+bool has_bearer_token(const HttpRequest& request, const std::string& token) {
+    constexpr std::string_view scheme = "bearer ";
+    const auto found = request.headers.find("authorization");
+    if (token.empty() || found == request.headers.end()) return false;
+    const std::string& header = found->second;
+    if (::strncasecmp(header.c_str(), scheme.data(), scheme.size()) != 0) return false;
+    const std::size_t start = header.find_first_not_of(' ', scheme.size());
+    return start != std::string::npos && is_equal(std::string_view(header).substr(start), token);
+}
+
+std::optional<Error> refusal_on_port(const HttpRequest& request, const std::string& token) {
+    if (request.from_web_page) {
+        return Error{ErrorCode::invalid, "origin_refused",
+                     "a request of a web page (it has an Origin header)", "", Changed::no};
+    }
+    if (has_bearer_token(request, token)) return std::nullopt;
+    return Error{ErrorCode::invalid, "token_refused",
+                 "the header Authorization has not the token of this node",
+                 "send Authorization: Bearer, and the text in http.token of its data directory",
+                 Changed::no};
+}
+
+}  // namespace starling::cli

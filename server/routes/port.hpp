@@ -1,0 +1,34 @@
+// The node's port for programs that cannot use a Unix socket: off by default, of this machine
+// alone, and only for who has the token.
+//
+//   Authorization: Bearer TOKEN ──is the one in DIR/http.token──> the routes
+//                                 └── no, or the page of a browser ──> refused
+//
+// Invariants:
+//   I1  The token is made at random once, and its file has mode 0600.
+//   I2  How long a comparison takes tells nothing about the token.
+//
+// Thread safe: pure but for the file.
+#pragma once
+
+#include "server/http/message.hpp"
+#include <starling/error.hpp>
+
+#include <optional>
+#include <string>
+
+namespace starling::cli {
+
+[[nodiscard]] std::string token_path(const std::string& directory);
+
+// That of this data directory, made when it is missing.  Errors of reading and writing a file.
+[[nodiscard]] Result<std::string> port_token(const std::string& directory);
+
+// Whether the request has `Authorization: Bearer TOKEN`. An empty token matches no request.
+[[nodiscard]] bool has_bearer_token(const HttpRequest& request, const std::string& token);
+
+// Why a request on the port is not heard: origin_refused, token_refused.
+[[nodiscard]] std::optional<Error> refusal_on_port(const HttpRequest& request,
+                                                   const std::string& token);
+
+}  // namespace starling::cli

@@ -1,0 +1,195 @@
+#include "server/routes/routes.hpp"
+
+#include "server/common/moments.hpp"
+#include "server/common/words.hpp"
+#include "server/routes/fields.hpp"
+#include "server/routes/handlers.hpp"
+#include "server/routes/request_headers.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <set>
+#include <string>
+
+namespace starling::cli {
+namespace {
+
+// The parts of a path: of "/v1/leases/{lease}/renew" "/v1/leases/", "lease" and "/renew".
+struct PathParts {
+    std::string_view front;
+    std::string_view name{};
+    std::string_view tail{};
+};
+
+PathParts parts_of(const Route& route) {
+    const std::string_view path = route.path;
+    const auto open = path.find('{');
+    if (open == std::string_view::npos) return {path};
+    const auto close = path.find('}', open);
+    return {path.substr(0, open), path.substr(open + 1, close - open - 1), path.substr(close + 1)};
+}
+
+// Whether the path, of which HttpRequest::shape tells the slashes, is this one, whatever its tail.
+bool leads_to(const PathParts& parts, std::string_view path) {
+    if (parts.name.empty()) return path == parts.front;
+    return path.size() > parts.front.size() && path.starts_with(parts.front);
+}
+
+// HEAD gets what GET would, without the body.
+bool takes_method(const Route& route, const HttpRequest& request) {
+    return route.method == request.method || (request.method == "HEAD" && route.method == "GET");
+}
+
+// The longest tail wins: "/v1/registers/a/settle" settles a; the register "a/settle" is a%2Fsettle.
+const Route* route_of(std::span<const Route> rows, const HttpRequest& request) {
+    const Route* found = nullptr;
+    for (const Route& route : rows) {
+        const PathParts parts = parts_of(route);
+        if (!takes_method(route, request) || !leads_to(parts, request.shape)) continue;
+        if (!std::string_view(request.shape).substr(parts.front.size()).ends_with(parts.tail)) {
+            continue;
+        }
+        if (found == nullptr || parts.tail.size() > parts_of(*found).tail.size()) found = &route;
+    }
+    return found;
+}
+
+std::string one_after_the_other(const std::vector<std::string_view>& words,
+                                std::string_view before_last) {
+    std::string text;
+    for (std::size_t i = 0; i < words.size(); ++i) {
+        if (i > 0) text += i + 1 == words.size() ? before_last : ", ";
+        text += words[i];
+    }
+    return text;
+}
+
+// Why no row fits: the path, the method, or what follows the name.
+HttpResponse refusal(std::span<const Route> rows, const HttpRequest& request) {
+    std::set<std::string_view> methods;
+    std::vector<std::string_view> tails;
+    std::string_view name;
+    for (const Route& route : rows) {
+        const PathParts parts = parts_of(route);
+        if (!leads_to(parts, request.shape)) continue;
+        methods.insert(route.method);
+        if (route.method == "GET") methods.insert("HEAD");
+        if (!takes_method(route, request)) continue;
+        name = parts.name;
+        tails.push_back(parts.tail.substr(1));
+    }
+    if (methods.empty()) {
+        return problem({ErrorCode::not_found, "route_unknown",
+                        "there is no path " + printable(request.path), "starling explain E802",
+                        Changed::no});
+    }
+    if (!tails.empty()) {
+        return problem({ErrorCode::not_found, "route_unknown",
+                        fmt::format("a {} takes {}", name, one_after_the_other(tails, " or ")),
+                        "starling explain E802", Changed::no});
+    }
+    const std::string allowed = one_after_the_other({methods.begin(), methods.end()}, ", ");
+    HttpResponse response = problem({ErrorCode::invalid, "method_not_allowed",
+                                     request.path + " takes " + allowed, "", Changed::no});
+    response.headers.emplace_back("Allow", allowed);
+    return response;
+}
+
+Error malformed(std::string message) {
+    return {ErrorCode::invalid, "query_malformed", std::move(message), "", Changed::no};
+}
+
+// What nobody would read: a field that the row does not have, or that stands in the wrong place.
+// Handlers look at the fields of bodies themselves, where their row has any.
+std::optional<Error> stray_field(const Route& route, const HttpRequest& request) {
+    const bool is_get = route.method == "GET";
+    const bool has_query = is_get || (route.method == "DELETE" && request.body.empty());
+    for (const auto& [name, value] : request.query) {
+        const auto field = std::ranges::find(route.fields, name, &Field::name);
+        const bool is_known = field != route.fields.end();
+        const bool is_twice = request.repeated.contains(name) && is_known &&
+                              field->kind != Field::texts;  // skill=a&skill=b is skill=a,b
+        if (is_known && has_query && !is_twice) continue;
+        return malformed(!is_known    ? "nothing here is called " + printable(name)
+                         : !has_query ? printable(name) + " belongs into the body"
+                                      : printable(name) + " stands there twice");
+    }
+    const bool is_read = !is_get && !route.fields.empty();
+    return is_read ? std::nullopt : Fields::of_body(request).error();
+}
+
+// Handlers find it, too; HEAD of a stream reaches none.
+std::optional<Error> missing_field(const Route& route, const HttpRequest& request) {
+    Fields in = Fields::of_query(request);
+    for (const Field& field : route.fields) {
+        const bool is_required = field.need == Field::required;
+        static_cast<void>(is_required ? in.required(field.name) : in.text(field.name));
+    }
+    return in.error();
+}
+
+}  // namespace
+
+std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key) {
+    const std::string from = in.text(key);
+    if (from.empty() || from == "now") return std::nullopt;
+    if (from == "start") return 0;
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+    const auto moment = parse_moment(from, static_cast<std::uint64_t>(ms));
+    if (!moment) {
+        in.fault(fmt::format("{} must be start, now or a time such as {}", key, moment_forms));
+    }
+    return moment;
+}
+
+std::span<const Route> routes() {
+    static const std::vector<Route> all = [] {
+        std::vector<Route> joined;
+        for (const auto table :
+             {node_routes(), state_routes(), policy_routes(), contract_routes(), agreement_routes(),
+              hold_routes(), claim_routes(), event_routes(), group_routes(), mail_routes(),
+              task_routes(), agent_routes(), tool_routes()}) {
+            joined.insert(joined.end(), table.begin(), table.end());
+        }
+        return joined;
+    }();
+    return all;
+}
+
+std::string_view route_paths() {
+    static const std::string text = [] {
+        std::vector<std::string_view> paths;
+        for (const Route& route : routes()) {
+            std::string_view path = parts_of(route).front;
+            if (path.ends_with('/')) path.remove_suffix(1);
+            if (std::ranges::find(paths, path) == paths.end()) paths.push_back(path);
+        }
+        return one_after_the_other(paths, ", ");
+    }();
+    return text;
+}
+
+void dispatch(std::span<const Route> rows, const Served& served, const HttpRequest& request,
+              const Exchange& exchange) {
+    const Route* route = route_of(rows, request);
+    if (route == nullptr) return exchange.reply(refusal(rows, request));
+    const auto rewritten = translated(*route, request);
+    if (!rewritten) return exchange.fail(rewritten.error());
+    const HttpRequest& whole = *rewritten ? **rewritten : request;
+    if (const auto error = stray_field(*route, whole)) return exchange.fail(*error);
+    if (request.method == "HEAD" && route->answer == Answer::events) {
+        if (const auto error = missing_field(*route, request)) return exchange.fail(*error);
+        return exchange.reply_stream_head();
+    }
+    if (request.has_plus) {
+        exchange.remark_when_empty("a + in a query is a space: write %2B for a plus");
+    }
+    if (route->answer == Answer::late && !exchange.be_patient()) return;
+    route->handler(served, whole, exchange);
+}
+
+}  // namespace starling::cli

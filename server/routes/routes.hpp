@@ -1,0 +1,103 @@
+// The local interface of a node: a row for each method and path, with what it takes and answers.
+//
+//   request ──dispatch──> the row that fits ──its handler──> answer
+//
+// Each row stands beside its handler, in a table for each file.  Dispatch, the list of paths in
+// E802 and the tests are made from the rows.  Paths and queries are percent-encoded.
+//
+// A served node must outlive the server.  Not thread safe: handlers run in the server's thread,
+// inside Node::poll, which that thread calls.
+#pragma once
+
+#include "server/http/server.hpp"
+#include "server/routes/held_acts.hpp"
+#include "server/routes/taken_tasks.hpp"
+#include <starling/node.hpp>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <vector>
+
+namespace starling::cli {
+
+// Something that a request may say: in the query of a GET, in the JSON body of any other method,
+// in either of a DELETE.
+struct Field {
+    enum Kind : std::uint8_t {
+        text,
+        texts,  // in a query one text with commas
+        number,
+        flag,
+        duration,  // milliseconds
+        value,     // any JSON
+        maps,
+    };
+
+    enum Need : std::uint8_t { optional, required };
+
+    std::string_view name;
+    std::string_view help;
+    Kind kind = text;
+    Need need = optional;
+};
+
+enum class Answer : std::uint8_t {
+    document,
+    late,  // a document, for which the node keeps the deadline: the server sets none
+    text,
+    events,  // a stream of them, until the client leaves
+};
+
+// Handlers work with these.
+struct Served {
+    Node* node = nullptr;          // none behind the control socket of `starling dev`
+    std::function<void()> left{};  // called when a client had it leave its mesh, after the answer
+    bool trials = false;           // clients may disturb its links
+    std::shared_ptr<TakenTasks> taken = std::make_shared<TakenTasks>();  // by models
+    std::shared_ptr<HeldActs> acts = std::make_shared<HeldActs>();       // of models
+
+    // Most handlers take the node alone.
+    operator Node&() const { return *node; }  // NOLINT(google-explicit-constructor)
+};
+
+struct Route {
+    using Handler = std::function<void(const Served& served, const HttpRequest& request,
+                                       const Exchange& exchange)>;
+
+    std::string_view method;
+    std::string_view path;  // "/v1/leases/{lease}/renew": at most one name, which may hold slashes
+    std::string_view summary;
+    Handler handler;
+    std::vector<Field> fields{};
+    Answer answer = Answer::document;
+};
+
+// The tables, one a file; routes.cpp joins them.
+[[nodiscard]] std::span<const Route> node_routes();       // routes_node.cpp
+[[nodiscard]] std::span<const Route> state_routes();      // routes_state.cpp
+[[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp
+[[nodiscard]] std::span<const Route> contract_routes();   // routes_contracts.cpp
+[[nodiscard]] std::span<const Route> agreement_routes();  // routes_agreement.cpp
+[[nodiscard]] std::span<const Route> hold_routes();       // routes_holds.cpp
+[[nodiscard]] std::span<const Route> claim_routes();      // routes_claims.cpp
+[[nodiscard]] std::span<const Route> event_routes();      // routes_events.cpp
+[[nodiscard]] std::span<const Route> group_routes();      // routes_groups.cpp
+[[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
+[[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp
+[[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
+[[nodiscard]] std::span<const Route> tool_routes();       // server/tools/routes_tools.cpp
+
+// All of them: what a node serves.
+[[nodiscard]] std::span<const Route> routes();
+
+// The paths without names and what follows them: "/v1/status, /v1/members, ..".
+[[nodiscard]] std::string_view route_paths();
+
+// Answers a request as its row does; route_unknown or method_not_allowed when there is none.
+void dispatch(std::span<const Route> rows, const Served& served, const HttpRequest& request,
+              const Exchange& exchange);
+
+}  // namespace starling::cli

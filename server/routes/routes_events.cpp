@@ -1,0 +1,248 @@
+#include "base/limits.hpp"
+#include "node/calls/groups.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/documents/events.hpp"
+#include "server/http/headers.hpp"
+#include "server/routes/cloud_events.hpp"
+#include "server/routes/fields.hpp"
+#include "server/routes/handlers.hpp"
+#include "server/routes/read_into.hpp"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::uint64_t events_page_max = 1000;
+constexpr std::uint32_t stream_page = 64;
+constexpr auto stream_wait = std::chrono::seconds{20};  // then the client may be gone
+
+Pending<Published> publish_traced(Node& node, const Publication& event) {
+    WriteOptions options;
+    options.trace = text_at(event.attributes, "traceparent");
+    if (options.trace.size() > limits::name_bytes) options.trace.clear();  // it stays an attribute
+    return node.publish(event, options);
+}
+
+// The events of a batch succeed or fail one by one. The response has the first failure.
+void answer_batch(const std::vector<Result<Published>>& results, const Exchange& exchange) {
+    Value::List items;
+    std::optional<Error> first;
+    Changed changed = Changed::no;
+    for (const Result<Published>& result : results) {
+        const Changed own = result ? Changed::yes : result.error().changed;
+        if (changed != Changed::yes && own != Changed::no) changed = own;
+        if (result) {
+            items.emplace_back(document_of(*result));
+        } else if (!first) {
+            first = result.error();
+            first->message =
+                fmt::format("event {} of the batch: {}", items.size() + 1, result.error().message);
+        }
+    }
+    if (!first) return exchange.reply(Value(Value::Map{{"items", std::move(items)}}));
+    first->message += fmt::format("; {} of {} events were published, and resending them is safe",
+                                  items.size(), results.size());
+    first->changed = changed;
+    exchange.fail(*first);
+}
+
+void publish_batch(Node& node, const std::vector<Publication>& events, const Exchange& exchange) {
+    if (events.empty()) return answer_batch({}, exchange);
+    const auto results = std::make_shared<std::vector<Result<Published>>>(events.size());
+    const auto left = std::make_shared<std::size_t>(events.size());
+    for (std::size_t index = 0; index < events.size(); ++index) {
+        publish_traced(node, events[index])
+            .then([results, left, index, exchange](const Result<Published>& result) {
+                (*results)[index] = result;
+                if (--*left == 0) answer_batch(*results, exchange);
+            });
+    }
+}
+
+void publish_cloud_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    auto events = publications_in(request);
+    if (!events) return exchange.fail(events.error());
+    if (content_mode(request) == ContentMode::batched) {
+        return publish_batch(node, *events, exchange);
+    }
+    Publication& event = events->front();
+    if (event.id.empty()) event.id = unquoted(header_in(request, "idempotency-key").value_or(""));
+    answer_with(publish_traced(node, event), exchange, shown_document);
+}
+
+void publish_event(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    if (content_mode(request) != ContentMode::none) {
+        return publish_cloud_events(node, request, exchange);
+    }
+    Fields in = Fields::of_body(request);
+    Publication event;
+    event.type = in.required("type");
+    event.data = in.value("data");
+    event.subject = in.text("subject");
+    event.id = in.text("id");
+    event.attributes = in.value("attributes");
+    WriteOptions options;
+    read_into(in, options,
+              {{.field = "copies", .min = 1, .max = 65'535},
+               {.field = "within", .called = "timeout_ms"},
+               {.field = "id", .is_elsewhere = true},
+               {.field = "waited", .is_elsewhere = true},
+               {.field = "root_signature", .is_elsewhere = true}});
+    SeenQuery seen;
+    seen.groups = in.texts("seen_by");
+    seen.within = in.duration("within_ms", std::chrono::seconds(1));
+    if (in.has("within_ms") && !in.has("seen_by"))
+        in.fault("within_ms has no effect without seen_by");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    if (seen.groups.empty()) {
+        return answer_with(node.publish(event, options), exchange, shown_document);
+    }
+    seen.event = std::move(event);
+    node.publish(seen.event, options)
+        .then([&node, seen, exchange](const Result<Published>& published) mutable {
+            if (!published) return exchange.fail(published.error());
+            seen.version = published->version;
+            node.seen_by(seen).then([published, exchange](const Result<GroupsUnseen>& unseen) {
+                if (!unseen) return exchange.fail(unseen.error());
+                if (unseen->groups.empty()) return exchange.reply(Value(document_of(*published)));
+                exchange.fail(node::not_seen(published->id, unseen->groups));
+            });
+        });
+}
+
+EventQuery query_in(Fields& in) {
+    EventQuery query;
+    if (in.has("type")) query.type = in.text("type");
+    query.after = in.text("after");
+    query.since_ms = moment_in(in, "from");
+    return query;
+}
+
+void list_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    EventQuery query = query_in(in);
+    query.max = static_cast<std::uint32_t>(in.number("max", events_page_max, {1, events_page_max}));
+    query.wait = in.duration("wait_ms", {});
+    query.by_time = in.flag("by_time");
+    if (query.by_time && query.wait.count() != 0) in.fault("wait_ms has no effect with by_time");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.events(query), exchange,
+                [](const EventPage& page) { return document_of(page); });
+}
+
+// Events as fast as the client reads them; between two pages nothing waits here.
+class EventPush : public std::enable_shared_from_this<EventPush> {
+public:
+    EventPush(Node& node, EventQuery query, const Exchange& exchange)
+        : node_(node), query_(std::move(query)), exchange_(exchange) {
+        query_.max = stream_page;
+    }
+
+    void ask() {
+        node_.events(query_).then([self = shared_from_this()](Result<EventPage> page) {
+            if (!self->exchange_.is_open()) return;
+            if (page) return self->take(std::move(*page));
+            self->exchange_.end_stream(page.error());
+        });
+    }
+
+private:
+    void take(EventPage page) {
+        query_.after = page.last;
+        std::ranges::move(page.events, std::back_inserter(waiting_));
+        if (!page.more && !std::exchange(caught_up_, true)) {
+            has_mark_ = true;
+            query_.wait = stream_wait;
+        }
+        pump();
+    }
+
+    void pump() {
+        while (!waiting_.empty()) {
+            if (!exchange_.has_room()) {
+                exchange_.when_drained([self = shared_from_this()] { self->pump(); });
+                return;
+            }
+            exchange_.push("event", json_text(envelope_of(waiting_.front())));
+            waiting_.pop_front();
+        }
+        if (std::exchange(has_mark_, false)) {
+            exchange_.push("caught_up", json_text(Value::Map{{"place", query_.after}}));
+        }
+        ask();
+    }
+
+    Node& node_;
+    EventQuery query_;
+    const Exchange exchange_;
+    std::deque<CloudEvent> waiting_;
+    bool caught_up_ = false;
+    bool has_mark_ = false;
+};
+
+void stream_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const EventQuery query = query_in(in);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    push_events(node, query, exchange);
+}
+
+std::vector<Field> query_fields_and(std::vector<Field> more) {
+    more.insert(more.begin(), {{"type", "a type, or the beginning of several: log.*"},
+                               {"from", "start, now or a time such as 10:00"},
+                               {"after", "events behind this `place` or `last`"}});
+    return more;
+}
+
+const std::vector<Route> event_route_table{
+    {"POST",
+     "/v1/events",
+     "publishes an event; a CloudEvent, in JSON or with ce- headers, is taken too",
+     publish_event,
+     {{"type", "such as log.raw", Field::text, Field::required},
+      {"data", "any JSON", Field::value},
+      {"subject", "what it is about"},
+      {"id", "names it: publishing the same type and id again has no second effect"},
+      {"attributes", "further ones of CloudEvents, by name", Field::value},
+      {"agent", "who acts"},
+      {"reason", "why, for people"},
+      {"trace", "W3C trace id or traceparent"},
+      {"copies", "answer once so many nodes have it on disk; at least 2, if there are as many",
+       Field::number},
+      {"timeout_ms", "how long to wait for them", Field::duration},
+      {"seen_by", "consumer groups: answer once a member of each has handled it", Field::texts},
+      {"within_ms", "how long to wait for these; then the error is not_seen", Field::duration}},
+     Answer::late},
+    {"GET", "/v1/events/list",
+     "events in the order in which they came to this node, a page at a time", list_events,
+     query_fields_and(
+         {{"max", "events of a page", Field::number},
+          {"wait_ms", "for the first one, if there is none", Field::duration},
+          {"by_time", "those of one type, in the order of their writers' clocks", Field::flag}}),
+     Answer::late},
+    {"GET", "/v1/events/stream", "events as they come, from a place or a time on", stream_events,
+     query_fields_and({}), Answer::events},
+};
+
+}  // namespace
+
+void push_events(Node& node, const EventQuery& query, const Exchange& exchange) {
+    const auto push = std::make_shared<EventPush>(node, query, exchange);
+    exchange.begin_stream([] {});
+    push->ask();
+}
+
+std::span<const Route> event_routes() {
+    return event_route_table;
+}
+
+}  // namespace starling::cli

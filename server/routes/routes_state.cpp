@@ -1,0 +1,343 @@
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
+#include "server/http/paged_stream.hpp"
+#include "server/routes/fields.hpp"
+#include "server/routes/handlers.hpp"
+#include "server/routes/read_into.hpp"
+#include "server/routes/request_headers.hpp"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <optional>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::string_view state_path = "/v1/state/";
+constexpr std::string_view history_path = "/v1/history/";
+constexpr std::uint64_t entries_page_max = 996;
+constexpr std::uint64_t changes_page_max = 32;
+constexpr std::uint32_t watch_page = 64;                // keys that a watch asks for at a time
+constexpr auto ready_within = std::chrono::minutes{1};  // then a watch looks again
+
+WriteOptions options_in(Fields& in) {
+    WriteOptions options;
+    read_into(in, options,
+              {{.field = "copies", .min = 1, .max = 65'535},
+               {.field = "within", .called = "timeout_ms"},
+               {.field = "waited", .called = "waited_ms"},
+               {.field = "root_signature", .is_elsewhere = true}});
+    return options;
+}
+
+// The type of a value that is set: lww unless told otherwise.
+KeyType type_in(Fields& in) {
+    const std::string type = in.text("type");
+    if (type == "mv") return KeyType::multi_value;
+    if (!type.empty() && type != "lww") in.fault("type must be lww or mv");
+    return KeyType::last_writer;
+}
+
+std::optional<std::string> version_in(Fields& in) {
+    if (!in.has("if_version")) return std::nullopt;
+    return in.text("if_version");
+}
+
+void take_conditions(Fields& in, WriteStep& step) {
+    step.if_version = version_in(in);
+    if (in.has("if")) step.condition = in.text("if");
+}
+
+WriteStep step_for(Fields& in, const std::string& key, const std::string& action) {
+    if (action.empty() || action == "set") {
+        return WriteStep::set(key, in.required_value("value"), type_in(in));
+    }
+    if (action == "del") return WriteStep::del(key);
+    if (action == "add") return WriteStep::add(key, in.amount("amount"));
+    if (action == "insert") return WriteStep::insert(key, in.required_value("value"));
+    if (action == "remove") return WriteStep::remove(key, in.required_value("value"));
+    if (action == "patch") return WriteStep::patch(key, in.required_value("value"));
+    if (action == "begin") {
+        WriteStep step = WriteStep::begin(key, in.required("act"));
+        step.value = in.value("value");
+        return step;
+    }
+    if (action == "end") return WriteStep::end(key, in.required("act"), in.value("value"));
+    if (action == "fail") return WriteStep::fail(key, in.required("act"));
+    in.fault("action must be set, patch, del, add, insert, remove, begin, end or fail");
+    return {};
+}
+
+WriteStep step_in(Fields& in) {
+    const std::string key = in.required("key");
+    WriteStep step = step_for(in, key, in.text("action"));
+    take_conditions(in, step);
+    return step;
+}
+
+// One step; a conflict carries what the key holds as `current`.
+void write_entry(Node& node, const WriteStep& step, const WriteOptions& options,
+                 const Exchange& exchange) {
+    node.write({step}, options).then([&node, key = step.key, exchange](Result<Written> written) {
+        if (written) return exchange.reply(Value(document_of(*written)));
+        const Error error = written.error();
+        const bool shows_current = error.name == "conflict" || error.name == "condition_false";
+        if (!shows_current) return exchange.fail(error);
+        node.get(key).then([exchange, error](const Result<EntryPage>& page) {
+            const bool is_there = page && !page->entries.empty();
+            refuse(exchange, error, is_there ? document_of(page->entries.front()) : Value::Map{});
+        });
+    });
+}
+
+// Empty for counters, sets and concurrent values: their contents can change under one version.
+std::string etag_of(const EntryPage& page) {
+    const Entry& entry = page.entries.front();
+    const bool is_plain = entry.type == KeyType::last_writer || entry.type == KeyType::strict;
+    return is_plain && page.entries.size() == 1 && entry.values.size() <= 1 ? entry.version : "";
+}
+
+void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const auto type = named_in<KeyType>(in, "type");
+    const bool latest = in.flag("latest");
+    if (latest && type && type != KeyType::strict) in.fault("type must be strict with latest");
+    const auto timeout = in.duration("timeout_ms", std::chrono::seconds{4});
+    if (const auto error = in.error()) return exchange.fail(*error);
+    const std::string key = path_rest(request, state_path);
+    auto asked = latest ? node.latest(key, timeout) : node.get(key, type);
+    asked.then([exchange, key, request](Result<EntryPage> page) {
+        if (!page) return exchange.fail(page.error());
+        if (!page->entries.empty()) {
+            return exchange.reply(
+                conditional_response(request, etag_of(*page), json_text(document_of(*page))));
+        }
+        exchange.fail({ErrorCode::not_found, "key_missing",
+                       "there is no value under " + printable(key),
+                       "starling ls shows keys; a write may not have arrived yet", Changed::no});
+    });
+}
+
+void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Value value = in.required_value("value");
+    const KeyType type = type_in(in);
+    const WriteOptions options = options_in(in);
+    WriteStep step = WriteStep::set(path_rest(request, state_path), value, type);
+    step.if_version = version_in(in);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    write_entry(node, step, options, exchange);
+}
+
+void patch_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Value patch = in.required_value("value");
+    const WriteOptions options = options_in(in);
+    WriteStep step = WriteStep::patch(path_rest(request, state_path), patch);
+    take_conditions(in, step);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    write_entry(node, step, options, exchange);
+}
+
+void erase_entry(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = request.body.empty() ? Fields::of_query(request) : Fields::of_body(request);
+    const WriteOptions options = options_in(in);
+    WriteStep step = WriteStep::del(path_rest(request, state_path));
+    step.if_version = version_in(in);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    write_entry(node, step, options, exchange);
+}
+
+void write_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    WriteOptions options = options_in(in);
+    options.root_signature = in.text("root_signature");
+    const Value steps = in.value("steps");
+    const auto* list = steps.as<Value::List>();
+    if (list == nullptr) in.fault("steps must be a list");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    std::vector<WriteStep> all;
+    for (const Value& each : *list) {
+        const auto* map = each.as<Value::Map>();
+        Fields step(map == nullptr ? Value::Map{} : *map);
+        all.push_back(step_in(step));
+        if (const auto error = step.error()) return exchange.fail(*error);
+    }
+    answer_with(node.write(all, options), exchange, shown_document);
+}
+
+void list_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string prefix = in.text("prefix");
+    const std::string after = in.text("after");
+    const auto max =
+        static_cast<std::uint32_t>(in.number("max", entries_page_max, {1, entries_page_max}));
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.list(prefix, after, max), exchange, shown_document);
+}
+
+void list_contests(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string prefix = in.text("prefix");
+    const std::string after = in.text("after");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.contests(prefix, after), exchange, shown_document);
+}
+
+void list_changes(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string after = in.text("after");
+    const auto max =
+        static_cast<std::uint32_t>(in.number("max", changes_page_max, {1, changes_page_max}));
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.history(path_rest(request, history_path), after, max), exchange,
+                shown_document);
+}
+
+PagedStream::Piece entry_piece(const StateChange& change) {
+    return {change.entry.key, change.entry.key + "/" + std::string(name_of(change.entry.type)),
+            json_text(document_of(change))};
+}
+
+std::string entry_mark(Phase phase) {
+    StateChange mark;
+    mark.phase = phase;
+    return json_text(document_of(mark));
+}
+
+PagedStream::Page pieces_of(EntryPage&& page) {
+    PagedStream::Page pieces;
+    pieces.more = page.more;
+    pieces.last = page.last;
+    for (Entry& entry : page.entries) {
+        StateChange current;
+        current.phase = Phase::current;
+        current.entry = std::move(entry);
+        pieces.pieces.push_back(entry_piece(current));
+    }
+    return pieces;
+}
+
+// While a client listens.
+using KeptWatch = std::optional<Watch>;
+
+// The last page is one of a node that is ready: until then more may come.
+PagedStream::Fetch entry_pages(Node& node, const std::string& prefix,
+                               const std::weak_ptr<KeptWatch>& kept) {
+    return [&node, prefix, kept](const std::string& after, const PagedStream::Take& take) {
+        const bool ready = node.ready();
+        node.list(prefix, after, watch_page).then([=, &node](Result<EntryPage> page) {
+            if (!page) return take(tl::unexpected<Error>(page.error()));
+            if (ready || !page->entries.empty()) {
+                page->more = page->more || !ready;
+                return take(pieces_of(std::move(*page)));
+            }
+            node.when_ready(ready_within).then([=, &node](const Result<Status>&) {
+                const auto listens = kept.lock();
+                if (listens && *listens) entry_pages(node, prefix, kept)(after, take);
+            });
+        });
+    };
+}
+
+// The watch lives as long as the client listens; what is comes as fast as the client reads it.
+void watch_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string prefix = in.text("prefix");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    const auto kept = std::make_shared<KeptWatch>();
+    const auto stream = std::make_shared<PagedStream>(
+        exchange, "state", entry_mark(Phase::caught_up), entry_pages(node, prefix, kept));
+    auto watch = node.watch(
+        prefix,
+        [stream](const StateChange& change) {
+            if (change.phase == Phase::lagged) return stream->lag(entry_mark(Phase::lagged));
+            stream->change(entry_piece(change));
+        },
+        WatchFrom::now);
+    if (!watch) return exchange.fail(watch.error());
+    *kept = std::move(*watch);
+    exchange.begin_stream([kept] { kept->reset(); });
+    stream->begin();
+}
+
+// The fields of options_in(), and more.
+std::vector<Field> write_fields_and(std::vector<Field> more) {
+    more.insert(more.end(), {{"agent", "who acts"},
+                             {"reason", "why, for people"},
+                             {"trace", "W3C trace id"},
+                             {"copies", "answer once so many nodes have it on disk", Field::number},
+                             {"timeout_ms", "how long to wait for them", Field::duration},
+                             {"id", "names the write: repeating it has no second effect"},
+                             {"waited_ms",
+                              "how long others were quicker to change the strict key: the write "
+                              "goes before those that waited less",
+                              Field::duration}});
+    return more;
+}
+
+constexpr Field if_version_field{"if_version",
+                                 "only if the key has this version here; empty: no value"};
+
+const std::vector<Route> state_route_table{
+    {"GET",
+     "/v1/state",
+     "keys and values in the order of keys, a page at a time",
+     list_entries,
+     {{"prefix", "what the keys begin with"},
+      {"after", "keys behind this one"},
+      {"max", "entries of a page", Field::number}}},
+    {"POST", "/v1/state", "all steps or none", write_entries,
+     write_fields_and(
+         {{"steps",
+           "each {key, action: set, patch, del, add, insert, remove, begin, end or fail, value, "
+           "type, amount, if_version, if, act}",
+           Field::maps, Field::required},
+          {"root_signature", "of a policy, as starling apply --root-key makes it"}}),
+     Answer::late},
+    {"GET",
+     "/v1/state/{key}",
+     "what a key holds, an entry for each type",
+     get_entry,
+     {{"type", "lww, mv, counter, set or strict"},
+      {"latest", "of a strict key: ask a majority", Field::flag},
+      {"timeout_ms", "how long to wait for it", Field::duration}}},
+    {"PUT", "/v1/state/{key}", "gives a key a value", put_entry,
+     write_fields_and({{"value", "any JSON", Field::value, Field::required},
+                       {"type", "lww or mv"},
+                       if_version_field}),
+     Answer::late},
+    {"PATCH", "/v1/state/{key}", "changes fields of a value: a JSON merge patch", patch_entry,
+     write_fields_and({{"value", "the patch", Field::value, Field::required},
+                       {"if", "only if this holds of the value: .left < 10 and .open"},
+                       if_version_field}),
+     Answer::late},
+    {"DELETE", "/v1/state/{key}", "removes a key", erase_entry,
+     write_fields_and({if_version_field})},
+    {"GET",
+     "/v1/history/{key}",
+     "who changed a key, how, when and why, the newest change first, a page at a time",
+     list_changes,
+     {{"after", "changes behind this `last`"}, {"max", "changes of a page", Field::number}}},
+    {"GET",
+     "/v1/conflicts",
+     "shared keys that were written at once on several nodes, with all their values",
+     list_contests,
+     {{"prefix", "what the keys begin with"}, {"after", "keys behind this one"}}},
+    {"GET",
+     "/v1/watch",
+     "values under a prefix, then every change",
+     watch_entries,
+     {{"prefix", "what the keys begin with"}},
+     Answer::events},
+};
+
+}  // namespace
+
+std::span<const Route> state_routes() {
+    return state_route_table;
+}
+
+}  // namespace starling::cli

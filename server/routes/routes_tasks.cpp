@@ -1,0 +1,211 @@
+#include "server/common/json.hpp"
+#include "server/documents/documents.hpp"
+#include "server/routes/fields.hpp"
+#include "server/routes/handlers.hpp"
+#include "server/routes/read_into.hpp"
+
+#include <memory>
+#include <optional>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::string_view task_path = "/v1/tasks/";
+constexpr std::string_view dead_letter_path = "/v1/dead-letters/";
+constexpr std::uint64_t tasks_page_max = 256;
+
+TaskOffer offer_in(Fields& in) {
+    TaskOffer task;
+    read_into(in, task,
+              {{.field = "skill", .is_required = true},
+               {.field = "priority", .max = 9},
+               {.field = "attempts", .max = 255}});
+    return task;
+}
+
+// With wait the answer is the end; what fails before the acknowledgement comes at once.
+void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const TaskOffer task = offer_in(in);
+    const bool wait = in.flag("wait");
+    const auto wait_for = in.duration("timeout_ms", {});
+    if (!wait && in.has("timeout_ms")) in.fault("timeout_ms has no effect without wait");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    if (!wait) return answer_with(node.offer(task), exchange, shown_document);
+    if (!exchange.be_patient()) return;
+    node.offer_and_wait(task, wait_for)
+        .finished.then([exchange, skill = task.skill, key = task.key](Result<TaskInfo> info) {
+            if (!info) return exchange.fail(info.error());
+            info->skill = skill;
+            info->key = key;
+            exchange.reply(Value(document_of(*info)));
+        });
+}
+
+void list_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    TaskQuery query;
+    read_into(in, query, {{.field = "max", .min = 1, .max = tasks_page_max}});
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.tasks(query), exchange, shown_document);
+}
+
+void get_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    answer_with(node.task(path_rest(request, task_path)), exchange, shown_document);
+}
+
+void cancel_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = request.body.empty() ? Fields::of_query(request) : Fields::of_body(request);
+    const std::string reason = in.text("reason");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.cancel(path_rest(request, task_path), reason), exchange, shown_document);
+}
+
+// /v1/tasks/ID/finish and its like.
+void report_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    const std::string rest = path_rest(request, task_path);
+    const auto slash = rest.rfind('/');
+    const std::string action = rest.substr(slash + 1);
+    Fields in = Fields::of_body(request);
+    const Award award{rest.substr(0, slash), in.required("epoch")};
+    const Value result = action == "finish" ? in.value("result") : Value();
+    const std::string reason = action == "fail" ? in.text("reason") : "";
+    const bool retry = action == "fail" && in.flag("retry", true);
+    std::optional<std::chrono::nanoseconds> later;
+    if (action == "fail" && in.has("retry_after_ms")) later = in.duration("retry_after_ms", {});
+    if (later && !retry) in.fault("retry_after_ms contradicts retry: false");
+    const std::string note = action == "progress" ? in.text("note") : "";
+    if (const auto error = in.error()) return exchange.fail(*error);
+    if (action == "finish")
+        return answer_with(node.finish(award, result), exchange, shown_document);
+    if (later) return answer_with(node.fail(award, reason, *later), exchange, shown_document);
+    if (action == "fail")
+        return answer_with(node.fail(award, reason, retry), exchange, shown_document);
+    answer_with(node.progress(award, note), exchange, shown_document);
+}
+
+// A worker for as long as the client listens.  Events: `task`, an assignment; `stop` {id, epoch,
+// why}, nothing of it counts any more; `error`.
+void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    ServeOptions options;
+    read_into(in, options,
+              {{.field = "skills", .called = "skill"}, {.field = "slots", .min = 1, .max = 256}});
+    if (const auto error = in.error()) return exchange.fail(*error);
+    const auto kept = std::make_shared<std::optional<Watch>>();
+    const auto assigned = [exchange](Task task) {
+        exchange.push("task", json_text(document_of(task)));
+        static_cast<void>(task.release());  // whoever reads the stream reports
+    };
+    const auto refused = [exchange](const Error& error) { exchange.end_stream(error); };
+    const auto stopped = [exchange](const Award& award, TaskStop why) {
+        exchange.push("stop", json_text(document_of(award, why)));
+    };
+    auto watch = node.serve(options, assigned, refused, stopped);
+    if (!watch) return exchange.fail(watch.error());
+    *kept = std::move(*watch);
+    exchange.begin_stream([kept] { kept->reset(); });
+}
+
+void dead_letters(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const std::string after = in.text("after");
+    const auto max =
+        static_cast<std::uint32_t>(in.number("max", tasks_page_max, {1, tasks_page_max}));
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.dead_letters(after, max), exchange, shown_document);
+}
+
+void dead_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    answer_with(node.dead_letter(path_rest(request, dead_letter_path)), exchange, shown_document);
+}
+
+// /v1/dead-letters/ID/requeue
+void requeue_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    const std::string rest = path_rest(request, dead_letter_path);
+    answer_with(node.requeue_dead_letter(rest.substr(0, rest.rfind('/'))), exchange,
+                shown_document);
+}
+
+void drop_letter(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    answer_with(node.drop_dead_letter(path_rest(request, dead_letter_path)), exchange,
+                shown_document);
+}
+
+constexpr Field epoch_field{"epoch", "as it came with the task", Field::text, Field::required};
+
+const std::vector<Route> task_route_table{
+    {"GET",
+     "/v1/tasks",
+     "tasks that the custodians keep, a page at a time",
+     list_tasks,
+     {{"after", "the `last` of the page before"},
+      {"max", "tasks of a page", Field::number},
+      {"state", "waiting, open, awarded, running, done, dead or cancelled"}}},
+    {"POST",
+     "/v1/tasks",
+     "offers a task",
+     offer_task,
+     {{"skill", "who can do it", Field::text, Field::required},
+      {"payload", "any JSON", Field::value},
+      {"key", "the same key is the same task"},
+      {"wait", "answer when it has ended", Field::flag},
+      {"timeout_ms", "or after this time, with the reason why it has not", Field::duration},
+      {"deadline_ms", "give up this long from now", Field::duration},
+      {"run_limit_ms", "of one attempt", Field::duration},
+      {"estimate_ms", "how long it takes, for bidders", Field::duration},
+      {"priority", "0 to 9; 9 goes first", Field::number},
+      {"attempts", "give up after so many", Field::number},
+      {"backoff_min_ms", "rest after the first failure", Field::duration},
+      {"backoff_max_ms", "after any; it grows with each", Field::duration},
+      {"within", "the task whose worker offers this one, and lends its slot while it waits"},
+      {"agent", "who acts"},
+      {"trace", "W3C trace id"}}},
+    {"GET", "/v1/tasks/{task}", "a task with its attempts and result", get_task},
+    {"DELETE", "/v1/tasks/{task}", "cancels it", cancel_task, {{"reason", "why, for people"}}},
+    {"POST",
+     "/v1/tasks/{task}/finish",
+     "ends it with a result",
+     report_task,
+     {epoch_field, {"result", "any JSON", Field::value}}},
+    {"POST",
+     "/v1/tasks/{task}/fail",
+     "gives an attempt up",
+     report_task,
+     {epoch_field,
+      {"reason", "why"},
+      {"retry", "else the task is given up", Field::flag},
+      {"retry_after_ms", "not now, but then; 0: as its offer says. Costs no attempt",
+       Field::duration}}},
+    {"POST",
+     "/v1/tasks/{task}/progress",
+     "says how far it is",
+     report_task,
+     {epoch_field, {"note", "for people"}}},
+    {"GET",
+     "/v1/serve",
+     "makes the client a worker: tasks as they are assigned",
+     serve_tasks,
+     {{"skill", "which tasks it does", Field::texts, Field::required},
+      {"slots", "tasks at a time", Field::number},
+      {"agent", "who acts"},
+      {"session", "that of its /v1/session, if it has one"}},
+     Answer::events},
+    {"GET",
+     "/v1/dead-letters",
+     "tasks that were given up, a page at a time",
+     dead_letters,
+     {{"after", "the `last` of the page before"}, {"max", "tasks of a page", Field::number}}},
+    {"GET", "/v1/dead-letters/{task}", "one of them, with its history", dead_letter},
+    {"DELETE", "/v1/dead-letters/{task}", "drops it: nobody needs it", drop_letter},
+    {"POST", "/v1/dead-letters/{task}/requeue", "tries it again", requeue_letter},
+};
+
+}  // namespace
+
+std::span<const Route> task_routes() {
+    return task_route_table;
+}
+
+}  // namespace starling::cli

@@ -1,0 +1,251 @@
+#include "server/tools/tools.hpp"
+
+#include "server/common/catalogue.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t shown_value_bytes = 400;  // in lists
+
+struct Step {
+    std::string_view error;
+    std::string_view next;
+};
+
+// The next step for a model, where the error's own hint is a command for people.
+constexpr auto next_steps = std::to_array<Step>({
+    {"key_missing", "state_list shows which keys there are"},
+    {"conflict", "look at what is there now and decide again, with its version as if_version"},
+    {"type_mismatch", "state_get shows what is there; take another key, or the tool for its type"},
+    {"counter_not_deletable", "state_add with a negative amount brings it back to 0"},
+    {"not_ready", "the node is starting: call again in a few seconds"},
+    {"overloaded", "call again in a few seconds"},
+    {"disk_low", "tell a person: the disk of this node is full"},
+    {"no_quorum", "too few nodes are reachable: call again in a few seconds, then tell a person"},
+    {"deferred", "do something else; state_get shows when the condition has ended"},
+    {"not_owner", "ask the owner: task_offer, if it serves a skill"},
+    {"key_not_strict", "state_set changes it without an act"},
+    {"task_not_found", "task_list shows the tasks that are kept"},
+    {"key_differs", "offer it under another key, or without one"},
+    {"task_ended", "leave it: nothing more has to be done"},
+    {"finish_unknown", "leave it: the node keeps the result and goes on reporting it"},
+    {"timed_out", "it may still happen: look before you repeat it"},
+});
+
+std::string_view kind_name(Field::Kind kind) {
+    switch (kind) {
+        case Field::text:
+            return "string";
+        case Field::texts:
+        case Field::maps:
+            return "array";
+        case Field::number:
+        case Field::duration:
+            return "integer";
+        case Field::flag:
+            return "boolean";
+        case Field::value:
+            return "any JSON";
+    }
+    return "";
+}
+
+std::string_view type_name(const Tool& tool, const Field& field) {
+    return field.name == tool.object_field ? "object" : kind_name(field.kind);
+}
+
+// Every argument names its types: clients send an argument without one as a string.
+Value::Map schema_of(const Tool& tool, const Field& field) {
+    Value::Map schema{{"description", std::string(field.help)},
+                      {"type", std::string(type_name(tool, field))}};
+    if (field.kind == Field::value && field.name != tool.object_field) {
+        schema["type"] = Value::List{"object", "array", "string", "number", "boolean", "null"};
+        schema["items"] = Value::Map{};  // some providers reject an array type without it
+    }
+    if (field.kind == Field::texts) schema["items"] = Value::Map{{"type", "string"}};
+    if (field.kind == Field::maps) schema["items"] = Value::Map{{"type", "object"}};
+    return schema;
+}
+
+Value::Map tool_document(const Tool& tool) {
+    Value::Map properties;
+    Value::List required;
+    for (const Field& field : tool.fields) {
+        properties.emplace(field.name, schema_of(tool, field));
+        if (field.need == Field::required) required.emplace_back(std::string(field.name));
+    }
+    Value::Map schema{{"type", "object"}, {"properties", std::move(properties)}};
+    if (!required.empty()) schema["required"] = std::move(required);
+    return {{"name", std::string(tool.name)},
+            {"description", std::string(tool.description)},
+            {"input_schema", std::move(schema)},
+            {"read_only", tool.effect == Tool::reads}};
+}
+
+// "state_get takes key (string): the name of the value".
+std::string tool_usage(const Tool& tool) {
+    std::string usage;
+    for (const Field& field : tool.fields) {
+        usage += fmt::format("{}{} ({}{}): {}", usage.empty() ? " takes " : "; ", field.name,
+                             type_name(tool, field),
+                             field.need == Field::required ? ", required" : "", field.help);
+    }
+    return std::string(tool.name) + (usage.empty() ? " takes no arguments" : usage);
+}
+
+bool is_about_arguments(const Error& error) {
+    return error.name == "query_malformed" || error.name == "json_malformed";
+}
+
+std::string next_step(const Tool& tool, const Error& error) {
+    if (is_about_arguments(error)) return tool_usage(tool);
+    if (tool.name == "act_end" && error.name == "conflict") {
+        return "nothing was written; act_begin shows the record as it is now, then decide again";
+    }
+    const auto* step = std::ranges::find(next_steps, error.name, &Step::error);
+    if (step != next_steps.end()) return std::string(step->next);
+    return error.hint;
+}
+
+std::string names_of_tools() {
+    std::string names;
+    for (const Tool& tool : tools()) names += (names.empty() ? "" : ", ") + std::string(tool.name);
+    return names;
+}
+
+// Refuses a change of a name that belongs to Starling (I4).
+std::optional<Error> reserved_target(const Tool& tool, const ToolRequest& request) {
+    if (tool.target_field.empty()) return std::nullopt;
+    const std::string name = text_at(request.arguments, tool.target_field);
+    const bool is_key = tool.target_field == "key";
+    const bool is_act_lease = !is_key && name.starts_with("act/starling/");
+    if (!name.starts_with("starling/") && !is_act_lease) return std::nullopt;
+    const bool is_policy =
+        is_key && (name == "starling/policy" || name.starts_with("starling/contract/"));
+    if (is_policy && request.allow_policy) return std::nullopt;
+    return Error{ErrorCode::conflict, "not_owner",
+                 fmt::format("{} cannot change {}: names under starling/ are reserved", tool.name,
+                             printable(name)),
+                 is_policy ? "ask a person to change it, or to allow it with starling mcp "
+                             "--allow-policy (Python: call_tool(block, allow_policy=True))"
+                           : "use a name outside starling/",
+                 Changed::no};
+}
+
+// Decodes an object that arrived as a string, and rejects anything else that is not an object.
+Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
+    const auto* map = given.as<Value::Map>();
+    if (map == nullptr && !given.is_null()) {
+        return failure(ErrorCode::invalid, "query_malformed",
+                       "the arguments must be a JSON object");
+    }
+    Value::Map arguments = map == nullptr ? Value::Map{} : *map;
+    const auto found = arguments.find(tool.object_field);
+    if (tool.object_field.empty() || found == arguments.end()) return arguments;
+    Value& value = found->second;
+    if (auto decoded = json_in_string(value)) value = std::move(*decoded);
+    if (value.is_null() || value.as<Value::Map>() != nullptr) return arguments;
+    return failure(ErrorCode::invalid, "query_malformed",
+                   fmt::format("{} must be a JSON object, not {}", tool.object_field,
+                               shortened(json_text(value), shown_value_bytes)));
+}
+
+// Where any JSON is allowed a string stays a string, but the model may not have meant that.
+std::string note_on_strings(const Tool& tool, const Value::Map& arguments) {
+    for (const Field& field : tool.fields) {
+        const auto found = arguments.find(field.name);
+        if (field.kind != Field::value || found == arguments.end()) continue;
+        if (!json_in_string(found->second)) continue;
+        return fmt::format("the {} is a text with JSON in it; readers see a string", field.name);
+    }
+    return {};
+}
+
+Value::Map text_document(Value::Map document, bool is_error) {
+    return {{"text", json_text(std::move(document))}, {"is_error", is_error}};
+}
+
+}  // namespace
+
+void ToolAnswer::give(Value::Map document) const {
+    if (!note_.empty()) document["note"] = note_;
+    exchange_.reply(Value(text_document(std::move(document), false)));
+}
+
+void ToolAnswer::refuse(const Error& error, Value::Map now) const {
+    exchange_.reply(Value(refusal_document(error, next_step(*tool_, error), std::move(now))));
+}
+
+std::span<const Tool> tools() {
+    static const std::vector<Tool> all = [] {
+        std::vector<Tool> joined;
+        for (const auto table : {state_tools(), act_tools(), task_tools(), mesh_tools()}) {
+            joined.insert(joined.end(), table.begin(), table.end());
+        }
+        return joined;
+    }();
+    return all;
+}
+
+Value::Map tools_document() {
+    Value::List items;
+    for (const Tool& tool : tools()) items.emplace_back(tool_document(tool));
+    return {{"items", std::move(items)}};
+}
+
+void call_tool(const Served& served, const ToolRequest& request, const Exchange& exchange) {
+    const auto tool = std::ranges::find(tools(), request.tool, &Tool::name);
+    if (tool == tools().end()) {
+        return exchange.reply(
+            Value(refusal_document({ErrorCode::not_found, "tool_unknown",
+                                    "there is no tool " + printable(request.tool), "", Changed::no},
+                                   "the tools are " + names_of_tools())));
+    }
+    if (const auto error = reserved_target(*tool, request)) {
+        return exchange.reply(Value(refusal_document(*error, error->hint)));
+    }
+    ToolAnswer answer(*tool, exchange);
+    auto arguments = arguments_for(*tool, request.arguments);
+    if (!arguments) return answer.refuse(arguments.error());
+    answer.set_note(note_on_strings(*tool, *arguments));
+    ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
+                  request.agent, request.trace, request.session, answer};
+    tool->handler(call);
+}
+
+Value::Map refusal_document(const Error& error, const std::string& next, Value::Map now) {
+    Value::Map document{{"error", error.name}, {"message", error.message}};
+    if (!now.empty()) document["now"] = std::move(now);
+    const std::string step = next.empty() ? std::string(entry_of(error).next) : next;
+    if (!step.empty()) document["next"] = step;
+    if (error.changed != Changed::no) document["changed"] = std::string(name_of(error.changed));
+    return text_document(std::move(document), true);
+}
+
+std::optional<Value> json_in_string(const Value& value) {
+    const auto* text = value.as<std::string>();
+    if (text == nullptr) return std::nullopt;
+    const std::size_t first = text->find_first_not_of(" \t\r\n");
+    if (first == std::string::npos || ((*text)[first] != '{' && (*text)[first] != '[')) {
+        return std::nullopt;
+    }
+    auto decoded = json_value(*text);
+    return decoded ? std::optional(std::move(*decoded)) : std::nullopt;
+}
+
+void put_cut(Value::Map& item, const Value& value) {
+    const std::string text = json_text(value);
+    item["value"] =
+        text.size() <= shown_value_bytes ? value : Value(shortened(text, shown_value_bytes));
+    if (text.size() > shown_value_bytes) item["bytes"] = static_cast<std::int64_t>(text.size());
+}
+
+}  // namespace starling::cli

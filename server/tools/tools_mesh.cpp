@@ -1,0 +1,173 @@
+// Tools of a model: who is there, and names that one agent holds at a time.
+#include "server/common/words.hpp"
+#include "server/tools/tools.hpp"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+using std::chrono::seconds;
+
+constexpr std::uint32_t members_shown = 100;
+constexpr std::uint64_t term_seconds = 120;  // a model thinks for long between two calls
+constexpr std::uint64_t term_seconds_max = 3600;
+
+Value::Map shown_mesh(const Status& status, const MemberPage& page) {
+    Value::List members;
+    for (const Member& member : page.members) {
+        Value::Map shown{{"id", member.id.substr(0, 8)},
+                         {"state", std::string(name_of(member.state))}};
+        if (!member.name.empty()) shown["name"] = member.name;
+        if (member.self) shown["self"] = true;
+        members.emplace_back(std::move(shown));
+    }
+    Value::Map shown{{"mesh", status.mesh_name},
+                     {"ready", status.ready},
+                     {"alive", std::int64_t{status.alive}},
+                     {"dead", std::int64_t{status.dead}},
+                     {"members", std::move(members)}};
+    if (page.more) shown["members_left_out"] = true;
+    return shown;
+}
+
+void tell_mesh(ToolCall& call) {
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.node.status().then([&node = call.node,
+                             answer = call.answer](const Result<Status>& status) {
+        if (!status) return answer.refuse(status.error());
+        answer.give(node.members({}, members_shown), [status = *status](const MemberPage& page) {
+            return shown_mesh(status, page);
+        });
+    });
+}
+
+void list_attached(ToolCall& call) {
+    const std::string after = call.arguments.text("after");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.agents(after), [](const AgentPage& page) {
+        Value::List items;
+        for (const AttachedAgent& each : page.agents) {
+            Value::List skills(each.skills.begin(), each.skills.end());
+            items.emplace_back(Value::Map{{"agent", each.agent},
+                                          {"node", each.node.substr(0, 8)},
+                                          {"skills", std::move(skills)}});
+        }
+        Value::Map shown{{"items", std::move(items)}};
+        if (page.more) shown["more_after"] = page.last;
+        if (page.partial) shown["partial"] = true;
+        return shown;
+    });
+}
+
+std::string holder_of(const Lease& lease) {
+    return lease.holder.empty() ? "node " + lease.node.substr(0, 8) : lease.holder;
+}
+
+// The end of a call about a lease: the answer says how long it stands, the refusal who has it.  The
+// fence of another holder stays untold: it would let this one end its lease.
+void answer_lease_call(const ToolAnswer& answer, const std::string& name, Pending<Lease> pending) {
+    pending.then([answer, name](const Result<Lease>& lease) {
+        if (!lease) return answer.refuse(lease.error());
+        if (lease->outcome == RegisterOutcome::unknown) {
+            return answer.refuse({ErrorCode::unknown, "unknown",
+                                  "too few nodes answered: it may have happened, or may yet",
+                                  "wait until the term is over, then ask again", Changed::unknown});
+        }
+        const Value::Map now{{"held", lease->held},
+                             {"holder", lease->held ? Value(holder_of(*lease)) : Value()}};
+        if (lease->outcome == RegisterOutcome::not_applied) {
+            return answer.refuse(
+                {ErrorCode::conflict, "not_applied",
+                 fmt::format("{} is not yours: {}", printable(name),
+                             lease->held ? printable(holder_of(*lease)) + " holds it"
+                                         : "nobody holds it now"),
+                 lease->held ? "do something else, or lease_acquire with wait_seconds"
+                             : "lease_acquire takes it",
+                 Changed::no},
+                now);
+        }
+        Value::Map shown{{"name", name}, {"held", lease->held}};
+        if (lease->mine) shown["fence"] = static_cast<std::int64_t>(lease->fence);
+        if (lease->mine) shown["yours_for"] = duration_text(lease->remaining);
+        answer.give(std::move(shown));
+    });
+}
+
+void acquire(ToolCall& call) {
+    Fields& in = call.arguments;
+    const std::string name = in.required("name");
+    LeaseOptions options;
+    options.holder = call.agent;
+    options.term = seconds(in.number("seconds", term_seconds, {1, term_seconds_max}));
+    options.wait = seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    answer_lease_call(call.answer, name, call.node.lease_await(name, options));
+}
+
+void renew(ToolCall& call) {
+    Fields& in = call.arguments;
+    const std::string name = in.required("name");
+    const std::uint64_t fence = in.number("fence", 0);
+    if (!in.has("fence")) in.fault("the field fence is missing");
+    const seconds term(in.number("seconds", 0, {0, term_seconds_max}));
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    answer_lease_call(call.answer, name, call.node.lease_renew(name, fence, term));
+}
+
+void release(ToolCall& call) {
+    Fields& in = call.arguments;
+    const std::string name = in.required("name");
+    const std::uint64_t fence = in.number("fence", 0);
+    if (!in.has("fence")) in.fault("the field fence is missing");
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    answer_lease_call(call.answer, name, call.node.lease_release(name, fence));
+}
+
+constexpr Field lease_field{"name", "what is held, such as deploy", Field::text, Field::required};
+constexpr Field held_fence_field{"fence", "the number that lease_acquire gave", Field::number,
+                                 Field::required};
+
+const std::vector<Tool> mesh_tool_table{
+    {"mesh_status", "Shows the nodes of the mesh and which of them are alive.", Tool::reads,
+     tell_mesh},
+    {"agent_list",
+     "Lists the agents that are there now, with the skills for which task_offer finds them.",
+     Tool::reads,
+     list_attached,
+     {{"after", "goes on: more_after of the answer before"}}},
+    {"lease_acquire",
+     "Takes a name that one agent holds at a time, before you do what nobody else may do "
+     "meanwhile. Refused while another agent holds it.",
+     Tool::changes,
+     acquire,
+     {lease_field,
+      {"seconds", "how long it is yours, 1 to 3600; 120 unless told", Field::number},
+      {"wait_seconds", "for it to come free, 0 to 50; 0 unless told", Field::number}},
+     "name"},
+    {"lease_renew",
+     "Keeps a name that you hold for longer. Call it before the time is over.",
+     Tool::changes,
+     renew,
+     {lease_field,
+      held_fence_field,
+      {"seconds", "from now on, 1 to 3600; as before unless told", Field::number}},
+     "name"},
+    {"lease_release",
+     "Gives a name that you hold back, so that others can take it.",
+     Tool::changes,
+     release,
+     {lease_field, held_fence_field},
+     "name"},
+};
+
+}  // namespace
+
+std::span<const Tool> mesh_tools() {
+    return mesh_tool_table;
+}
+
+}  // namespace starling::cli

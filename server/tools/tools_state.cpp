@@ -1,0 +1,295 @@
+// Tools of a model: shared state.
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/tools/tools.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::uint64_t entries_listed_max = 200;
+constexpr std::uint64_t entries_listed = 50;
+constexpr std::uint64_t told_changes_max = 32;
+constexpr std::uint64_t told_changes_unless_told = 10;
+
+WriteOptions signed_by(ToolCall& call) {
+    return {.agent = call.agent, .reason = call.arguments.text("reason"), .trace = call.trace};
+}
+
+// Author, reason and age of an entry, or of a past change.
+template <class Written>
+void put_origin(Value::Map& shown, const Written& written) {
+    const bool named = !written.agent.empty();
+    shown["agent"] = named ? written.agent : "node " + written.node.substr(0, 8);
+    if (!written.reason.empty()) shown["reason"] = written.reason;
+    shown["age"] = duration_text(written.age);
+}
+
+void put_type(Value::Map& shown, KeyType type) {
+    if (type != KeyType::last_writer) shown["type"] = std::string(name_of(type));
+}
+
+Value::Map whole_entry(const Entry& entry) {
+    Value::Map shown{{"key", entry.key}, {"value", entry.value()}, {"version", entry.version}};
+    put_type(shown, entry.type);
+    put_origin(shown, entry);
+    if (entry.type != KeyType::set && entry.values.size() > 1) {
+        shown["siblings"] = Value::List(entry.values);
+    }
+    if (entry.conflicted) shown["conflicted"] = true;
+    return shown;
+}
+
+Value::Map listed_entry(const Entry& entry) {
+    Value::Map shown{{"key", entry.key}};
+    put_cut(shown, entry.value());
+    put_type(shown, entry.type);
+    put_origin(shown, entry);
+    return shown;
+}
+
+Value::Map past_change(const PastChange& change) {
+    Value::Map shown{{"action", std::string(name_of(change.action))}};
+    if (change.action == WriteAction::add) shown["amount"] = change.amount;
+    const bool valued = change.action != WriteAction::add && change.action != WriteAction::erase;
+    if (valued && !change.value_gone) put_cut(shown, change.value);
+    if (change.value_gone) shown["value_gone"] = true;
+    put_origin(shown, change);
+    return shown;
+}
+
+Error not_ready() {
+    return {ErrorCode::overloaded, "not_ready", "this node does not have the state of its mesh yet",
+            "", Changed::no};
+}
+
+void get_value(ToolCall& call) {
+    const std::string key = call.arguments.required("key");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.node.get(key).then([&node = call.node, answer = call.answer,
+                             key](const Result<EntryPage>& page) {
+        if (!page) return answer.refuse(page.error());
+        if (page->entries.size() == 1) return answer.give(whole_entry(page->entries.front()));
+        if (page->entries.empty() && !node.ready()) return answer.refuse(not_ready());
+        if (page->entries.empty()) {
+            return answer.refuse({ErrorCode::not_found, "key_missing",
+                                  "there is no value under " + printable(key), "", Changed::no});
+        }
+        Value::List items;  // one for each type
+        for (const Entry& entry : page->entries) items.emplace_back(whole_entry(entry));
+        answer.give({{"key", key}, {"items", std::move(items)}});
+    });
+}
+
+// Somebody else was faster: the model decides again, with what is there now.
+void refuse_conflict(Node& node, const ToolAnswer& answer, const std::string& key,
+                     const Error& conflict) {
+    node.get(key).then([answer, conflict](const Result<EntryPage>& page) {
+        const bool is_there = page && !page->entries.empty();
+        answer.refuse(conflict, is_there ? whole_entry(page->entries.front()) : Value::Map{});
+    });
+}
+
+void store_value(Node& node, const ToolAnswer& answer, const WriteStep& step,
+                 const WriteOptions& options) {
+    node.write({step}, options)
+        .then([&node, answer, key = step.key](const Result<Written>& written) {
+            if (!written && written.error().name == "conflict") {
+                return refuse_conflict(node, answer, key, written.error());
+            }
+            if (!written) return answer.refuse(written.error());
+            answer.give({{"key", key}, {"version", written->version}});
+        });
+}
+
+// Whether the value is a string that begins as a JSON object with fields does, valid or not.
+bool begins_as_object(const Value& value) {
+    constexpr std::string_view blanks = " \t\r\n";
+    const auto* text = value.as<std::string>();
+    const std::size_t brace = text == nullptr ? std::string::npos : text->find_first_not_of(blanks);
+    if (brace == std::string::npos || (*text)[brace] != '{') return false;
+    const std::size_t quote = text->find_first_not_of(blanks, brace + 1);
+    return quote != std::string::npos && (*text)[quote] == '"';
+}
+
+bool holds_structure(const Entry& entry) {
+    const Value value = entry.value();
+    return entry.type != KeyType::set &&
+           (value.as<Value::Map>() != nullptr || value.as<Value::List>() != nullptr);
+}
+
+// A string of JSON never replaces an object or an array: there the client meant what it encodes.
+void store_json_string(Node& node, ToolAnswer answer, WriteStep step, const WriteOptions& options,
+                       const Result<EntryPage>& current) {
+    if (!current) return answer.refuse(current.error());
+    if (current->entries.empty() && !node.ready()) return answer.refuse(not_ready());
+    if (std::ranges::any_of(current->entries, holds_structure)) {
+        auto decoded = json_in_string(step.value);
+        if (!decoded) {
+            return answer.refuse({ErrorCode::invalid, "json_malformed",
+                                  "value is a string of invalid JSON, and would replace the "
+                                  "object or array under " +
+                                      printable(step.key),
+                                  "", Changed::no});
+        }
+        step.value = std::move(*decoded);
+        answer.set_note("value was a string of JSON; it is stored decoded, like the old value");
+    }
+    store_value(node, answer, step, options);
+}
+
+void set_value(ToolCall& call) {
+    Fields& in = call.arguments;
+    WriteStep step = WriteStep::set(in.required("key"), in.required_value("value"));
+    if (in.has("if_version")) step.if_version = in.text("if_version");
+    const WriteOptions options = signed_by(call);
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    if (!begins_as_object(step.value) && !json_in_string(step.value)) {
+        return store_value(call.node, call.answer, step, options);
+    }
+    call.node.get(step.key).then(
+        [&node = call.node, answer = call.answer, step, options](const Result<EntryPage>& current) {
+            store_json_string(node, answer, step, options, current);
+        });
+}
+
+void delete_value(ToolCall& call) {
+    const std::string key = call.arguments.required("key");
+    const bool has_element = call.arguments.has("element");
+    const Value element = call.arguments.value("element");
+    const WriteOptions options = signed_by(call);
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(
+        has_element ? call.node.remove(key, element, options) : call.node.del(key, options),
+        [key](const Written& written) {
+            return Value::Map{{"key", key}, {"version", written.version}};
+        });
+}
+
+void add_value(ToolCall& call) {
+    Fields& in = call.arguments;
+    const std::string key = in.required("key");
+    const bool counts = in.has("amount");
+    if (counts == in.has("element")) in.fault("give either amount or element");
+    const std::int64_t amount = counts ? in.amount("amount") : 0;
+    const Value element = in.value("element");
+    const WriteOptions options = signed_by(call);
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    const KeyType type = counts ? KeyType::counter : KeyType::set;
+    auto written =
+        counts ? call.node.add(key, amount, options) : call.node.insert(key, element, options);
+    // Read directly after the write, so that the result does not include later calls.
+    const auto read = std::make_shared<Pending<EntryPage>>(call.node.get(key, type));
+    written.then([answer = call.answer, key, read](const Result<Written>& done) {
+        if (!done) return answer.refuse(done.error());
+        read->then([answer, key, version = done->version](const Result<EntryPage>& page) {
+            if (page && !page->entries.empty())
+                return answer.give(whole_entry(page->entries.front()));
+            answer.give({{"key", key}, {"version", version}});
+        });
+    });
+}
+
+void list_values(ToolCall& call) {
+    const std::string prefix = call.arguments.text("prefix");
+    const std::string after = call.arguments.text("after");
+    const std::uint64_t max = call.arguments.number("max", entries_listed, {1, entries_listed_max});
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.list(prefix, after, static_cast<std::uint32_t>(max)),
+                     [](const EntryPage& page) {
+                         Value::List items;
+                         for (const Entry& entry : page.entries) {
+                             items.emplace_back(listed_entry(entry));
+                         }
+                         Value::Map shown{{"items", std::move(items)}};
+                         if (page.more) shown["more_after"] = page.last;
+                         return shown;
+                     });
+}
+
+void tell_history(ToolCall& call) {
+    const std::string key = call.arguments.required("key");
+    const std::string after = call.arguments.text("after");
+    const std::uint64_t max =
+        call.arguments.number("max", told_changes_unless_told, {1, told_changes_max});
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.history(key, after, static_cast<std::uint32_t>(max)),
+                     [key](const HistoryPage& page) {
+                         Value::List items;
+                         for (const PastChange& change : page.changes) {
+                             items.emplace_back(past_change(change));
+                         }
+                         Value::Map shown{{"key", key}, {"items", std::move(items)}};
+                         if (page.more) shown["more_after"] = page.last;
+                         return shown;
+                     });
+}
+
+constexpr Field reason_field{"reason", "why you do this, for people and other agents"};
+constexpr Field more_field{"after", "goes on: more_after of the answer before"};
+
+const std::vector<Tool> state_tool_table{
+    {"state_get",
+     "Reads one shared value, with who wrote it, why and how long ago. All agents share these "
+     "values.",
+     Tool::reads,
+     get_value,
+     {{"key", "its name, a path such as price/sku-1", Field::text, Field::required}}},
+    {"state_list",
+     "Lists shared values by the beginning of their keys. Long values are cut: state_get reads "
+     "them whole.",
+     Tool::reads,
+     list_values,
+     {{"prefix", "what the keys begin with, such as price/; all keys without it"},
+      {"max", "how many, 1 to 200; 50 unless told", Field::number},
+      more_field}},
+    {"state_set",
+     "Gives a key a value that every agent sees. The last write wins: to change what you read, "
+     "pass its version, so that no change of others is lost.",
+     Tool::changes,
+     set_value,
+     {{"key", "a path of 1 to 256 bytes such as price/sku-1", Field::text, Field::required},
+      {"value", "any JSON up to 64 KiB: an object itself, not a text of it", Field::value,
+       Field::required},
+      {"if_version", "write only if it still has this version, as state_get gave it"},
+      reason_field},
+     "key"},
+    {"state_add",
+     "Adds to a shared counter, or puts an element into a shared set, and answers with what it "
+     "holds then. Nothing is lost when several agents add at once.",
+     Tool::changes,
+     add_value,
+     {{"key", "the name of the counter or set", Field::text, Field::required},
+      {"amount", "for a counter: a whole number, negative to subtract", Field::number},
+      {"element", "for a set: any JSON", Field::value},
+      reason_field},
+     "key"},
+    {"state_delete",
+     "Removes a shared value, or one element of a shared set.",
+     Tool::changes,
+     delete_value,
+     {{"key", "its name", Field::text, Field::required},
+      {"element", "of a set: what to take out; without it the whole value goes", Field::value},
+      reason_field},
+     "key"},
+    {"state_history",
+     "Tells who changed a shared value, how, when and why, the newest change first.",
+     Tool::reads,
+     tell_history,
+     {{"key", "its name", Field::text, Field::required},
+      {"max", "how many changes, 1 to 32; 10 unless told", Field::number},
+      more_field}},
+};
+
+}  // namespace
+
+std::span<const Tool> state_tools() {
+    return state_tool_table;
+}
+
+}  // namespace starling::cli

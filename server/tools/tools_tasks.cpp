@@ -1,0 +1,299 @@
+// Tools of a model: work that others do for it, and work that it does for others.
+#include "server/common/words.hpp"
+#include "server/routes/read_into.hpp"
+#include "server/tools/tools.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+using namespace std::chrono_literals;
+using Clock = std::chrono::steady_clock;
+
+constexpr std::uint64_t offer_wait_seconds = 10;  // unless told
+constexpr std::uint64_t take_wait_seconds = 20;
+constexpr std::uint64_t hold_seconds = 600;
+constexpr std::uint64_t hold_seconds_max = 86'400;
+constexpr std::uint64_t deadline_seconds_max = 30ULL * 86'400;
+constexpr std::uint64_t listed_tasks_max = 100;
+constexpr std::uint64_t listed_tasks = 20;
+constexpr std::chrono::milliseconds look_every = 250ms;  // whether the agent still waits
+
+Value::Map shown_task(const TaskInfo& task) {
+    Value::Map shown{{"task", task.id}, {"state", std::string(name_of(task.state))}};
+    if (!task.skill.empty()) shown["skill"] = task.skill;
+    if (!task.key.empty()) shown["key"] = task.key;
+    if (!task.why.empty()) shown["why"] = task.why;
+    if (!task.agent.empty()) shown["offered_by"] = task.agent;
+    if (!task.winner.empty()) shown["worker"] = "node " + task.winner.substr(0, 8);
+    if (task.result) shown["result"] = *task.result;
+    return shown;
+}
+
+Value::Map shown_attempts(const TaskInfo& task) {
+    Value::Map shown = shown_task(task);
+    Value::List attempts;
+    for (const TaskAttempt& attempt : task.attempts) {
+        Value::Map each{{"outcome", attempt.outcome}};
+        if (!attempt.reason.empty()) each["reason"] = attempt.reason;
+        attempts.emplace_back(std::move(each));
+    }
+    if (!attempts.empty()) shown["attempts"] = std::move(attempts);
+    return shown;
+}
+
+Value::Map still_under_way(const TaskInfo& task) {
+    Value::Map shown = shown_task(task);
+    shown["next"] = "it goes on by itself: task_show tells how it ends";
+    return shown;
+}
+
+// The end of an offered task, or how far it is when the wait is over.
+void answer_end(Node& node, const ToolAnswer& answer, const std::string& id,
+                const Result<TaskInfo>& end) {
+    if (end) return answer.give(shown_task(*end));
+    if (end.error().name != "timed_out" || id.empty()) return answer.refuse(end.error());
+    answer.give(node.task(id), still_under_way);
+}
+
+void offer_work(ToolCall& call) {
+    Fields& in = call.arguments;
+    TaskOffer task;
+    task.skill = in.required("skill");
+    task.payload = in.value("data");
+    task.key = in.text("key");
+    task.deadline = std::chrono::seconds(in.number("within_seconds", 0, {0, deadline_seconds_max}));
+    task.agent = call.agent;
+    task.trace = call.trace;
+    const std::chrono::seconds wait(
+        in.number("wait_seconds", offer_wait_seconds, {0, tool_wait_seconds_max}));
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    if (wait == 0s) return call.answer.give(call.node.offer(task), still_under_way);
+    const auto id = std::make_shared<std::string>();
+    AwaitedTask awaited = call.node.offer_and_wait(task, wait);
+    awaited.acknowledged.then([id](const Result<TaskInfo>& info) {
+        if (info) *id = info->id;
+    });
+    awaited.finished.then(
+        [&node = call.node, answer = call.answer, id, task](Result<TaskInfo> info) {
+            if (info) info->skill = task.skill;
+            if (info) info->key = task.key;
+            answer_end(node, answer, *id, info);
+        });
+}
+
+void show_work(ToolCall& call) {
+    const std::string id = call.arguments.required("task");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.task(id), shown_attempts);
+}
+
+void list_work(ToolCall& call) {
+    TaskQuery query;
+    query.state = named_in<TaskState>(call.arguments, "state");
+    query.after = call.arguments.text("after");
+    query.max = static_cast<std::uint32_t>(
+        call.arguments.number("max", listed_tasks, {1, listed_tasks_max}));
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.tasks(query), [](const TaskPage& page) {
+        Value::List items;
+        for (const TaskInfo& task : page.tasks) items.emplace_back(shown_task(task));
+        Value::Map shown{{"items", std::move(items)}};
+        if (page.more) shown["more_after"] = page.last;
+        if (page.partial) shown["partial"] = true;
+        return shown;
+    });
+}
+
+void cancel_work(ToolCall& call) {
+    const std::string id = call.arguments.required("task");
+    const std::string reason = call.arguments.text("reason");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.cancel(id, reason), shown_task);
+}
+
+// ---- work that the model does
+
+// An agent that waits for a task, and the worker that stands in for it.
+struct Taker {
+    std::weak_ptr<TakenTasks> taken;
+    std::uint64_t worker = 0;
+    ToolAnswer answer;
+    std::string skill;
+    std::chrono::seconds hold{};
+};
+
+std::string handle_of(const Award& award) {
+    return award.task + ":" + award.epoch;
+}
+
+Award award_of(const std::string& handle) {
+    const std::size_t colon = std::min(handle.find(':'), handle.size());
+    return {handle.substr(0, colon), handle.substr(std::min(colon + 1, handle.size()))};
+}
+
+Value::Map shown_assignment(const Task& task, std::chrono::seconds hold) {
+    Value::Map shown{{"handle", handle_of(task.award())},
+                     {"skill", task.skill()},
+                     {"data", task.payload()},
+                     {"yours_for", duration_text(hold)},
+                     {"next", "do it, then task_finish or task_fail with this handle"}};
+    if (!task.key().empty()) shown["key"] = task.key();
+    if (!task.agent().empty()) shown["offered_by"] = task.agent();
+    if (task.attempt() > 1) shown["attempt"] = std::int64_t{task.attempt()};
+    return shown;
+}
+
+void hand_over(const Taker& taker, Task&& task) {
+    const auto taken = taker.taken.lock();
+    const Exchange& exchange = taker.answer.exchange();
+    if (!taken || !exchange.is_open() || !taken->assign(taker.worker, task.award())) {
+        static_cast<void>(task.fail("its agent is gone", Node::Time{}));  // costs no attempt
+        return;
+    }
+    taker.answer.give(shown_assignment(task, taker.hold));
+    static_cast<void>(task.release());  // task_finish and task_fail report
+    exchange.later(taker.hold, [taken, worker = taker.worker] { taken->end(worker); });
+}
+
+// Ends the worker when nobody waits for its task any more.
+void end_when_left(const std::shared_ptr<TakenTasks>& taken, const Taker& taker,
+                   Clock::time_point until) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now());
+    taker.answer.exchange().later(std::clamp(left, 0ms, look_every), [taken, taker, until] {
+        if (taken->has_task(taker.worker)) return;
+        const bool waits = taker.answer.exchange().is_open();
+        if (waits && Clock::now() < until) return end_when_left(taken, taker, until);
+        taken->end(taker.worker);
+        taker.answer.give({{"task", Value()},
+                           {"why", "nobody offered work of the skill " + printable(taker.skill)},
+                           {"next", "task_take again to wait longer"}});
+    });
+}
+
+void take_work(ToolCall& call) {
+    Fields& in = call.arguments;
+    const std::string skill = in.required("skill");
+    const std::chrono::seconds wait(
+        in.number("wait_seconds", take_wait_seconds, {1, tool_wait_seconds_max}));
+    const std::chrono::seconds hold(in.number("hold_seconds", hold_seconds, {1, hold_seconds_max}));
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    if (call.taken->is_full()) {
+        return call.answer.refuse({ErrorCode::overloaded, "overloaded",
+                                   "256 agents of this node wait for tasks or hold them", "",
+                                   Changed::no});
+    }
+    const Taker taker{call.taken, call.taken->add(), call.answer, skill, hold};
+    auto watch = call.node.serve(
+        {.skills = {skill}, .slots = 1, .agent = call.agent, .session = call.session},
+        [taker](Task task) { hand_over(taker, std::move(task)); },
+        [taker](const Error& error) {
+            taker.answer.refuse(error);
+            if (const auto taken = taker.taken.lock()) taken->end(taker.worker);
+        },
+        [taker](const Award&, TaskStop) {
+            if (const auto taken = taker.taken.lock()) taken->end(taker.worker);
+        });
+    if (!watch) {
+        call.taken->end(taker.worker);
+        return call.answer.refuse(watch.error());
+    }
+    call.taken->keep(taker.worker, std::move(*watch));
+    end_when_left(call.taken, taker, Clock::now() + wait);
+}
+
+void answer_report(const ToolCall& call, const Award& award, Pending<TaskReport> report) {
+    report.then(
+        [taken = call.taken, answer = call.answer, award](const Result<TaskReport>& accepted) {
+            if (!accepted && accepted.error().name == "value_too_long") {
+                return answer.refuse(accepted.error());
+            }
+            taken->end(award);
+            if (!accepted) return answer.refuse(accepted.error());
+            if (accepted->counts) return answer.give({{"accepted", true}});
+            answer.give({{"accepted", false},
+                         {"why", "it was cancelled, or another worker took it over; leave it"}});
+        });
+}
+
+void finish_work(ToolCall& call) {
+    const Award award = award_of(call.arguments.required("handle"));
+    const Value result = call.arguments.value("result");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    answer_report(call, award, call.node.finish(award, result));
+}
+
+void fail_work(ToolCall& call) {
+    const Award award = award_of(call.arguments.required("handle"));
+    const std::string reason = call.arguments.required("reason");
+    const bool retry = call.arguments.flag("retry", true);
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    answer_report(call, award, call.node.fail(award, reason, retry));
+}
+
+constexpr Field task_field{"task", "its id, as task_offer gave it", Field::text, Field::required};
+constexpr Field handle_field{"handle", "as task_take gave it", Field::text, Field::required};
+
+const std::vector<Tool> task_tool_table{
+    {"task_offer",
+     "Gives work to whichever agent or program of the mesh has the skill, and waits a little for "
+     "its result. The task outlives crashes and is done once.",
+     Tool::changes,
+     offer_work,
+     {{"skill", "what a worker must be able to do, such as resize", Field::text, Field::required},
+      {"data", "any JSON: what the worker gets", Field::value},
+      {"key", "the same key is the same task: offering it again does nothing twice"},
+      {"wait_seconds", "how long to wait for the result, 0 to 50; 10 unless told", Field::number},
+      {"within_seconds", "give the task up after so long; never unless told", Field::number}}},
+    {"task_show",
+     "Tells how a task is doing: its state, result, and what went wrong in each attempt.",
+     Tool::reads,
+     show_work,
+     {task_field}},
+    {"task_list",
+     "Lists the tasks of the mesh with their states.",
+     Tool::reads,
+     list_work,
+     {{"state", "only waiting, open, awarded, running, done, dead (given up) or cancelled"},
+      {"max", "how many, 1 to 100; 20 unless told", Field::number},
+      {"after", "goes on: more_after of the answer before"}}},
+    {"task_cancel",
+     "Cancels a task that nobody needs any more.",
+     Tool::changes,
+     cancel_work,
+     {task_field, {"reason", "why, for people and for its worker"}}},
+    {"task_take",
+     "Makes you a worker: waits for one task of a skill and gives you its data. Do it, then call "
+     "task_finish or task_fail. If you do neither in time, somebody else gets it.",
+     Tool::changes,
+     take_work,
+     {{"skill", "what you can do; offers name it", Field::text, Field::required},
+      {"wait_seconds", "how long to wait for a task, 1 to 50; 20 unless told", Field::number},
+      {"hold_seconds", "how long you may need, up to a day; 600 unless told", Field::number}}},
+    {"task_finish",
+     "Ends a task that you took, with its result.",
+     Tool::changes,
+     finish_work,
+     {handle_field, {"result", "any JSON: what the one who offered it gets", Field::value}}},
+    {"task_fail",
+     "Gives up a task that you took.",
+     Tool::changes,
+     fail_work,
+     {handle_field,
+      {"reason", "what went wrong", Field::text, Field::required},
+      {"retry", "true unless told: others may try; false: it cannot be done", Field::flag}}},
+};
+
+}  // namespace
+
+std::span<const Tool> task_tools() {
+    return task_tool_table;
+}
+
+}  // namespace starling::cli

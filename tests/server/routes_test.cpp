@@ -1,0 +1,158 @@
+#include "server/routes/routes.hpp"
+
+#include "server/common/catalogue.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "tests/server/served_alone.hpp"
+
+#include <filesystem>
+#include <regex>
+#include <set>
+
+namespace starling::cli::routes_test {
+namespace {
+
+std::string target_of(const Route& route) {
+    return std::regex_replace(std::string(route.path), std::regex("\\{[a-z]+\\}"), "x");
+}
+
+Value sample_of(Field::Kind kind) {
+    if (kind == Field::maps || kind == Field::texts) return Value::List{};
+    return kind == Field::text ? Value("x") : Value(1);
+}
+
+constexpr std::string_view stranger = "~";  // no field is called so, and it is behind all that are
+
+// Asks for what the row must be told, this field, and one that nobody takes: nothing happens.
+std::string complaint_about(const ServedAlone& served, const Route& route,
+                            const std::string& field) {
+    if (route.method == "GET") {
+        const std::string more = field.empty() ? "" : field + "=&";
+        return served.ask("GET", target_of(route) + "?" + more + std::string(stranger) + "=1")
+            .message;
+    }
+    Value::Map body{{std::string(stranger), 1}};
+    for (const Field& each : route.fields) {
+        body[std::string(each.name)] =
+            each.need == Field::required ? sample_of(each.kind) : Value();
+    }
+    if (!field.empty()) body.try_emplace(field);
+    return served.ask(route.method, target_of(route), json_text(body)).message;
+}
+
+std::string unknown(std::string_view field) {
+    return "nothing here is called " + std::string(field);
+}
+
+// The fields of all rows, and every word in quotes in the sources of the handlers: what a handler
+// takes is among them.
+std::set<std::string> possible_fields() {
+    static const std::regex quoted("\"([a-z][a-z_]*)\"");
+    std::set<std::string> words;
+    for (const Route& route : routes()) {
+        for (const Field& field : route.fields) words.emplace(field.name);
+    }
+    const auto root = environment_value("STARLING_SOURCE_DIR");
+    REQUIRE(root);
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(*root + "/server")) {
+        const std::string folder = entry.path().parent_path().filename();
+        if (folder != "routes" && folder != "tools") continue;
+        const auto text = read_text(entry.path());
+        REQUIRE(text);
+        for (auto each = std::sregex_iterator(text->begin(), text->end(), quoted);
+             each != std::sregex_iterator(); ++each) {
+            words.insert((*each)[1]);
+        }
+    }
+    return words;
+}
+
+TEST_CASE("every route is told once, with a summary and what its fields mean", "[cli][routes]") {
+    std::set<std::pair<std::string_view, std::string_view>> told;
+    for (const Route& route : routes()) {
+        INFO(route.method << ' ' << route.path);
+        CHECK(told.emplace(route.method, route.path).second);
+        CHECK_FALSE(route.summary.empty());
+        std::set<std::string_view> names;
+        for (const Field& field : route.fields) {
+            CHECK(names.insert(field.name).second);
+            CHECK_FALSE(field.help.empty());
+        }
+    }
+}
+
+TEST_CASE("every route answers, and takes the fields of its row and no others", "[cli][routes]") {
+    const ServedAlone served;
+    const auto words = possible_fields();
+    for (const Route& route : routes()) {
+        INFO(route.method << ' ' << route.path);
+        CHECK(served.ask(route.method, target_of(route)).name != "route_unknown");
+        CHECK(complaint_about(served, route, "") == unknown(stranger));
+        for (const std::string& word : words) {
+            INFO(word);
+            const bool listed =
+                std::ranges::find(route.fields, word, &Field::name) != route.fields.end();
+            CHECK((complaint_about(served, route, word) != unknown(word)) == listed);
+        }
+    }
+}
+
+TEST_CASE("a path, a method or an action that there is not is answered with those that there are",
+          "[cli][routes]") {
+    const ServedAlone served;
+    const Error path = served.ask("GET", "/v1/nothing");
+    CHECK(path.name == "route_unknown");
+    CHECK(path.hint == "starling explain E802");
+    const Error method = served.ask("PATCH", "/v1/leases/x");
+    CHECK(method.name == "method_not_allowed");
+    CHECK(method.message == "/v1/leases/x takes GET, HEAD, POST");
+    const Error action = served.ask("POST", "/v1/leases/x/steal");
+    CHECK(action.name == "route_unknown");
+    CHECK(action.message == "a lease takes acquire, renew or release");
+}
+
+TEST_CASE("a name may be the word of an action, and may hold slashes", "[cli][routes]") {
+    const ServedAlone served;
+    const auto complaint = [&](const std::string& path) {
+        return served.ask("POST", path).message;
+    };
+    CHECK(complaint("/v1/registers/x") == "the field value is missing");
+    CHECK(complaint("/v1/registers/settle") == "the field value is missing");
+    CHECK(complaint("/v1/registers/a/b") == "the field value is missing");
+    CHECK(complaint("/v1/registers/a/b/settle") == "the field operation is missing");
+    CHECK(complaint("/v1/registers/a%2Fsettle") == "the field value is missing");
+    CHECK(complaint("/v1/decisions/a%2Fvotes") == "the field status_quo is missing");
+    CHECK(complaint("/v1/decisions/a%2Fvotes/votes") == "the field option is missing");
+}
+
+TEST_CASE("a field in the wrong place is refused, as one that there is not", "[cli][routes]") {
+    const ServedAlone served;
+    CHECK(served.ask("PUT", "/v1/state/x?value=1").message == "value belongs into the body");
+    CHECK(served.ask("GET", "/v1/status", R"({"wait": true})").message ==
+          "nothing here is called wait");
+}
+
+TEST_CASE("a field that stands twice in a query is refused, unless it is a list", "[cli][routes]") {
+    const ServedAlone served;
+    CHECK(served.ask("GET", "/v1/state?prefix=a&prefix=b").message == "prefix stands there twice");
+    CHECK(served.ask("GET", "/v1/serve?skill=a&skill=b&slots=x").message ==
+          "slots must be a whole number");
+}
+
+TEST_CASE("HEAD of a stream needs what GET needs", "[cli][routes]") {
+    const ServedAlone served;
+    CHECK(served.ask("GET", "/v1/inbox").message == "the field agent is missing");
+    CHECK(served.ask("HEAD", "/v1/inbox?agent=ann").name.empty());
+}
+
+TEST_CASE("the explanation of an unknown path names all that there are", "[cli][routes]") {
+    const CatalogueEntry* entry = entry_of(std::string_view("E802"));
+    REQUIRE(entry != nullptr);
+    for (const Route& route : routes()) {
+        const auto name = route.path.find("/{");
+        CHECK(entry->next.find(route.path.substr(0, name)) != std::string_view::npos);
+    }
+}
+
+}  // namespace
+}  // namespace starling::cli::routes_test
