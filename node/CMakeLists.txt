@@ -11,6 +11,7 @@ target_sources(starling_node PRIVATE
   core/rollback_vouching.cpp
   kit/position.cpp
   kit/public_values.cpp
+  kit/reserved.cpp
   links/envelope.cpp
   links/links.cpp
   links/rollback_marks.cpp

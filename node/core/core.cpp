@@ -88,9 +88,9 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                 .voters = quorum.registers().voter_nodes()},
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
-      services(
-          services_of(Cores{setup, gossip, store, quorum, auctions, rules, verifier, records, now},
-                      static_cast<Services*>(nullptr))),
+      services(services_of(
+          Cores{setup, gossip, store, quorum, auctions, rules, hooks, verifier, records, now},
+          static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     // What the table kept over a restart is no change: tell it once.
     for (const gossip::MemberView& view : gossip.members()) {

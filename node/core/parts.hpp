@@ -3,7 +3,7 @@
 //   frame ─ frames.cpp ─> one handler of one core         call ─ requests.cpp ─> one service
 //                              └── settle(): news of each core to the others, once per step
 //
-// Included by node/*.cpp only.  Not thread safe.
+// Included in node/core only.  Not thread safe.
 #pragma once
 
 #include "auction/auctions.hpp"
@@ -14,6 +14,7 @@
 #include "node/core/core.hpp"
 #include "node/core/services.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/links/links.hpp"
 #include "node/links/quota.hpp"
 #include "node/links/rollback_marks.hpp"
@@ -123,6 +124,7 @@ struct NodeCore::Parts final : AddressBook {
     quorum::Quorum quorum;
     auction::Auctions auctions;
     MemberService members;
+    WriteHooks hooks;
     Services services;
     Quota quota;
     DriverHealth health;

@@ -20,7 +20,7 @@
 
 #include "base/records.hpp"
 #include "gossip/gossip.hpp"
-#include "node/core/core.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/turn.hpp"
 #include <starling/status.hpp>
 
@@ -44,6 +44,7 @@ class Auctions;
 namespace starling::node {
 
 class StandingRules;
+struct WriteHooks;
 
 // The parts of a node that a service is built on.  All but `records` outlive it.
 struct Cores {
@@ -53,6 +54,7 @@ struct Cores {
     quorum::Quorum& quorum;
     auction::Auctions& auctions;
     StandingRules& rules;
+    WriteHooks& hooks;
     const Verifier& verifier;
     const RecordSource& records;
     Moment now;

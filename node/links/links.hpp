@@ -32,7 +32,7 @@
 #include "base/ids.hpp"
 #include "base/moment.hpp"
 #include "base/rng.hpp"
-#include "node/core/core.hpp"
+#include "node/kit/inputs.hpp"
 
 #include <cstdint>
 #include <optional>

@@ -3,6 +3,7 @@
 #include "crdt/operation.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -30,8 +30,6 @@ class Store;
 
 namespace starling::node {
 
-inline constexpr std::string_view contract_prefix = "starling/contract/";
-
 // What a contract can be given to.
 enum class Governed : std::uint8_t { records, events, tasks, results };
 

@@ -3,7 +3,7 @@
 #include "base/durations.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
-#include "node/services/groups/group_records.hpp"
+#include "node/kit/reserved.hpp"
 
 #include <algorithm>
 #include <array>
@@ -12,7 +12,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::string_view own_prefix = "starling/";  // always strict
 constexpr std::size_t rules_max = 4096;
 constexpr std::size_t id_digits = 8;                      // so many name a node
 constexpr Duration notice_max = std::chrono::seconds{3};  // clients give up a little later
@@ -51,7 +50,7 @@ bool has(const std::vector<std::string>& names, std::string_view name) {
 // That of the type itself, else of log.*, lo*, ..; null: none.  The mesh's own types have none.
 template <class Rule>
 const Rule* rule_for(const std::map<std::string, Rule, std::less<>>& rules, std::string_view type) {
-    if (rules.empty() || type.starts_with(own_prefix)) return nullptr;
+    if (rules.empty() || type.starts_with(reserved_prefix)) return nullptr;
     auto found = rules.find(type);
     for (std::size_t size = type.size() + 1; found == rules.end() && size-- > 0;) {
         found = rules.find(std::string(type.substr(0, size)) + '*');
@@ -195,7 +194,7 @@ private:
         for (const auto& [prefix, rules] : *records) {
             const std::string place = "records." + prefix;
             if (!is_prefix(prefix)) return fault(place, "no key begins so");
-            if (prefix.starts_with(own_prefix)) {
+            if (prefix.starts_with(reserved_prefix)) {
                 return fault(place, "this prefix is the mesh's own");
             }
             const auto* fields = map_at(place, rules);
@@ -328,7 +327,7 @@ const Policy::Records* Policy::records_of(std::string_view key) const {
 }
 
 bool Policy::is_strict(std::string_view key) const {
-    if (key.starts_with(own_prefix)) return true;
+    if (key.starts_with(reserved_prefix)) return true;
     const Records* records = records_of(key);
     return records != nullptr && records->strict;
 }
@@ -411,7 +410,7 @@ bool Policy::may_apply(std::string_view agent) const {
 }
 
 const std::string* Policy::contract_of(Governed what, std::string_view name) const {
-    if (contracts_.empty() || name.starts_with(own_prefix)) return nullptr;
+    if (contracts_.empty() || name.starts_with(reserved_prefix)) return nullptr;
     if (what == Governed::records) {
         const Records* records = records_of(name);
         return records == nullptr || records->contract.empty() ? nullptr : &records->contract;

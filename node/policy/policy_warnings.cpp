@@ -1,6 +1,7 @@
 // Finds policy rules that have no effect. This is separate from Policy::parse, which must keep
 // accepting every document that an earlier release stored, with the same meaning.
 #include "crdt/operation.hpp"
+#include "node/kit/reserved.hpp"
 #include <starling/policy.hpp>
 
 #include <algorithm>
@@ -9,8 +10,6 @@
 
 namespace starling {
 namespace {
-
-constexpr std::string_view reserved_prefix = "starling/";
 
 const Value::Map& object_fields(const Value& value) {
     static const Value::Map none;
@@ -78,7 +77,7 @@ private:
     }
 
     void check_reserved(const std::string& path, std::string_view name) {
-        if (!name.starts_with(reserved_prefix)) return;
+        if (!name.starts_with(node::reserved_prefix)) return;
         reject(path, "rules do not apply to names under starling/; remove this one");
     }
 

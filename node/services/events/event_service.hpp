@@ -18,8 +18,10 @@
 #include "node/calls/events.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_times.hpp"
+#include "node/services/events/event_values.hpp"
 
 #include <cstdint>
 #include <map>
@@ -38,7 +40,12 @@ public:
     static constexpr Duration longest_wait = std::chrono::minutes{1};
 
     explicit EventService(const Cores& cores)
-        : store_(cores.store), rules_(cores.rules), times_(cores.store) {}
+        : store_(cores.store), rules_(cores.rules), times_(cores.store) {
+        const auto check = [](std::string_view type, const Value& contents, std::string_view) {
+            return check_event(type, contents);
+        };
+        cores.hooks.events.push_back({"", check});
+    }
 
     void on(CallId call, const EventsAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);

@@ -10,7 +10,7 @@
 
 #include "crdt/store.hpp"
 #include "node/calls/events.hpp"
-#include "node/core/core.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/turn.hpp"
 
 #include <cstddef>

@@ -3,7 +3,7 @@
 #include "base/limits.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/services/groups/mail.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <string>
@@ -76,7 +76,7 @@ CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTi
 bool fits(std::string_view pattern, std::string_view type) {
     if (!pattern.ends_with('*')) return pattern == type;
     pattern.remove_suffix(1);
-    const bool is_own = type.starts_with(own_types) && !pattern.starts_with(own_types);
+    const bool is_own = type.starts_with(reserved_prefix) && !pattern.starts_with(reserved_prefix);
     return !is_own && type.starts_with(pattern);
 }
 

@@ -15,7 +15,7 @@
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
 #include "node/calls/state.hpp"
-#include "node/core/core.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/groups/group_survey.hpp"
 

@@ -1,6 +1,7 @@
 #include "node/services/groups/event_sweeper.hpp"
 
 #include "base/mutant.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -66,7 +67,7 @@ bool EventSweeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 }
 
 void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& event, const Turn& turn) {
-    if (event.type.starts_with(own_types)) return;  // messages have times of their own
+    if (event.type.starts_with(reserved_prefix)) return;  // messages have times of their own
     const Duration* own = rules_.policy().keep_of(event.type);
     const Duration keep = own == nullptr ? store_.events().age() : *own;
     if (keep == Duration{}) return;

@@ -2,6 +2,7 @@
 
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/groups/agreed_records.hpp"
 
 #include <algorithm>

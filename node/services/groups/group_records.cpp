@@ -4,14 +4,13 @@
 #include "base/value_codec.hpp"
 #include "crdt/event_streams.hpp"
 #include "crdt/operation.hpp"
+#include "node/kit/reserved.hpp"
 
 #include <algorithm>
 #include <charconv>
 
 namespace starling::node {
 namespace {
-
-constexpr std::size_t group_name_bytes = 200;
 
 const Value* field_of(const Value& contents, std::string_view name) {
     const auto* map = contents.as<Value::Map>();
@@ -57,11 +56,6 @@ bool SlotRecord::decode(Reader& in, SlotRecord& record) {
     if (in.remaining() > 0) read_fields(in, record.sets, record.dropped);  // since protocol 7
     if (in.remaining() > 0) read_fields(in, record.gathered);
     return in.ok();
-}
-
-bool is_group_name(std::string_view name) {
-    return name.size() <= group_name_bytes && crdt::is_key(name) &&
-           name.find('/') == std::string_view::npos;
 }
 
 std::string group_key(std::string_view group) {

@@ -29,7 +29,6 @@
 
 namespace starling::node {
 
-inline constexpr std::string_view group_prefix = "starling/group/";
 inline constexpr std::uint32_t group_slots = 16;
 inline constexpr std::size_t dead_kept = 128;  // of a slot, the latest
 
@@ -147,9 +146,6 @@ struct SlotRecord {
     void encode(Writer& out) const;
     static bool decode(Reader& in, SlotRecord& record);
 };
-
-// 1 to 200 bytes that fit into a key, without slashes.
-[[nodiscard]] bool is_group_name(std::string_view name);
 
 [[nodiscard]] std::string group_key(std::string_view group);
 [[nodiscard]] std::string slot_key(std::string_view group, std::uint32_t slot);

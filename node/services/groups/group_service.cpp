@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
@@ -40,7 +41,7 @@ std::optional<Error> fault_in(const GroupOptions& options) {
                       options.slots <= batch_max && options.limit > Duration{} &&
                       options.agent.size() <= limits::name_bytes &&
                       (options.out.empty() || crdt::is_key(options.out)) &&
-                      !options.out.starts_with(own_types) && fits_mailbox(options);
+                      !options.out.starts_with(reserved_prefix) && fits_mailbox(options);
     if (fine) return std::nullopt;
     return Error{ErrorCode::invalid, "group_malformed",
                  "a group has a name of 1 to 200 bytes without slashes, a type of events, and "

@@ -14,11 +14,15 @@
 
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/kit/service.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/services/groups/event_keeper.hpp"
 #include "node/services/groups/group_changes.hpp"
 #include "node/services/groups/group_outputs.hpp"
+#include "node/services/groups/group_sets.hpp"
 #include "node/services/groups/group_share.hpp"
+#include "node/services/groups/mail.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -44,7 +48,10 @@ public:
           around_{cores.store, cores.gossip, cores.rules, cores.gossip.id(), cores.setup.boot},
           outputs_(cores.store),
           changes_(cores.store),
-          keeper_(cores.store, cores.gossip) {}
+          keeper_(cores.store, cores.gossip) {
+        cores.hooks.events.push_back({reserved_prefix, check_own_type});
+        cores.hooks.copies.push_back({group_prefix, sets_with});
+    }
 
     void on(CallId call, const GroupServeAsk& ask, const Turn& turn);
     void on(CallId call, const GroupReportAsk& ask, const Turn& turn);

@@ -1,6 +1,7 @@
 #include "node/services/groups/group_survey.hpp"
 
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
 #include "node/services/groups/mail.hpp"

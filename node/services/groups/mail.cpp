@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/events/event_values.hpp"
 #include <starling/mail.hpp>
 
@@ -13,8 +14,6 @@
 namespace starling {
 namespace {
 
-constexpr std::string_view receipt_types = "starling/receipt/";
-constexpr std::string_view gap_types = "starling/gap/";
 constexpr std::string_view mail_groups = "mail:";
 constexpr std::string_view keep_field = "keepms";
 constexpr std::string_view reply_field = "replyto";
@@ -81,7 +80,7 @@ std::string mail_type(std::string_view agent) {
 }
 
 std::string receipt_type(std::string_view agent) {
-    return std::string(receipt_types) + part_of_name(agent);
+    return std::string(node::receipt_types) + part_of_name(agent);
 }
 
 GroupOptions mailbox(std::string_view agent) {
@@ -160,7 +159,7 @@ bool is_for_group(std::string_view group, std::string_view handled, std::string_
 }
 
 Result<void> check_own_type(std::string_view type, const Value& contents, std::string_view agent) {
-    if (!type.starts_with(own_types)) return {};
+    if (!type.starts_with(reserved_prefix)) return {};
     if (type.starts_with(gap_types) && agent == mesh_agent) return {};
     const bool is_fine = !agent.empty() && (is_mail(type) ? text_in(contents, "subject") == agent
                                                           : type == receipt_type(agent));

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/moment.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/groups/group_output.hpp"
 #include "node/services/groups/group_records.hpp"
 #include <starling/error.hpp>
@@ -25,10 +26,6 @@
 #include <vector>
 
 namespace starling::node {
-
-// Types that begin so are the mesh's own.
-inline constexpr std::string_view own_types = "starling/";
-inline constexpr std::string_view mail_types = "starling/mail/";
 
 [[nodiscard]] inline bool is_mail(std::string_view type) {
     return type.starts_with(mail_types);

@@ -10,7 +10,7 @@
 
 #include "gossip/gossip.hpp"
 #include "node/calls/members.hpp"
-#include "node/core/core.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/registers.hpp"
 

@@ -14,7 +14,7 @@
 #include "base/records.hpp"
 #include "crdt/history.hpp"
 #include "node/calls/state.hpp"
-#include "node/core/core.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 

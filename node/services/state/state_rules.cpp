@@ -1,8 +1,7 @@
 // State service: the rules of the mesh, as writes meet them.
 #include "base/mutant.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/services/events/event_values.hpp"
-#include "node/services/groups/mail.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/state/state_service.hpp"
 #include <starling/policy.hpp>
 
@@ -20,6 +19,15 @@ std::optional<Error> added_rule_without_effect(const Value& next, const Value& s
         if (!each.blocks_apply || std::ranges::find(known, each) != known.end()) continue;
         return Error{ErrorCode::invalid, "policy_malformed", each.field + ": " + each.message,
                      "see starling help apply", Changed::no};
+    }
+    return std::nullopt;
+}
+
+std::optional<Error> fault_in_event(const WriteHooks& hooks, const WriteStep& step,
+                                    std::string_view agent) {
+    for (const EventHook& hook : hooks.events) {
+        if (!step.key.starts_with(hook.prefix)) continue;
+        if (const auto fine = hook.check(step.key, step.value, agent); !fine) return fine.error();
     }
     return std::nullopt;
 }
@@ -61,10 +69,7 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
     for (const WriteStep& step : ask.steps) {
         if (auto fault = option_without_effect(step, ask.options, rules)) return fault;
         if (step.action == WriteAction::publish) {
-            const auto fine = check_event(step.key, step.value).and_then([&] {
-                return check_own_type(step.key, step.value, agent);
-            });
-            if (!fine) return fine.error();
+            if (auto fault = fault_in_event(hooks_, step, agent)) return fault;
             continue;
         }
         if (rules.is_strict(step.key)) continue;

@@ -5,7 +5,7 @@
 #include "base/probes.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/services/groups/group_sets.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "node/services/state/state_values.hpp"
 
@@ -31,7 +31,7 @@ bool is_shown(const Policy& policy, const Shown& shown) {
 // The hidden prefix that `key` lies under; empty if a listing of `prefix` shows the key. Records of
 // groups and contracts appear only in listings under starling/.
 std::string_view hidden_range(std::string_view key, std::string_view prefix) {
-    if (prefix.starts_with("starling/")) return {};
+    if (prefix.starts_with(reserved_prefix)) return {};
     for (const std::string_view range : {group_prefix, contract_prefix}) {
         if (key.starts_with(range)) return range;
     }
@@ -187,7 +187,10 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
         return write(std::nullopt, {crdt::Operation::clear(copy.key, crdt::Type::agreed)}, {}, {},
                      turn);
     }
-    auto operations = sets_with(copy, store_, turn.out);
+    std::optional<std::vector<crdt::Operation>> operations(std::in_place);
+    for (const CopyHook& hook : hooks_.copies) {
+        if (copy.key.starts_with(hook.prefix)) operations = hook.operations(copy, store_, turn.out);
+    }
     if (!operations) {
         strict_.on_copy(copy.key, turn.now.boot_time);  // a voter looks again
         if (copy.program) turn.out.answer(*copy.program, not_enough_copies(copy.version, 2));

@@ -20,8 +20,10 @@
 #include "node/calls/groups.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/state/strict_keys.hpp"
 
@@ -45,6 +47,7 @@ public:
           root_(cores.setup.genesis.root),
           verifier_(cores.verifier),
           rules_(cores.rules),
+          hooks_(cores.hooks),
           strict_(cores.quorum, cores.store, rules_) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
@@ -149,6 +152,7 @@ private:
     NodeId root_;  // the key of the mesh
     const Verifier& verifier_;
     StandingRules& rules_;
+    const WriteHooks& hooks_;
     StrictKeys strict_;
     std::map<CallId, Watcher> watchers_;
     std::multimap<std::uint64_t, Waiting>

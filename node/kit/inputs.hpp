@@ -1,0 +1,89 @@
+// The inputs that a driver gives a node: its setup, link events, disk health and fetched records.
+//
+// Plain values, thread safe to read.
+#pragma once
+
+#include "base/bytes.hpp"
+#include "base/crypto.hpp"
+#include "base/ids.hpp"
+#include "base/limits.hpp"
+#include "base/moment.hpp"
+#include "gossip/certificate.hpp"
+#include "gossip/genesis.hpp"
+#include "gossip/messages.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace starling::gossip {
+struct Commons;
+}
+
+namespace starling::node {
+
+// A member as a mesh file names it: enough to dial it.
+using Contact = gossip::Introduction;
+
+struct Setup {
+    SigningKey key;
+    gossip::Genesis genesis;
+    gossip::Certificate certificate;  // this node's own
+    JournalId journal;
+    Boot boot;                           // persisted before the core is made
+    std::vector<std::string> addresses;  // where others dial this node
+    std::string name;                    // for people; may be empty
+    gossip::Contacts contacts;           // members of the mesh file; null: none
+    std::vector<std::string> seeds;      // --join: addresses that replace a contact's
+    std::uint64_t random_seed = 0;       // jitter and choices, never keys
+    // Shared with other cores of this process and mesh; null: this node has its own.
+    std::shared_ptr<gossip::Commons> commons;
+    // Stored changes of the state: how many bytes, and for how long; 0: the age does not matter.
+    std::uint64_t history_bytes = limits::log_bytes;
+    Duration history_age{};
+    Duration events_age = limits::events_kept;  // for so long; 0: their age does not matter
+    std::uint64_t events_bytes = 0;  // the size of the event log; 0: a quarter of history_bytes
+};
+
+// What happened to an outgoing connection or a probe.  `link` is the one of the command.
+enum class LinkNews : std::uint8_t {
+    connected,       // handshake done: frames go out from now on
+    lost,            // the connection ended
+    refused,         // dial or probe: nobody listens there (errno in detail)
+    unreachable,     // dial or probe: another network error (errno in detail)
+    timed_out,       // dial or probe: no answer in time
+    denied,          // dial: the other side refused our key
+    probe_accepted,  // probe: somebody accepted; proves nothing about who
+};
+
+struct LinkEvent {
+    NodeId peer;
+    LinkId link;
+    LinkNews news{};
+    std::uint32_t detail = 0;
+};
+
+// What the driver knows about itself; PONG carries it to the neighbours.
+struct DriverHealth {
+    Duration oldest_batch{};  // age of the oldest batch not yet durable
+    Duration last_turn{};
+    std::uint64_t free_bytes = ~0ULL;
+    std::uint64_t handed = 0;   // number of the last batch that the journal got
+    std::uint64_t durable = 0;  // and of the last one that it made durable
+
+    [[nodiscard]] bool is_disk_low() const { return free_bytes < limits::disk_low_bytes; }
+
+    // Such a node takes no new work: its disk or its loop does not keep up.
+    [[nodiscard]] bool is_degraded() const {
+        return std::max(oldest_batch, last_turn) > limits::degraded_after;
+    }
+};
+
+struct FetchedRecord {
+    Bytes key;
+    Bytes value;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,26 @@
+// The keys and event types that Starling reserves for itself, and the names that are part of them.
+//
+// Listings of keys hide the prefixes of groups and contracts unless the caller's own prefix is
+// reserved.  Event patterns match reserved types only if they start with the reserved prefix.
+//
+// Constants and pure functions, thread safe.
+#pragma once
+
+#include <string_view>
+
+namespace starling::node {
+
+// Keys with this prefix are always strict, and the policy has no rules for such keys or types.
+inline constexpr std::string_view reserved_prefix = "starling/";
+
+inline constexpr std::string_view group_prefix = "starling/group/";
+inline constexpr std::string_view contract_prefix = "starling/contract/";
+
+inline constexpr std::string_view mail_types = "starling/mail/";
+inline constexpr std::string_view receipt_types = "starling/receipt/";
+inline constexpr std::string_view gap_types = "starling/gap/";
+
+// Whether the name can be part of a group's keys: 1 to 200 bytes, without slashes.
+[[nodiscard]] bool is_group_name(std::string_view name);
+
+}  // namespace starling::node

@@ -1,0 +1,42 @@
+// How a service takes part in writes without the state service knowing it.
+//
+// A service adds its hooks in its constructor.  The state service calls the event checks whose
+// prefix matches, in the order of registration, and rejects the write with the first error.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/effects.hpp"
+#include "crdt/store.hpp"
+#include <starling/error.hpp>
+#include <starling/value.hpp>
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace starling::node {
+
+struct AgreedCopy;
+
+// Validates an event before it is published.
+struct EventHook {
+    std::string_view prefix;  // of the event's type
+    Result<void> (*check)(std::string_view type, const Value& contents,
+                          std::string_view agent) = nullptr;
+};
+
+// Returns the operations that are written together with the replica of a strict key, or nothing if
+// the replica has to wait.
+struct CopyHook {
+    std::string_view prefix;  // of the key; at most one hook matches a key
+    std::optional<std::vector<crdt::Operation>> (*operations)(AgreedCopy& copy, crdt::Store& store,
+                                                              Effects& out) = nullptr;
+};
+
+struct WriteHooks {
+    std::vector<EventHook> events;
+    std::vector<CopyHook> copies;
+};
+
+}  // namespace starling::node
