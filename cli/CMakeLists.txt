@@ -25,6 +25,7 @@ target_sources(starling_cli PRIVATE
   commands/members.cpp
   commands/names.cpp
   commands/new_agent.cpp
+  commands/openapi.cpp
   commands/policy.cpp
   commands/remove_all.cpp
   commands/start.cpp
@@ -77,6 +78,7 @@ target_sources(starling_cli PRIVATE
   mcp/presence.cpp
   mcp/protocol.cpp
   mcp/stdio.cpp
+  member_texts.cpp
   option_rules.cpp
   signals.cpp
   simulate/bench.cpp

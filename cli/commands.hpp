@@ -46,7 +46,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> acp_commands();         // acp/command.cpp
 [[nodiscard]] std::span<const Command> about_commands();       // cli/commands/about.cpp
 [[nodiscard]] std::span<const Command> help_commands();        // help/commands.cpp
-[[nodiscard]] std::span<const Command> openapi_commands();     // server/routes/openapi.cpp
+[[nodiscard]] std::span<const Command> openapi_commands();     // cli/commands/openapi.cpp
 
 // Those that are too long for their table's file.
 [[nodiscard]] Result<Exit> lease_run(const Invocation& call, Terminal& terminal);

@@ -1,5 +1,6 @@
 #include "cli/terminal.hpp"
 
+#include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 
@@ -112,21 +113,6 @@ void Terminal::error(const Error& error) {
     line(err_, fmt::format("error {}: {}", entry.code, error.message));
     line(err_, "  try: " + next_step(error));
     line(err_, fmt::format("  see: starling explain {}", entry.code));
-}
-
-std::string next_step(const Error& error) {
-    return error.hint.empty() ? std::string(entry_of(error).next) : error.hint;
-}
-
-Value::Map document_of(const Error& error) {
-    Value::Map document{{"code", std::string(entry_of(error).code)},
-                        {"name", error.name},
-                        {"message", harmless(error.message)},
-                        {"hint", harmless(next_step(error))},
-                        {"changed", std::string(name_of(error.changed))}};
-    if (!error.agent.empty()) document["agent"] = harmless(error.agent);
-    if (!error.rule.empty()) document["rule"] = harmless(error.rule);
-    return document;
 }
 
 std::string table_text(const std::vector<std::vector<std::string>>& rows) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "cli/command.hpp"
+#include "server/common/catalogue.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
@@ -63,12 +64,6 @@ private:
     Format format_ = Format::text;
     bool quiet_ = false;
 };
-
-// What to do about an error: its own hint, else that of its catalogue entry.
-[[nodiscard]] std::string next_step(const Error& error);
-
-// An error as a document: code, name, message, hint, changed.
-[[nodiscard]] Value::Map document_of(const Error& error);
 
 // Columns padded to their widest cell, two blanks between; the first row is the head.
 [[nodiscard]] std::string table_text(const std::vector<std::vector<std::string>>& rows);

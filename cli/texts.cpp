@@ -1,3 +1,5 @@
+#include "cli/texts.hpp"
+
 #include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -12,12 +14,6 @@
 
 namespace starling::cli {
 namespace {
-
-// JSON without the outer quotes of a plain text, so that a shell can use it.
-std::string shown(const Value& value) {
-    if (const auto* text = value.as<std::string>()) return printable(*text);
-    return printable(json_text(value));
-}
 
 std::string cut(const std::string& text) {
     return shortened(text, 60);
@@ -35,7 +31,7 @@ std::string agent_of(const Value& entry) {
 
 std::string list_text(const Value::List& items) {
     std::string text;
-    for (const Value& item : items) text += (text.empty() ? "" : ", ") + shown(item);
+    for (const Value& item : items) text += (text.empty() ? "" : ", ") + value_line(item);
     return text;
 }
 
@@ -81,10 +77,6 @@ std::string narrow(const std::string& text, std::size_t most) {
 
 }  // namespace
 
-std::string value_line(const Value& value) {
-    return shown(value);
-}
-
 std::string provenance_text(const Value& entry) {
     const bool is_undecided =
         text_at(entry, "type") == "lww" && list_at(entry, "siblings").size() > 1;
@@ -103,7 +95,8 @@ std::string entries_text(const Value& page) {
     std::vector<std::vector<std::string>> rows{{"KEY", "TYPE", "VALUE", "BY", "AGE"}};
     for (const Value& entry : list_at(page, "items")) {
         rows.push_back({printable(text_at(entry, "key")), text_at(entry, "type"),
-                        cut(shown(at(entry, "value"))), agent_of(entry), age_at(entry, "age_ms")});
+                        cut(value_line(at(entry, "value"))), agent_of(entry),
+                        age_at(entry, "age_ms")});
     }
     return table_text(rows);
 }
@@ -118,8 +111,8 @@ std::string change_text(const Value& change) {
         return fmt::format("{}  removed  by {}", key, agent_of(entry));
     }
     const auto& lost = list_at(change, "lost");
-    return fmt::format("{}  {}  by {}{}{}", key, cut(shown(at(entry, "value"))), agent_of(entry),
-                       in_quotes(text_at(entry, "reason")),
+    return fmt::format("{}  {}  by {}{}{}", key, cut(value_line(at(entry, "value"))),
+                       agent_of(entry), in_quotes(text_at(entry, "reason")),
                        lost.empty() ? "" : "  lost: " + cut(list_text(lost)));
 }
 
@@ -129,7 +122,7 @@ std::string history_text(const Value& page) {
         const std::string action = text_at(change, "action");
         std::string what = action;
         if (action == "add") what += fmt::format(" {}", number_at(change, "amount"));
-        if (action != "add" && action != "del") what += " " + cut(shown(at(change, "value")));
+        if (action != "add" && action != "del") what += " " + cut(value_line(at(change, "value")));
         const std::string reason = printable(text_at(change, "reason"));
         rows.push_back(
             {text_at(change, "written_at"), what, agent_of(change), reason.empty() ? "-" : reason});
@@ -143,17 +136,11 @@ std::string history_text(const Value& page) {
 }
 
 std::string register_text(const Value& state) {
-    const std::string value = flag_at(state, "present") ? shown(at(state, "value")) : "absent";
+    const std::string value = flag_at(state, "present") ? value_line(at(state, "value")) : "absent";
     return fmt::format("{}  version {}", value, number_at(state, "version"));
 }
 
 // By its name, else by its session.  A lease that an earlier version granted has no session.
-std::string holder_text(const Value& lease) {
-    std::string holder = printable(text_at(lease, "holder"));
-    if (!holder.empty()) return holder;
-    const std::string session = text_at(lease, "session");
-    return session.empty() ? "somebody" : "session " + session.substr(0, 8);
-}
 
 std::string lease_text(const Value& lease) {
     if (!flag_at(lease, "held")) return fmt::format("free  fence {}", number_at(lease, "fence"));
@@ -185,7 +172,7 @@ std::string registers_text(const Value::List& registers) {
     std::vector<std::vector<std::string>> rows{{"REGISTER", "VERSION", "VALUE"}};
     for (const Value& each : registers) {
         rows.push_back({brief_name(each), std::to_string(number_at(each, "version")),
-                        cut(shown(at(each, "value")))});
+                        cut(value_line(at(each, "value")))});
     }
     return registers.empty() ? "no registers\n" : narrow(table_text(rows), 80);
 }
@@ -225,10 +212,10 @@ std::string task_text(const Value& task) {
     text += offered_text(task);
     const auto* map = task.as<Value::Map>();
     if (map != nullptr && map->contains("result")) {
-        text += "  result " + cut(shown(at(task, "result"))) + "\n";
+        text += "  result " + cut(value_line(at(task, "result"))) + "\n";
     }
     const Value& payload = at(at(task, "offer"), "payload");
-    if (!payload.is_null()) text += "  payload " + cut(shown(payload)) + "\n";
+    if (!payload.is_null()) text += "  payload " + cut(value_line(payload)) + "\n";
     for (const Value& attempt : list_at(task, "attempts")) text += attempt_text(attempt);
     if (number_at(task, "stale_refused") > 0) {
         text += fmt::format("  {} late results refused\n", number_at(task, "stale_refused"));
@@ -254,6 +241,25 @@ std::string tasks_text(const Value::List& tasks, std::uint64_t now_ms) {
     std::vector<std::vector<std::string>> shown{{"TASK", "AGE", "SKILL", "STATE", "NODE", "WHY"}};
     for (auto& row : rows) shown.push_back(std::move(row.second));
     return tasks.empty() ? "no tasks\n" : narrow(table_text(shown), 80);
+}
+
+std::string mailbox_text(const Value& page) {
+    constexpr std::size_t line = 60;
+    std::vector<std::vector<std::string>> rows{{"ID", "FROM", "AGE", "STATE", "TEXT"}};
+    for (const Value& mail : list_at(page, "items")) {
+        rows.push_back({printable(text_at(mail, "id")), printable(text_at(mail, "sender")),
+                        age_at(mail, "age_ms"), text_at(mail, "state"),
+                        shortened(printable(text_at(mail, "text")), line)});
+    }
+    return rows.size() == 1 ? "no messages\n" : table_text(rows);
+}
+
+std::string message_text(const Value& mail) {
+    const std::string answers = text_at(mail, "reply_to");
+    return fmt::format(
+        "{} to {}, {} ago, {}{}\n{}", printable(text_at(mail, "sender")),
+        printable(text_at(mail, "to")), age_at(mail, "age_ms"), text_at(mail, "state"),
+        answers.empty() ? "" : ", answers " + printable(answers), printable(text_at(mail, "text")));
 }
 
 }  // namespace starling::cli

@@ -1,6 +1,5 @@
 target_sources(starling_server PRIVATE
   common/catalogue.cpp
-  common/catalogue_search.cpp
   common/descriptor.cpp
   common/json.cpp
   common/moments.cpp
@@ -9,7 +8,6 @@ target_sources(starling_server PRIVATE
   documents/documents.cpp
   documents/events.cpp
   documents/mail.cpp
-  documents/members.cpp
   documents/metrics.cpp
   documents/policy.cpp
   http/channel.cpp

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 import tidy_source
-from tidy_table import BANS, LIBRARY, MAY_INCLUDE, PLACES, README_FOLDERS
+from tidy_table import BANS, LAYERS, LIBRARY, MAY_INCLUDE, PLACES, README_FOLDERS, TABLES
 
 LINES_MAX, COLUMNS_MAX, FUNCTION_MAX, MEDIAN_MAX = 500, 100, 70, 10
 PARAMETERS_MAX, NESTING_MAX, README_MAX, FRONT_README_MAX = 5, 4, 40, 200
@@ -110,6 +110,27 @@ def dependency(files):
                 yield file.name, line, f"{file.folder} may not include {target}"
 
 
+def layer_of(name):
+    """The component, row and folder of a file in LAYERS; None if it is in no layer."""
+    component, _, folder = name.rpartition("/")[0].partition("/")
+    for row, folders in enumerate(LAYERS.get(component, [])):
+        if folder in folders:
+            return component, row, folder
+    return None
+
+
+@rule
+def layer(files):
+    for file in files:
+        own = layer_of(file.name) if file.is_cpp else None
+        if file.is_cpp and not own and file.name.partition("/")[0] in LAYERS:
+            yield file.name, 1, "the folder of this file is not in LAYERS of tests/tidy_table.py"
+        for line, _, target in file.includes if own else []:
+            used = layer_of(target)
+            if used and used != own and used[0] == own[0] and used[1] >= own[1]:
+                yield file.name, line, f"{own[0]}/{own[2]} may not include {target}"
+
+
 @rule
 def include_from_root(files):
     for file in files:
@@ -154,7 +175,7 @@ def beast_files(files):
 @rule
 def file_lines(files):
     for file in files:
-        if file.is_code and len(file.lines) > LINES_MAX:
+        if file.is_code and len(file.lines) > LINES_MAX and file.name not in TABLES:
             yield file.name, LINES_MAX + 1, f"{len(file.lines)} lines, the limit is {LINES_MAX}"
 
 

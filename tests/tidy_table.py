@@ -15,7 +15,7 @@ MAY_INCLUDE = {                      # a folder sees itself and these
     "runtime": {"base", "public", "calls", "node", "journal"} | CORES,
     "sim": {"base", "public", "calls", "node", "journal"} | CORES,
     "agents": {"base", "public", "calls", "node", "sim"} | CORES,
-    "server": {"base", "public", "calls", "cli"},
+    "server": {"base", "public", "calls"},
     "cli": {"base", "public", "calls", "server", "sim"},
     "examples": {"public"},
     "consumer": {"public"},
@@ -28,6 +28,15 @@ PLACES = {                           # longest first: where a path belongs
     "node": "node", "journal": "journal", "sim": "sim", "cli": "cli", "tests": "tests",
     "bench": "bench", "examples": "examples",
 }
+# The folders of a component from the bottom up.  Each may include itself and those in earlier rows.
+LAYERS = {
+    "node": [["calls"], ["kit"], ["links", "policy", "client"],
+             ["services/members", "services/agreement", "services/tasks"], ["services/state"],
+             ["services/events"], ["services/groups"], ["services/claims"], ["core"]],
+    "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["api"]],
+    "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
+}
+TABLES = {"server/common/catalogue.cpp"}     # read by searching, so their length has no limit
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
     "journal", "sim", "sim/agents", "tests", "bench", "examples"]

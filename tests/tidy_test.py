@@ -42,7 +42,7 @@ LINES = {
         "std::mt19937_64 rng(1);", "std::uniform_int_distribution<int> d(1, 6);",
         "std::shuffle(v.begin(), v.end(), rng);", "std::ranges::shuffle(v, rng);",
         "#include <random>"],
-    ("std_random", "runtime/a.cpp"): ["std::default_random_engine rng;"],
+    ("std_random", "runtime/api/a.cpp"): ["std::default_random_engine rng;"],
     ("range_view", "cli/a.cpp"): [
         "std::ranges::rotate(v, v.begin() + 1);", "const auto rest = std::ranges::remove(v, 3);",
         "std::ranges::partition(v, f);", "for (int x : std::views::reverse(v)) f(x);",
@@ -53,7 +53,7 @@ LINES = {
         "auto f = std::async(g);", "static thread_local int depth;", "pthread_self();",
         "#include <thread>", "#include <shared_mutex>", "std::this_thread::yield();"],
     ("thread", "journal/a.cpp"): ["std::mutex m;"],
-    ("process", "node/a.cpp"): [
+    ("process", "node/core/a.cpp"): [
         'auto v = std::getenv("HOME");', 'auto v = getenv("HOME");', 'std::system("ls");',
         "const auto child = fork();", 'execvp("ls", arguments);', 'popen("ls", "r");',
         "std::signal(2, f);", "#include <csignal>"],
@@ -71,7 +71,7 @@ LINES = {
         "std::unordered_map<int, int> m;", "std::unordered_set<int> s;",
         "#include <unordered_map>", "absl::flat_hash_map<int, int> m;"],
     ("unordered", "journal/a.cpp"): ["std::unordered_multimap<int, int> m;"],
-    ("pointer_key", "node/a.cpp"): ["std::map<const Peer*, int> m;", "std::set<a::Peer *> s;"],
+    ("pointer_key", "node/core/a.cpp"): ["std::map<const Peer*, int> m;", "std::set<a::Peer *> s;"],
     ("floating", "auction/a.cpp"): [
         "double cost = 1;", "float cost = 1;", "const auto share = 0.5;", "auto x = 1e3 + 2.;",
         "#include <cmath>"],
@@ -80,14 +80,14 @@ LINES = {
     ("logging", "gossip/a.cpp"): ['spdlog::info("x");', "#include <spdlog/spdlog.h>",
                                   'syslog(1, "x");', 'SPDLOG_INFO("x");'],
     ("msgpack", "base/a.cpp"): ["#include <msgpack.hpp>", "msgpack::sbuffer buffer;"],
-    ("msgpack", "runtime/a.cpp"): ["#include <msgpack.hpp>"],
-    ("sqlite", "runtime/a.cpp"): ["#include <sqlite3.h>", "sqlite3_open(p, &db);"],
+    ("msgpack", "runtime/api/a.cpp"): ["#include <msgpack.hpp>"],
+    ("sqlite", "runtime/api/a.cpp"): ["#include <sqlite3.h>", "sqlite3_open(p, &db);"],
     ("zmq", "cli/a.cpp"): ["#include <zmq.hpp>", "zmq::context_t c;", "zmq_close(s);"],
     ("zmq", "sim/a.cpp"): ["#include <zmq.h>"],
-    ("sodium", "node/a.cpp"): ["#include <sodium.h>", "crypto_sign_detached(a, b, c, d, e);"],
+    ("sodium", "node/core/a.cpp"): ["#include <sodium.h>", "crypto_sign_detached(a, b, c, d, e);"],
     ("fmt", "gossip/a.cpp"): ["#include <fmt/format.h>", 'fmt::format("{}", 1);'],
-    ("json", "runtime/a.cpp"): ["#include <nlohmann/json.hpp>", "nlohmann::json j;"],
-    ("beast", "runtime/a.cpp"): ["#include <boost/beast/http.hpp>"],
+    ("json", "runtime/api/a.cpp"): ["#include <nlohmann/json.hpp>", "nlohmann::json j;"],
+    ("beast", "runtime/api/a.cpp"): ["#include <boost/beast/http.hpp>"],
     ("program_options", "sim/a.cpp"): ["#include <boost/program_options.hpp>"],
     ("dependency", "base/a.cpp"): ['#include "crdt/store.hpp"', '#include "journal/journal.hpp"'],
     ("dependency", "crdt/a.cpp"): [
@@ -95,16 +95,25 @@ LINES = {
     ("dependency", "gossip/a.cpp"): ['#include "quorum/quorum.hpp"'],
     ("dependency", "quorum/a.cpp"): ['#include "auction/auction.hpp"'],
     ("dependency", "auction/a.cpp"): ['#include "crdt/store.hpp"'],
-    ("dependency", "node/a.cpp"): [
+    ("dependency", "node/core/a.cpp"): [
         '#include "sim/world.hpp"', '#include "runtime/driver/driver.hpp"',
                                    '#include "journal/journal.hpp"'],
     ("dependency", "journal/a.cpp"): ['#include "node/core/core.hpp"'],
     ("dependency", "sim/a.cpp"): [
         '#include "runtime/driver/driver.hpp"', '#include "cli/table.hpp"'],
-    ("dependency", "runtime/a.cpp"): ['#include "sim/world.hpp"', '#include "cli/table.hpp"'],
+    ("dependency", "runtime/api/a.cpp"): ['#include "sim/world.hpp"', '#include "cli/table.hpp"'],
     ("dependency", "cli/a.cpp"): [
         '#include "runtime/driver/driver.hpp"', '#include "node/core/core.hpp"',
                                        '#include "journal/journal.hpp"'],
+    ("dependency", "server/routes/a.cpp"): [
+        '#include "cli/terminal.hpp"', '#include "runtime/driver/driver.hpp"',
+        '#include "node/kit/turn.hpp"'],
+    ("layer", "node/kit/a.cpp"): ['#include "node/core/core.hpp"'],
+    ("layer", "node/links/a.cpp"): ['#include "node/policy/policy.hpp"'],
+    ("layer", "node/services/state/a.cpp"): ['#include "node/services/groups/mail.hpp"'],
+    ("layer", "runtime/os/a.cpp"): ['#include "runtime/driver/driver.hpp"'],
+    ("layer", "server/common/a.cpp"): ['#include "server/routes/routes.hpp"'],
+    ("layer", "node/a.cpp"): ["int a;"],
     ("dependency", "include/starling/a.hpp"): ['#include "base/ids.hpp"'],
     ("dependency", "examples/a.cpp"): ['#include "base/ids.hpp"'],
     ("include_from_root", "base/a.cpp"): ['#include "ids.hpp"', '#include "../crdt/store.hpp"'],
@@ -119,8 +128,8 @@ LINES = {
 TREES = {
     "json_files": [{f"cli/j{i}.cpp": "#include <nlohmann/json.hpp>\n" for i in range(6)}],
     "beast_files": [
-        {f"server/b{i}.cpp": "#include <boost/beast/http.hpp>\n" for i in range(2)},
-        {"server/b.hpp": HEADER + "#include <boost/beast/http.hpp>\n"}],
+        {f"server/http/b{i}.cpp": "#include <boost/beast/http.hpp>\n" for i in range(2)},
+        {"server/http/b.hpp": HEADER + "#include <boost/beast/http.hpp>\n"}],
     "file_lines": [{"base/a.cpp": "int a;\n" * 501}, {"tests/a.py": "a = 1\n" * 501}],
     "columns": [{"base/a.cpp": "// " + "a" * 98 + "\n"}, {"scripts/a": "#!/bin/sh\n#" + "a" * 100}],
     "function_lines": [
@@ -146,7 +155,8 @@ TREES = {
         {"docs/a.md": "See docs/GONE.md.\n"}, {"docs/a.md": "See [it](gone.md).\n"},
         {"base/README.md": "- `gone.hpp`: a thing\n"}, {"base/README.md": "- `base/gone`\n"},
         {"base/a.cpp": "int a;  // as node/gone.hpp says\n"},
-        {"base/a.hpp": HEADER, "node/a.hpp": HEADER, "node/b.hpp": HEADER + "// see c.hpp\n",
+        {"base/a.hpp": HEADER, "node/core/a.hpp": HEADER,
+         "node/core/b.hpp": HEADER + "// see c.hpp\n",
          "base/c.hpp": HEADER},
         {"base/a.hpp": "// A thing, as in gone.hpp.\n#pragma once\n"},
         {"base/a.cpp": "", "docs/a.md": "Run `base/a.py`.\n"},
@@ -173,8 +183,9 @@ bool operator==(const A& a, const A& b) { return a.x == b.x; }
 """,
     "base/codec.cpp": "#include <msgpack.hpp>\ndouble real();\n",
     "journal/a.cpp": "#include <sqlite3.h>\n#include <fstream>\n",
-    "runtime/a.cpp": "#include <thread>\n#include <zmq.hpp>\n#include <sodium.h>\ndouble x = 1.5;\n"
-                     '#include "journal/a.hpp"\n#include "node/core/core.hpp"\n',
+    "runtime/api/a.cpp": "#include <thread>\n#include <zmq.hpp>\n#include <sodium.h>\n"
+                         "double x = 1.5;\n"
+                         '#include "journal/a.hpp"\n#include "node/core/core.hpp"\n',
     "cli/a.cpp": "#include <nlohmann/json.hpp>\n#include <fmt/format.h>\n"
                       '#include "sim/world.hpp"\n#include "cli/table.hpp"\n',
     "sim/a.cpp": '#include "journal/a.hpp"\n#include "node/core/core.hpp"\n'

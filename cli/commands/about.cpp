@@ -2,6 +2,7 @@
 #include "cli/commands.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/words.hpp"
+#include "server/routes/routes.hpp"
 #include <starling/version.hpp>
 
 #include <fmt/format.h>
@@ -59,17 +60,23 @@ Value::Map command_document(const Command& command) {
         {"examples", std::move(examples)}};
 }
 
+// The catalogue does not know the routes, so their paths are added here.
+std::string next_of(const CatalogueEntry& entry) {
+    if (entry.name == "route_unknown") return "use one of " + text(route_paths());
+    return text(entry.next);
+}
+
 Value::Map entry_document(const CatalogueEntry& entry) {
     return {{"code", text(entry.code)},
             {"name", text(entry.name)},
             {"exit", std::int64_t{static_cast<int>(entry.exit)}},
             {"meaning", text(entry.meaning)},
-            {"next", text(entry.next)}};
+            {"next", next_of(entry)}};
 }
 
 std::string explanation(const CatalogueEntry& entry) {
     return fmt::format("{} {}\n  {}\n  next: {}\n  exit code {}\n", entry.code, entry.name,
-                       entry.meaning, entry.next, static_cast<int>(entry.exit));
+                       entry.meaning, next_of(entry), static_cast<int>(entry.exit));
 }
 
 Result<Exit> explain_all(Terminal& terminal) {

@@ -11,6 +11,7 @@
 #include "cli/signals.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/message.hpp"
@@ -48,7 +49,7 @@ public:
 private:
     const Invocation& call_;
     const HttpClient& client_;
-    const std::string id_ = new_session();
+    const std::string id_ = random_name();
 };
 
 // The fields of --set; null when there are none.

@@ -6,6 +6,7 @@
 #include "cli/exec/programs.hpp"
 #include "cli/signals.hpp"
 #include "server/common/json.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/message.hpp"
@@ -59,7 +60,7 @@ Result<Exit> claim(const Invocation& call, Terminal& /*terminal*/) {
     if (!words) return tl::unexpected(words.error());
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
-    const std::string id = new_session();
+    const std::string id = random_name();
     const std::string lease = "claim/" + id;
     const LeaseKeeper keeper(*client,
                              {lease, call.text("as"), std::string(act_term_ms), {}, call.timeout});

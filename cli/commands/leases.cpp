@@ -1,8 +1,9 @@
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
-#include "cli/exec/lease_keeper.hpp"
 #include "cli/local_nodes.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/message.hpp"
@@ -45,7 +46,7 @@ Result<Exit> lease_acquire(const Invocation& call, Terminal& terminal) {
     if (!socket) return tl::unexpected(socket.error());
     const auto* patience = wait->as<std::int64_t>();
     const auto until = Clock::now() + milliseconds(patience == nullptr ? 0 : *patience);
-    const std::string session = new_session();
+    const std::string session = random_name();
     while (true) {
         const auto left = std::chrono::ceil<milliseconds>(until - Clock::now());
         const milliseconds now = std::clamp(left, 0ms, wait_of_one_request);

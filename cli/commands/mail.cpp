@@ -4,6 +4,7 @@
 #include "cli/client/asking.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/message.hpp"

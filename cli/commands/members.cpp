@@ -1,4 +1,3 @@
-#include "server/documents/members.hpp"
 
 #include "cli/client/asking.hpp"
 #include "cli/client/follow.hpp"
@@ -6,8 +5,10 @@
 #include "cli/commands/policy.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/terminal.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
 #include "server/http/client.hpp"
 
 #include <fmt/format.h>

@@ -1,6 +1,7 @@
 // The names that there are, each with what it holds: `register ls`, `lease ls` and `decide ls`.
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/fields.hpp"

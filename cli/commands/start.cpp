@@ -5,7 +5,7 @@
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
-#include "server/documents/members.hpp"
+#include "server/documents/documents.hpp"
 #include "server/http/server.hpp"
 #include "server/routes/port.hpp"
 #include "server/routes/routes.hpp"

@@ -3,6 +3,7 @@
 #include "cli/client/node_names.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"

@@ -1,9 +1,9 @@
 #include "cli/client/follow.hpp"
 #include "cli/client/node_names.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
-#include "server/documents/members.hpp"
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>

@@ -1,9 +1,9 @@
 #include "cli/exec/event_runner.hpp"
 
 #include "cli/exec/kept_program.hpp"
-#include "cli/exec/lease_keeper.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
@@ -28,8 +28,8 @@ std::string traceparent_of(const Value& event) {
     if (!parent.empty()) return parent;
     const std::string trace = text_at(event, "trace");
     const bool is_trace = trace.size() == trace_digits;
-    return fmt::format("00-{}-{}-01", is_trace ? trace : new_session(),
-                       new_session().substr(0, span_digits));
+    return fmt::format("00-{}-{}-01", is_trace ? trace : random_name(),
+                       random_name().substr(0, span_digits));
 }
 
 Value::Map rejection(const std::string& why) {

@@ -10,7 +10,6 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -53,14 +52,6 @@ Error lost(const std::string& name) {
 }
 
 }  // namespace
-
-std::string new_session() {
-    std::array<unsigned char, 16> random{};
-    static_cast<void>(::getrandom(random.data(), random.size(), 0));
-    std::string text;
-    for (const unsigned char each : random) text += fmt::format("{:02x}", each);
-    return text;
-}
 
 LeaseKeeper::LeaseKeeper(HttpClient client, LeaseWish wish)
     : client_(std::move(client)),

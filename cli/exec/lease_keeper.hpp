@@ -13,6 +13,7 @@
 #pragma once
 
 #include "server/common/descriptor.hpp"
+#include "server/common/random_name.hpp"
 #include "server/http/client.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
@@ -25,9 +26,6 @@
 #include <thread>
 
 namespace starling::cli {
-
-// 32 hexadecimal digits that nobody else has.
-[[nodiscard]] std::string new_session();
 
 struct LeaseWish {
     std::string name;
@@ -68,7 +66,7 @@ private:
 
     const HttpClient client_;
     const LeaseWish wish_;
-    const std::string session_ = new_session();
+    const std::string session_ = random_name();
     const Clock::time_point began_ = Clock::now();
     Descriptor news_;
     Descriptor stop_;

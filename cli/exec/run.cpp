@@ -3,7 +3,6 @@
 #include "cli/client/asking.hpp"
 #include "cli/client/follow.hpp"
 #include "cli/commands.hpp"
-#include "cli/exec/lease_keeper.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/exec/run_events.hpp"
 #include "cli/exec/worker.hpp"
@@ -11,6 +10,7 @@
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
@@ -231,7 +231,7 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (!status) return tl::unexpected(status.error());
     const std::string target = "/v1/serve" + query_of({{"skill", call.text("skill")},
                                                        {"agent", call.text("as")},
-                                                       {"session", new_session()}});
+                                                       {"session", random_name()}});
     terminal.note(
         fmt::format("serving {} at unix:{}", printable(call.text("skill")), client->path()));
     const Worker::Work work{std::move(*words), *slots, output_max, text_at(*status, "id"),

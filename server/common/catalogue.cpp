@@ -1,6 +1,6 @@
 #include "server/common/catalogue.hpp"
 
-#include "server/routes/routes.hpp"
+#include "server/common/words.hpp"
 
 #include <algorithm>
 #include <array>
@@ -417,7 +417,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "send a request line, Host, and at most 16 KiB of headers"},
     {"E802", "route_unknown", Exit::failed,
      "The local interface has no such path, or none with such an end.",
-     "use one of "},  // catalogue() adds the paths
+     "use one of the paths that starling openapi lists"},
     {"E803", "method_not_allowed", Exit::failed, "The path does not take this method.",
      "the header Allow names those it takes"},
     {"E804", "body_too_large", Exit::failed, "A request's body may have 1 MiB.", "send less"},
@@ -482,16 +482,43 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The simulator cannot have so many nodes come and go.", "the message names the range"},
 });
 
+bool equal_but_case(std::string_view a, std::string_view b) {
+    return std::ranges::equal(
+        a, b, [](unsigned char x, unsigned char y) { return std::toupper(x) == std::toupper(y); });
+}
+
 }  // namespace
 
 std::span<const CatalogueEntry> catalogue() {
-    static const std::string next_route = "use one of " + std::string(route_paths());
-    static const auto all = [] {
-        auto filled = entries;
-        std::ranges::find(filled, "route_unknown", &CatalogueEntry::name)->next = next_route;
-        return filled;
-    }();
-    return all;
+    return entries;
+}
+
+const CatalogueEntry* entry_of(std::string_view code_or_name) {
+    const auto found = std::ranges::find_if(catalogue(), [&](const CatalogueEntry& entry) {
+        return entry.name == code_or_name || equal_but_case(entry.code, code_or_name);
+    });
+    return found == catalogue().end() ? nullptr : &*found;
+}
+
+const CatalogueEntry& entry_of(const Error& error) {
+    if (const auto* named = entry_of(std::string_view(error.name))) return *named;
+    const auto* general = entry_of(name_of(error.code));
+    return *general;
+}
+
+std::string next_step(const Error& error) {
+    return error.hint.empty() ? std::string(entry_of(error).next) : error.hint;
+}
+
+Value::Map document_of(const Error& error) {
+    Value::Map document{{"code", std::string(entry_of(error).code)},
+                        {"name", error.name},
+                        {"message", harmless(error.message)},
+                        {"hint", harmless(next_step(error))},
+                        {"changed", std::string(name_of(error.changed))}};
+    if (!error.agent.empty()) document["agent"] = harmless(error.agent);
+    if (!error.rule.empty()) document["rule"] = harmless(error.rule);
+    return document;
 }
 
 }  // namespace starling::cli

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <starling/error.hpp>
+#include <starling/value.hpp>
 
 #include <span>
 #include <string>
@@ -46,5 +47,11 @@ struct CatalogueEntry {
 
 // The entry of an error; one for its ErrorCode when its name is unknown.
 [[nodiscard]] const CatalogueEntry& entry_of(const Error& error);
+
+// What to do about an error: its own hint, else that of its catalogue entry.
+[[nodiscard]] std::string next_step(const Error& error);
+
+// An error as a document: code, name, message, hint, changed.
+[[nodiscard]] Value::Map document_of(const Error& error);
 
 }  // namespace starling::cli

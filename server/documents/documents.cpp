@@ -1,5 +1,7 @@
 #include "server/documents/documents.hpp"
 
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 
 namespace starling::cli {
@@ -121,6 +123,19 @@ std::string operation_from(const std::string& text) {
         high = high >= 0 ? -1 : low;
     }
     return operation;
+}
+
+// JSON without the outer quotes of a plain text, so that a shell can use it.
+std::string value_line(const Value& value) {
+    if (const auto* text = value.as<std::string>()) return printable(*text);
+    return printable(json_text(value));
+}
+
+std::string holder_text(const Value& lease) {
+    std::string holder = printable(text_at(lease, "holder"));
+    if (!holder.empty()) return holder;
+    const std::string session = text_at(lease, "session");
+    return session.empty() ? "somebody" : "session " + session.substr(0, 8);
 }
 
 }  // namespace starling::cli

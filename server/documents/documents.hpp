@@ -1,4 +1,4 @@
-// Answers of the public API as documents (for JSON) and as text for people.
+// Answers of the public API as documents (for JSON).
 //
 //   struct ──its field list (node/calls/)──> document ──> JSON, local interface and --json
 //
@@ -13,6 +13,7 @@
 #include "node/calls/members.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
+#include "server/common/catalogue.hpp"
 #include "server/documents/fields.hpp"
 #include <starling/value.hpp>
 
@@ -20,7 +21,6 @@
 
 namespace starling::cli {
 
-[[nodiscard]] Value::Map document_of(const Error& error);  // cli/terminal.cpp
 [[nodiscard]] Value::Map document_of(const Status& status);
 [[nodiscard]] Value::Map document_of(const MemberEvent& event);  // a phase, or a member as well
 [[nodiscard]] Value::Map document_of(const Entry& entry);        // `value` by type; siblings of mv
@@ -104,24 +104,7 @@ inline constexpr auto shown_document = [](const auto& answer) { return document_
 [[nodiscard]] std::string operation_text(const std::string& operation);
 [[nodiscard]] std::string operation_from(const std::string& text);
 
-// For people, from the documents above.
-[[nodiscard]] std::string value_line(const Value& value);       // a text as it is, on one line
-[[nodiscard]] std::string provenance_text(const Value& entry);  // who wrote it, when and why
-[[nodiscard]] std::string entries_text(const Value& page);
-[[nodiscard]] std::string change_text(const Value& change);
-[[nodiscard]] std::string history_text(const Value& page);
-[[nodiscard]] std::string register_text(const Value& state);
+[[nodiscard]] std::string value_line(const Value& value);   // a text as it is, on one line
 [[nodiscard]] std::string holder_text(const Value& lease);  // never empty
-[[nodiscard]] std::string lease_text(const Value& lease);
-[[nodiscard]] std::string decision_text(const Value& decision);
-// Of several, each with its name: 80 columns.
-[[nodiscard]] std::string registers_text(const Value::List& registers);
-[[nodiscard]] std::string leases_text(const Value::List& leases);
-[[nodiscard]] std::string decisions_text(const Value::List& decisions);
-[[nodiscard]] std::string task_text(const Value& task);
-
-// The newest first; the beginnings of their ids are enough for `starling task show`.
-inline constexpr std::size_t brief_task_digits = 8;
-[[nodiscard]] std::string tasks_text(const Value::List& tasks, std::uint64_t now_ms);
 
 }  // namespace starling::cli

@@ -1,4 +1,4 @@
-// Messages as documents, and as text for people.
+// Messages as documents.
 //
 // Pure functions, thread safe.
 #pragma once
@@ -12,9 +12,5 @@ namespace starling::cli {
 
 // `text` is the data as text, whatever it is.
 [[nodiscard]] Value::Map document_of(const Mail& mail);
-
-// From the documents.
-[[nodiscard]] std::string mailbox_text(const Value& page);
-[[nodiscard]] std::string message_text(const Value& mail);
 
 }  // namespace starling::cli

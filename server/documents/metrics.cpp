@@ -4,8 +4,10 @@
 //                              starling_turn_ns 31                  as earlier versions called it
 //
 // Each has a line below that says what it is.
+#include "server/documents/metrics.hpp"
+
 #include "server/common/words.hpp"
-#include "server/documents/members.hpp"
+#include "server/documents/documents.hpp"
 
 #include <fmt/format.h>
 

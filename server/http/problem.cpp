@@ -1,5 +1,5 @@
 // Errors as application/problem+json, and back.
-#include "cli/terminal.hpp"
+#include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/http/server.hpp"
 

@@ -3,7 +3,7 @@
 // Not thread safe, as routes.hpp.
 #pragma once
 
-#include "cli/terminal.hpp"
+#include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/routes.hpp"

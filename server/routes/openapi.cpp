@@ -1,8 +1,5 @@
-// `starling openapi`.
 #include "server/routes/openapi.hpp"
 
-#include "cli/commands.hpp"
-#include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/routes/cloud_events.hpp"
@@ -204,20 +201,6 @@ Value::Map components() {
                                              {"description", "on a TCP port alone"}}}}}};
 }
 
-Result<Exit> print_openapi(const Invocation& /*call*/, Terminal& terminal) {
-    terminal.text(json_pages(openapi_document()));
-    return Exit::ok;
-}
-
-const std::vector<Command> openapi_table{
-    {.name = "openapi",
-     .group = "set up",
-     .summary = "the local interface of a node as an OpenAPI 3.1 document",
-     .examples = {"starling openapi > starling.json"},
-     .notes = "docs/guides/http.md explains the interface, with examples.",
-     .run = print_openapi},
-};
-
 }  // namespace
 
 Value::Map openapi_document() {
@@ -253,10 +236,6 @@ Value::Map openapi_document() {
         {"tags", std::move(tag_list)},
         {"paths", std::move(paths)},
         {"components", components()}};
-}
-
-std::span<const Command> openapi_commands() {
-    return openapi_table;
 }
 
 }  // namespace starling::cli

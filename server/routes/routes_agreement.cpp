@@ -1,4 +1,3 @@
-#include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"

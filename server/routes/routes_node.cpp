@@ -1,5 +1,6 @@
 #include "server/common/json.hpp"
-#include "server/documents/members.hpp"
+#include "server/documents/documents.hpp"
+#include "server/documents/metrics.hpp"
 #include "server/http/paged_stream.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"

@@ -1,5 +1,5 @@
 // Tools of a model: to do something about a strict key while nobody else does.
-#include "cli/exec/lease_keeper.hpp"
+#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/held_acts.hpp"
@@ -88,7 +88,7 @@ void begin_act(ToolCall& call) {
                                        : "256 agents of this node act at this moment",
                                    "attach the agent: GET /v1/session", Changed::no});
     }
-    const std::string handle = new_session();
+    const std::string handle = random_name();
     WriteOptions options{.agent = call.agent, .reason = what, .trace = call.trace};
     const Begun act = std::make_shared<Beginning>(
         Beginning{call.node, call.acts, call.answer, handle, key, std::move(options)});

@@ -1,9 +1,12 @@
 #include "cli/commands.hpp"
 
 #include "cli/terminal.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
-#include "server/documents/members.hpp"
+#include "server/documents/documents.hpp"
+#include "server/documents/metrics.hpp"
+#include "server/routes/routes.hpp"
 #include "tests/cli/command_run.hpp"
 #include "tests/server/test_place.hpp"
 
@@ -220,6 +223,13 @@ TEST_CASE("members are a table that ends with the mesh in a sentence", "[cli][sh
           "ann      alive    10.0.0.5:7847  aaaaaaaa  0    -      this node\n"
           "bob\\x1b  suspect  10.0.0.5:7847  aaaaaaaa  0    -      4.1s\n"
           "2 nodes · mesh shop (bbbbbbbb) · 1 suspect\n");
+}
+
+TEST_CASE("the explanation of an unknown path names all that there are", "[cli][routes]") {
+    const std::string explained = run({"explain", "E802"}).out;
+    for (const Route& route : routes()) {
+        CHECK(explained.find(route.path.substr(0, route.path.find("/{"))) != std::string::npos);
+    }
 }
 
 }  // namespace

@@ -145,14 +145,5 @@ TEST_CASE("HEAD of a stream needs what GET needs", "[cli][routes]") {
     CHECK(served.ask("HEAD", "/v1/inbox?agent=ann").name.empty());
 }
 
-TEST_CASE("the explanation of an unknown path names all that there are", "[cli][routes]") {
-    const CatalogueEntry* entry = entry_of(std::string_view("E802"));
-    REQUIRE(entry != nullptr);
-    for (const Route& route : routes()) {
-        const auto name = route.path.find("/{");
-        CHECK(entry->next.find(route.path.substr(0, name)) != std::string_view::npos);
-    }
-}
-
 }  // namespace
 }  // namespace starling::cli::routes_test

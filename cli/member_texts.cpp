@@ -1,8 +1,9 @@
-#include "server/documents/members.hpp"
 
 #include "cli/terminal.hpp"
+#include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/documents/documents.hpp"
 #include "server/documents/fields.hpp"
 #include <starling/policy.hpp>
 
