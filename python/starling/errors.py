@@ -61,15 +61,15 @@ class Error(Exception):
 
 
 class Invalid(Error):
-    """The call cannot be right: fix it."""
+    """The request is invalid. Correct it before retrying."""
 
 
 class NotFound(Error):
-    """There is no such thing."""
+    """The requested item does not exist."""
 
 
 class Conflict(Error):
-    """Somebody else changed it first, nothing changed: read it again, then decide."""
+    """Another client changed the value first, and nothing changed. Read it again, then retry."""
 
     @property
     def value(self) -> Any:
@@ -88,23 +88,23 @@ class Conflict(Error):
 
 
 class NoQuorum(Error):
-    """Too few voters can be reached: try again later."""
+    """A quorum of voters is not reachable. Retry later."""
 
 
 class Unknown(Error):
-    """It may have happened: ask what became of it, or repeat it under the same name."""
+    """The request may have taken effect. Check, or retry with the same idempotency key."""
 
 
 class Overloaded(Error):
-    """A limit of the node is reached, nothing changed: wait, then try again."""
+    """The node has reached a limit, and nothing changed. Wait, then retry."""
 
 
 class Failed(Error):
-    """The node or the machine broke something: see the message."""
+    """An internal or system error occurred. See the message."""
 
 
 class Refused(Conflict):
-    """The rules of the mesh do not allow it now, nothing changed."""
+    """The policy does not currently allow the request. Nothing changed."""
 
     @property
     def to(self) -> str:
@@ -128,11 +128,11 @@ class Refused(Conflict):
 
 
 class Lost(Conflict):
-    """This agent lost something that it held: a lease."""
+    """This agent lost something that it held, such as a lease."""
 
 
 class Retry(Exception):
-    """Raised by a handler: the task cannot be done now. Try it again `after` so many seconds."""
+    """Raise this in a handler to retry the task later, in `after` seconds."""
 
     def __init__(self, why: str = "", *, after: float = 0.0) -> None:
         super().__init__(why)
@@ -141,7 +141,7 @@ class Retry(Exception):
 
 
 class Reject(Exception):
-    """Raised by a handler: nobody can do this task. It becomes a dead letter."""
+    """Raise this in a handler to fail the task permanently and dead-letter it."""
 
     def __init__(self, why: str = "") -> None:
         super().__init__(why)

@@ -9,107 +9,109 @@ from .errors import Conflict, Error, Failed, Invalid, Lost, NotFound, Overloaded
 
 
 class JsonMalformed(Invalid):
-    """A text that should be JSON is not."""
+    """The input is not valid JSON."""
 
 
 class NumberInexact(Invalid):
-    """JSON has a number that neither a 64-bit integer nor a double holds exactly."""
+    """A JSON number cannot be represented exactly as a 64-bit integer or a double."""
 
 
 class TextNotUtf8(Invalid):
-    """A text has bytes that are no UTF-8."""
+    """A string is not valid UTF-8."""
 
 
 class NoNode(Failed):
-    """No node= and no STARLING_NODE names a node, and none of yours runs on this machine."""
+    """Neither node= nor STARLING_NODE is set, and none of your nodes is running on this machine."""
 
 
 class NodeUnreachable(Failed):
-    """Nobody answers at the node's socket."""
+    """No node is listening on the socket."""
 
 
 class TimedOut(Unknown):
-    """No answer came in time. A call that changes something may still have its effect."""
+    """The request timed out. A write may still take effect."""
 
 
 class SocketPathTooLong(Invalid):
-    """The path of a Unix socket is longer than the system allows."""
+    """The Unix socket path exceeds the system's length limit."""
 
 
 class AddressUnsupported(Invalid):
-    """node= takes a node's name, the beginning of its id, unix:PATH or a path."""
+    """node= must be a node name, a node id prefix, unix:PATH or a path."""
 
 
 class NodeClosed(Failed):
-    """The node was closed while the call waited."""
+    """The node was closed while the request was pending."""
 
 
 class AnswerMalformed(Failed):
-    """The answer is not one of this interface, or of another version of it."""
+    """The response is not from a Starling node, or uses another API version."""
 
 
 class DevNotRunning(Failed):
-    """No mesh of starling dev runs, or no node at all that node= could name."""
+    """No starling dev mesh is running, or there is no running node for node= to select."""
 
 
 class NodeNotFound(NotFound):
-    """There is no such node."""
+    """The node does not exist."""
 
 
 class SeveralNodes(Invalid):
-    """Several nodes of yours run on this machine, and node= names none, or several."""
+    """Several of your nodes are running on this machine, and the call does not select
+    exactly one.
+    """
 
 
 class WouldDeadlock(Error):
-    """The program waits for an answer inside a handler."""
+    """A handler made a blocking call, which would deadlock."""
 
 
 class ConnectionLost(Unknown):
-    """The node ended the connection before its answer."""
+    """The node closed the connection before it responded."""
 
 
 class CallsWaiting(Overloaded):
-    """Too many calls wait for this node."""
+    """Too many requests are pending on this node."""
 
 
 class KeyTooLong(Invalid):
-    """A key is longer than 256 bytes."""
+    """The key is longer than 256 bytes."""
 
 
 class KeyInvalid(Invalid):
-    """This is no key: an empty segment between slashes, or a control character."""
+    """The key has an empty segment between slashes, or a control character."""
 
 
 class KeyMissing(NotFound):
-    """There is no such key: no value under this name here, or no key file at this path."""
+    """The key does not exist on this node, or the key file does not exist."""
 
 
 class ValueTooLong(Invalid):
-    """A value is longer than 64 KiB, or a result than 16 MiB."""
+    """A value exceeds 64 KiB, or a result exceeds 16 MiB."""
 
 
 class TextTooLong(Invalid):
-    """An agent, a reason or a trace id is longer than 256 bytes."""
+    """An agent name, reason or trace id is longer than 256 bytes."""
 
 
 class TypeMismatch(Invalid):
-    """The key holds another type, or its type has no such operation."""
+    """The key has a different type, or its type does not support this operation."""
 
 
 class CounterNotDeletable(Invalid):
-    """A counter cannot be deleted: increments on their way would bring it back."""
+    """A counter cannot be deleted, because increments in flight would recreate it."""
 
 
 class CounterOverflow(Invalid):
-    """The counter would leave the range of 64-bit integers."""
+    """The counter would overflow a 64-bit integer."""
 
 
 class ElementMissing(NotFound):
-    """The set has no such element here."""
+    """The element is not in the set on this node."""
 
 
 class NoOperations(Invalid):
-    """A batch without operations changes nothing."""
+    """The batch has no operations."""
 
 
 class TooManyOperations(Invalid):
@@ -117,155 +119,161 @@ class TooManyOperations(Invalid):
 
 
 class TooManyElements(Invalid):
-    """One operation would end more values than fit into a batch."""
+    """One operation would remove more values than fit in a batch."""
 
 
 class BatchTooLarge(Invalid):
-    """A batch takes more than 128 KiB."""
+    """The batch exceeds 128 KiB."""
 
 
 class EntryTooLarge(Invalid):
-    """The values side by side under this key do not fit into one answer."""
+    """The concurrent values of this key do not fit in one response."""
 
 
 class TooManyCopies(Invalid):
-    """More copies are wanted than a mesh can have."""
+    """The write requests more replicas than a mesh can have."""
 
 
 class TooManyWaiting(Overloaded):
-    """Too many writes wait for copies on this node: nothing changed."""
+    """Too many writes are waiting for replication on this node. Nothing changed."""
 
 
 class CopiesMissing(Unknown):
-    """The write is durable here, but not known to be on as many nodes as wanted in time."""
+    """The write is durable on this node, but too few replicas acknowledged it in time."""
 
 
 class LogFull(Overloaded):
-    """A node of an older version holds too many changes: nothing changed."""
+    """The change log of a node that runs an older version is full. Nothing changed."""
 
 
 class OriginReused(Failed):
-    """Another process writes as this node: its data directory was copied or rolled back."""
+    """Another process writes with this node's identity: its data directory was copied or rolled
+    back.
+    """
 
 
 class VersionNeedsRegister(Invalid):
-    """Two nodes can write a shared key at the same time: no version tells them apart."""
+    """A shared key does not support version checks, because nodes can write it concurrently."""
 
 
 class IdDiffers(Conflict):
-    """The id stands for another write of this key: nothing changed."""
+    """The idempotency key was already used for a different write to this key. Nothing changed."""
 
 
 class ConditionFalse(Conflict):
-    """The condition does not hold of the value: nothing changed."""
+    """The condition is false for the current value. Nothing changed."""
 
 
 class ConditionMalformed(Invalid):
-    """This is no condition."""
+    """The condition is not valid."""
 
 
 class StrictKey(Invalid):
-    """A strict key holds one value, and a write of one changes nothing else."""
+    """A strict key holds a single value and cannot be written together with other keys."""
 
 
 class VersionMalformed(Invalid):
-    """This is no version of a strict key."""
+    """The version is not a valid strict key version."""
 
 
 class PolicyMalformed(Invalid):
-    """The policy has a field that is wrong, or that this version does not know."""
+    """The policy has an invalid field, or a field that this version does not support."""
 
 
 class PrefixInUse(Conflict):
-    """A prefix changes between strict and shared only while it is empty."""
+    """A prefix can switch between strict and shared only while it is empty."""
 
 
 class Deferred(Refused):
-    """A rule of the mesh lets another agent go first: nothing changed."""
+    """A policy rule gives another agent priority. Nothing changed."""
 
 
 class NotOwner(Refused):
-    """What the write changes belongs to another agent: nothing changed."""
+    """The write changes data that another agent owns. Nothing changed."""
 
 
 class ActOver(Lost):
-    """The act ended, or its agent was cut off for so long that others took it for dead."""
+    """The act has ended, or it expired while its agent was unreachable."""
 
 
 class ActMalformed(Invalid):
-    """An act has an id of 1 to 200 bytes."""
+    """An act id must be 1 to 200 bytes long."""
 
 
 class KeyNotStrict(Invalid):
-    """An agent acts on a strict key alone: a shared one cannot keep others out."""
+    """Acts and latest=True require a strict key; shared keys do not use a quorum."""
 
 
 class AgentElsewhere(Refused):
-    """The rules of the mesh let this agent speak from other nodes alone."""
+    """The policy allows this agent to connect only through other nodes."""
 
 
 class Claimed(Conflict):
-    """Another agent works on some of these things: nothing was claimed."""
+    """Another agent has claimed some of these paths. Nothing was claimed."""
 
 
 class ClaimOver(Lost):
-    """The claim ended: nobody works within it any more."""
+    """The claim has ended and is no longer held."""
 
 
 class PatternMalformed(Invalid):
-    """A claim names things, or all below a folder: src/db/schema.sql, src/db/**."""
+    """A claim pattern must be a name or a directory tree, such as src/db/schema.sql or
+    src/db/**.
+    """
 
 
 class EventMalformed(Invalid):
-    """This is no event."""
+    """The event is not valid."""
 
 
 class GroupMalformed(Invalid):
-    """A consumer group has a name without slashes, a type of events, and batches of 1 to 256."""
+    """A consumer group needs a name without slashes, an event type, and a batch size of
+    1 to 256.
+    """
 
 
 class GroupMissing(NotFound):
-    """There is no such consumer group."""
+    """The consumer group does not exist."""
 
 
 class GroupDiffers(Conflict):
-    """The group handles events of another type: nothing changed."""
+    """The consumer group already handles a different event type."""
 
 
 class MailMalformed(Invalid):
-    """A message goes from one agent to another."""
+    """A message needs a sender and a recipient."""
 
 
 class MessageMissing(NotFound):
-    """There is no such message, or it is kept no longer."""
+    """The message does not exist or has expired."""
 
 
 class EventGone(NotFound):
-    """The event is kept no longer."""
+    """The event is no longer retained."""
 
 
 class NotSeen(Unknown):
-    """The event was published, and some groups have not handled it yet."""
+    """The event was published, but some consumer groups have not handled it yet."""
 
 
 class ContractMalformed(Invalid):
-    """This is no JSON Schema that contracts take."""
+    """The JSON Schema is invalid, or contracts do not support it."""
 
 
 class ContractMissing(NotFound):
-    """There is no such contract here."""
+    """The contract does not exist on this node."""
 
 
 class BreakingChange(Conflict):
-    """Data of the last version would break the new one, or the other way round."""
+    """The schema is incompatible with the previous version of the contract."""
 
 
 class BrokenContract(Invalid):
-    """A value breaks its contract: not taken."""
+    """The value violates its contract and was rejected."""
 
 
 class ValueTooDeep(Invalid):
-    """A value has more than 15 lists and maps in each other."""
+    """The value has more than 15 levels of nested lists and maps."""
 
 
 class NotApplied(Conflict):
@@ -274,55 +282,55 @@ class NotApplied(Conflict):
 
 
 class RegisterTableFull(Overloaded):
-    """The voters keep 256 MiB of registers, leases and decisions."""
+    """Registers, leases and decisions have reached the voters' limit of 256 MiB."""
 
 
 class Expired(Unknown):
-    """The operation is too old to be settled by its name."""
+    """The operation is too old for its outcome to be looked up."""
 
 
 class WrongContent(Invalid):
-    """The name holds something else: a register, a lease or a decision."""
+    """The name is in use by a different kind of object: a register, a lease or a decision."""
 
 
 class BadName(Invalid):
-    """A name has 1 to 256 bytes."""
+    """A name must be 1 to 256 bytes long."""
 
 
 class OperationMalformed(Invalid):
-    """An operation's name has 1 to 64 bytes."""
+    """An operation name must be 1 to 64 bytes long."""
 
 
 class NoSuchOption(Invalid):
-    """The decision has no such option."""
+    """The vote or the status quo is not one of the decision's options."""
 
 
 class NotElector(Invalid):
-    """This node is no elector of the decision."""
+    """Neither this node nor the agent is an elector of the decision."""
 
 
 class TooLarge(Invalid):
-    """A register's value has at most 64 KiB."""
+    """The register value exceeds 64 KiB."""
 
 
 class LeaseLost(Lost):
-    """A lease was lost while the block that needs it ran."""
+    """The lease was lost while the block that holds it was running."""
 
 
 class SessionMalformed(Invalid):
-    """A session has 32 hexadecimal digits."""
+    """A session id must be 32 hexadecimal digits."""
 
 
 class TaskNotFound(NotFound):
-    """No custodian that answered knows the task."""
+    """None of the task replicas that responded has this task."""
 
 
 class WorkerRefused(Invalid):
-    """The node takes no such worker."""
+    """The node rejected the worker."""
 
 
 class OfferUnknown(Unknown):
-    """Too few custodians answered: the task may be recorded."""
+    """Too few task replicas responded. The task may have been stored."""
 
 
 class SkillEmpty(Invalid):
@@ -330,63 +338,63 @@ class SkillEmpty(Invalid):
 
 
 class SkillTooLong(Invalid):
-    """A skill is longer than 256 bytes."""
+    """The skill name is longer than 256 bytes."""
 
 
 class PayloadTooLarge(Invalid):
-    """A payload is longer than 64 KiB."""
+    """The payload exceeds 64 KiB."""
 
 
 class PriorityTooHigh(Invalid):
-    """Priorities go from 0 to 9."""
+    """The priority is out of range."""
 
 
 class AttemptsOutOfRange(Invalid):
-    """A task has 1 to 32 attempts."""
+    """The number of attempts is out of range."""
 
 
 class DeadLettered(Failed):
-    """The task was given up."""
+    """The task failed permanently and was dead-lettered."""
 
 
 class TaskCancelled(Failed):
-    """Somebody cancelled the task."""
+    """The task was cancelled."""
 
 
 class TaskEnded(Invalid):
-    """The program ended this task before."""
+    """The worker has already finished this task."""
 
 
 class TaskMalformed(Invalid):
-    """This is no id of a task."""
+    """A task id must be 32 hexadecimal digits."""
 
 
 class AwardMalformed(Invalid):
-    """This is no epoch of a task."""
+    """The task epoch is not valid."""
 
 
 class FinishUnknown(Unknown):
-    """Nobody could say yet whether a task's result is accepted; it is kept and offered on."""
+    """It is not yet known whether the task's result was accepted. The node keeps submitting it."""
 
 
 class KeyDiffers(Conflict):
-    """The id was offered before, for other data or another skill. Nothing happened."""
+    """The idempotency key was already used with other data or another skill."""
 
 
 class PayloadMissing(Failed):
-    """An earlier version gave this task up, and kept no payload."""
+    """An earlier version dead-lettered this task without storing its payload."""
 
 
 class BackoffOutOfRange(Invalid):
-    """The rest between two attempts has no end before its beginning, and is 30 days at most."""
+    """The maximum backoff must be at least the minimum, and at most 30 days."""
 
 
 class ResultGone(NotFound):
-    """The task was done before; its result made room for many newer ones."""
+    """The task completed earlier, but its result was evicted by newer results."""
 
 
 class CallUnknown(Failed):
-    """The node does not know this call: it is older."""
+    """The node runs an older version that does not support this request."""
 
 
 class JournalFailed(Failed):
@@ -394,40 +402,42 @@ class JournalFailed(Failed):
 
 
 class DiskLow(Overloaded):
-    """Less than 64 MiB are free on the disk of the data directory: nothing changed."""
+    """The data directory's disk has less than 64 MiB free. Nothing changed."""
 
 
 class NotReady(Overloaded):
-    """The node has not met the others of its mesh yet: nothing changed."""
+    """The node has not yet connected to its mesh or received its state. Nothing changed."""
 
 
 class HttpMalformed(Invalid):
-    """This is no HTTP/1.1 request, or over a limit."""
+    """The request is not valid HTTP/1.1, or exceeds a limit."""
 
 
 class RouteUnknown(NotFound):
-    """The local interface has no such path."""
+    """The HTTP API has no route for this path."""
 
 
 class MethodNotAllowed(Invalid):
-    """The path does not take this method."""
+    """The route does not support this method."""
 
 
 class BodyTooLarge(Invalid):
-    """A request's body may have 1 MiB."""
+    """The request body exceeds 1 MiB."""
 
 
 class TooManyConnections(Overloaded):
-    """256 connections are open."""
+    """The node has reached a connection limit: 256 active clients, 1024 waiting requests or 1024
+    streams.
+    """
 
 
 class QueryMalformed(Invalid):
-    """A parameter of the path or a field of the body cannot be read."""
+    """A query parameter or body field is unknown, missing or invalid."""
 
 
 class NodeSuperseded(Failed):
-    """Another process runs with the key of this node, and began later: this one closed."""
+    """This node shut down because a newer process is running with the same node key."""
 
 
 class NodeStalled(Failed):
-    """The thread of the node made no turn for 30 s: the node closed."""
+    """The node shut down because its event loop stalled for 30 s."""
