@@ -166,17 +166,16 @@ Result<Exit> ask_agent(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> acp_table{
     {.name = "acp",
      .group = "work",
-     .summary = "ask a coding agent that speaks the Agent Client Protocol",
+     .summary = "send a prompt to an Agent Client Protocol coding agent",
      .usage = "-- CMD ARGS...",
      .words_max = 1024,
-     .options = {{"allow-tools", "", "let it use each tool that it asks for"},
-                 {"as", "AGENT", "who it is in the mesh", "coder"}},
+     .options = {{"allow-tools", "", "approve every tool request from the agent"},
+                 {"as", "AGENT", "the agent's name in the mesh", "coder"}},
      .examples = {"starling acp --allow-tools -- claude-code-acp < prompt.txt"},
-     .notes =
-         "The prompt comes on standard input, the agent's last message goes to standard "
-         "output. The agent works in this folder; without --allow-tools it may only do what "
-         "it does without asking. It has the tools of starling mcp if a node runs. starling run "
-         "--acp makes it a worker.",
+     .notes = "Reads the prompt from standard input and prints the agent's last message. The agent "
+              "works in the current directory. Without --allow-tools, it can do only what needs no "
+              "permission. If a node is running, the agent has the tools of starling mcp. Use "
+              "starling run --acp to run it as a worker.",
      .run = ask_agent},
 };
 

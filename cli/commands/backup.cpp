@@ -62,25 +62,24 @@ Result<Exit> check(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> backup_table{
     {.name = "backup",
      .group = "run",
-     .summary = "copy what a node keeps to a new file, while it runs",
+     .summary = "back up a running node's journal to a new file",
      .usage = "FILE",
      .examples = {"starling backup ann.db", "starling backup /backups/monday.db --node ann"},
-     .notes =
-         "The file is a whole journal.db, written by the node itself. To go back to it, stop the "
-         "node, put the file in the place of journal.db in its data directory, remove "
-         "journal.db-wal, and start it: what the others know is newer, it takes from them. The "
-         "keys in that directory never change: copy them once.",
+     .notes = "The node writes a complete copy of journal.db. To restore it, stop the node, "
+              "replace journal.db in its data directory with the backup, delete journal.db-wal, "
+              "and start the node. It then fetches newer data from the other nodes. The keys in "
+              "the data directory never change, so back them up once.",
      .run = backup},
     {.name = "journal check",
      .group = "run",
-     .summary = "whether the journal of a node that does not run is whole",
+     .summary = "check the integrity of a stopped node's journal",
      .options = {{"dir", "DIR", "data directory of the node (default STATE/starling/node)"},
-                 {"mend", "", "accept what another program such as sqlite3 wrote"}},
+                 {"mend", "", "accept changes made by another program, such as sqlite3"}},
      .examples = {"starling journal check",
                   "starling journal check --mend --dir /var/lib/starling"},
-     .notes =
-         "A node refuses a journal that is not as it wrote it. A program that only reads the file "
-         "after a crash changes it, too. What SQLite's own check finds wrong is never accepted.",
+     .notes = "A node refuses to open a journal that another program has modified. After a crash, "
+              "even reading the file with another program modifies it. A journal that fails "
+              "SQLite's own integrity check is never accepted.",
      .run = check},
 };
 

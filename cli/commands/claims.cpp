@@ -159,40 +159,41 @@ Result<Exit> hook_check(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
-const Option in_option{"in", "NAME", "the project whose names they are"};
+const Option in_option{"in", "NAME", "the project that the paths belong to"};
 
 const std::vector<Command> claim_table{
     {.name = "claim",
      .group = "agreement",
-     .summary = "run a program that works on things, while nobody else does",
+     .summary = "run a program while holding an advisory lock on paths",
      .usage = "PATTERN... -- CMD ARGS...",
      .words_max = 1024,
-     .options = {{"as", "AGENT", "who works on them"},
-                 {"reason", "TEXT", "why, for people"},
+     .options = {{"as", "AGENT", "the agent that holds the claim"},
+                 {"reason", "TEXT", "a human-readable reason"},
                  in_option,
-                 {"under", "CLAIM", "within this claim (default that of the program around this)"}},
+                 {"under", "CLAIM", "the parent claim (default the claim of the calling program)"}},
      .examples = {"starling claim 'src/db/**' --as ann --reason 'schema change' -- make migrate"},
-     .notes = "A pattern is a name, or FOLDER/** for a folder and all below it. All things are "
-              "claimed or none. Exit code 5: somebody else works on one of them, the program did "
-              "not run. 1: it ran and failed. What it starts shares the claim by STARLING_CLAIM.",
+     .notes = "A pattern is a name, or FOLDER/** for a directory and everything in it. Either all "
+              "patterns are claimed or none. Exit code 5: another agent has claimed one of them, "
+              "and the program did not run; 1: the program failed. Child processes share the claim "
+              "through STARLING_CLAIM.",
      .run = claim},
     {.name = "claim ls",
      .group = "agreement",
-     .summary = "who works on what",
+     .summary = "list claims and their holders",
      .options = {in_option},
      .examples = {"starling claim ls"},
      .run = claim_ls},
     {.name = "hook claude-code",
      .group = "models",
-     .summary = "settings by which Claude Code leaves claimed files alone",
+     .summary = "print settings that stop Claude Code from editing claimed files",
      .examples = {"starling hook claude-code > .claude/settings.json"},
      .run = hook_settings},
     {.name = "hook check",
      .group = "models",
-     .summary = "answer an editor that asks before it changes a file",
+     .summary = "check whether an editor may change a file",
      .options = {in_option},
      .examples = {"starling hook check < question.json"},
-     .notes = "It reads the question as JSON, and says nothing when the file is free.",
+     .notes = "Reads the editor's request as JSON. Prints nothing if the file is not claimed.",
      .run = hook_check},
 };
 

@@ -77,33 +77,35 @@ Result<Exit> tail(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> event_table{
     {.name = "event publish",
      .group = "events",
-     .summary = "tell everybody who listens that something happened",
+     .summary = "publish an event",
      .usage = "TYPE DATA",
-     .options = options_and({{"subject", "TEXT", "what it is about"},
-                             {"id", "ID",
-                              "names it: the same type and id again within an hour has no second "
-                              "effect"},
-                             {"reason", "TEXT", "why, for people"},
-                             {"seen-by", "GROUP[,GROUP]", "wait until each has handled it"},
-                             {"within", "TIME", "how long to wait for them (default 1s)"},
-                             {"as", "AGENT", "who acts (default this program)"},
-                             {"trace", "ID", "W3C trace id"}}),
+     .options = options_and(
+         {{"subject", "TEXT", "what the event is about"},
+          {"id", "ID",
+           "idempotency key: repeating the same type and id within an hour has no effect"},
+          {"reason", "TEXT", "a human-readable reason"},
+          {"seen-by", "GROUP[,GROUP]",
+           "wait until each of these consumer groups has handled the event"},
+          {"within", "TIME", "how long to wait for --seen-by (default 1s)"},
+          {"as", "AGENT", "the agent name to act as (default this program)"},
+          {"trace", "ID", "W3C trace id"}}),
      .examples = {"starling event publish log.raw 'ERROR disk full' --subject host1",
                   "starling event publish order.paid '{\"sum\": 12}' --id o-17"},
-     .notes = "Prints the id once two nodes have the event. Exit code 4: this node is alone; it "
-              "keeps the event, which spreads once the others are back.",
+     .notes = "Prints the id once two nodes have the event. Exit code 4: no other node is "
+              "reachable; the event is stored locally and replicates when they return.",
      .run = publish},
     {.name = "event tail",
      .group = "events",
-     .summary = "events as they come",
+     .summary = "stream events as they are published",
      .usage = "[TYPE]",
-     .options = {{"from", "TIME", "begin there: start, or a time such as 10:00 or 5m ago", "now"},
-                 {"once", "", "end when all that is there was shown"}},
+     .options = {{"from", "TIME", "where to begin: start, or a time such as 10:00 or 5m ago",
+                  "now"},
+                 {"once", "", "exit after printing the stored events"}},
      .examples = {"starling event tail 'log.*'",
                   "starling event tail log.raw --from 10:00 -o jsonl",
                   "starling event tail --from start --once"},
-     .notes = "TYPE is a type, or the beginning of several with * behind it. Each event is a line "
-              "with -o jsonl: a CloudEvent. Nodes keep events for a day.",
+     .notes = "TYPE is an event type, or a prefix followed by *. With -o jsonl, each event is one "
+              "line in CloudEvents format. Events are retained for 24 hours by default.",
      .run = tail},
 };
 

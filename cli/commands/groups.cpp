@@ -94,20 +94,22 @@ Result<Exit> group_reset(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> group_table{
     {.name = "group ls",
      .group = "events",
-     .summary = "consumer groups, and how far each is",
-     .options = {{"check", "", "exit code 1 if events wait for longer than max_lag of the policy"}},
+     .summary = "list consumer groups and their progress",
+     .options = {{"check", "",
+                  "exit with code 1 if events have waited longer than the policy's max_lag"}},
      .examples = {"starling group ls", "starling group ls --json | jq '.items[].lag'"},
-     .notes = "LAG: events that are not done; REPEATED: those that may have been handled twice; "
-              "DEAD: rejected ones, which starling dead ls shows.",
+     .notes = "LAG counts unacknowledged events. REPEATED counts events that may have been handled "
+              "twice. DEAD counts rejected events, which starling dead ls lists.",
      .run = group_ls},
     {.name = "group reset",
      .group = "events",
-     .summary = "have a group handle events again",
+     .summary = "replay events to a consumer group",
      .usage = "GROUP",
-     .options = {{"to", "TIME", "events since then: start, or a time such as 10:00"},
-                 {"dry-run", "", "only say how many they are"}},
+     .options = {{"to", "TIME", "where to replay from: start, or a time such as 10:00"},
+                 {"dry-run", "", "only print how many events would be replayed"}},
      .examples = {"starling group reset summarize --to 10:00 --dry-run"},
-     .notes = "What its handlers give out then is new, and comes beside what they gave out before.",
+     .notes =
+         "Output from the replay is published as new events, in addition to the earlier output.",
      .run = group_reset},
 };
 

@@ -19,10 +19,11 @@
 namespace starling::cli {
 namespace {
 
-const Option dir_option{"dir", "DIR", "keys and journal of the node (default STATE/starling/node)"};
+const Option dir_option{"dir", "DIR",
+                        "directory for the node's keys and journal (default STATE/starling/node)"};
 
 const Option out_option{
-    "out", "FILE", "where the mesh file is written, if no such file is there (default printed)"};
+    "out", "FILE", "write the mesh file to FILE, which must not exist (default standard output)"};
 
 Result<std::string> directory_of(const Invocation& call) {
     if (call.has("dir")) return call.text("dir");
@@ -165,42 +166,45 @@ Result<Exit> mesh_admit(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> identity_table{
     {.name = "id new",
      .group = "set up",
-     .summary = "make a node's keys and journal, print its token",
+     .summary = "create a node's keys and journal, and print its token",
      .options = {dir_option,
-                 {"address", "HOST:PORT", "where others will dial it; added to the token"}},
+                 {"address", "HOST:PORT",
+                  "the address that other nodes connect to; added to the token"}},
      .examples = {"starling id new --dir /var/lib/starling --address 10.0.0.7:7847"},
      .notes = "An identity is never overwritten. Secret keys stay in the directory (mode 0700).",
      .run = id_new},
     {.name = "id show",
      .group = "set up",
-     .summary = "print a node's token",
+     .summary = "print a node's identity token",
      .options = {dir_option,
-                 {"address", "HOST:PORT", "where others will dial it; added to the token"}},
+                 {"address", "HOST:PORT",
+                  "the address that other nodes connect to; added to the token"}},
      .examples = {"starling id show --dir /var/lib/starling"},
      .run = id_show},
     {.name = "mesh init",
      .group = "set up",
-     .summary = "make a mesh of these tokens, print its mesh file",
-     .options = {{"members", "T1,T2,..", "tokens, each with @HOST:PORT when it has an address", "",
-                  0, true},
-                 {"name", "NAME", "the mesh's name, for people"},
+     .summary = "create a mesh from identity tokens and print its mesh file",
+     .options = {{"members", "T1,T2,..", "identity tokens, each with an optional @HOST:PORT", "", 0,
+                  true},
+                 {"name", "NAME", "a display name for the mesh"},
                  {"root-key", "FILE",
-                  "where the root key is written (mode 0600); never overwritten", "mesh.root"},
+                  "the file to write the root key to (mode 0600); never overwritten", "mesh.root"},
                  out_option},
      .examples = {"starling mesh init --members $ANN@10.0.0.5:7847,$BOB@10.0.0.6:7847 --out "
                   "mesh.json"},
-     .notes = "The first 1 (of 1 or 2), 3 (of 3 or 4) or 5 members vote in registers. Copy the "
-              "mesh file to\nevery node; it holds no secret. The root key admits members: keep it "
-              "off the nodes.",
+     .notes =
+         "The first members become voters: 1 in a mesh of 1 or 2, 3 in a mesh of 3 or 4, and\n"
+         "otherwise 5. Copy the mesh file to every node; it contains no secrets. The root key\n"
+         "admits new members, so do not store it on the nodes.",
      .run = mesh_init},
     {.name = "mesh admit",
      .group = "set up",
-     .summary = "admit a newcomer, print a mesh file for it",
+     .summary = "admit a new node and print a mesh file for it",
      .usage = "TOKEN [ADDRESS...]",
      .words_max = 5,
      .options = {{"root-key", "FILE", "the root key that mesh init wrote"}, out_option},
      .examples = {"starling mesh admit $EVE 10.0.0.8:7847 --root-key mesh.root --out eve.json"},
-     .notes = "Any running member spreads the certificate: --node names which one to tell.",
+     .notes = "Any running member can distribute the certificate. Select one with --node.",
      .run = mesh_admit},
     {.name = "mesh show",
      .group = "set up",

@@ -103,18 +103,21 @@ Result<Exit> invite(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> invite_table{
     {.name = "invite",
      .group = "set up",
-     .summary = "print the line that joins another machine, wait for it",
-     .options = {{"root-key", "FILE",
-                  "the mesh's root key (default where dev, mesh init or a mesh of one keep it)"},
-                 {"for", "TIME", "how long the line holds", "1h"},
-                 {"advertise", "HOST:PORT",
-                  "where the other machine dials this command (default as the node, a free port)",
-                  "", 0, true},
-                 {"bind", "HOST:PORT", "where to listen for it (default as advertised)"}},
+     .summary = "print an invitation and wait for another machine to join",
+     .options =
+         {{"root-key", "FILE",
+           "the mesh's root key (default the one from dev, mesh init or a single-node mesh)"},
+          {"for", "TIME", "how long the invitation is valid", "1h"},
+          {"advertise", "HOST:PORT",
+           "the address that the joining machine connects to (default the node's host, a free "
+           "port)",
+           "", 0, true},
+          {"bind", "HOST:PORT", "the address to listen on (default the advertised address)"}},
      .examples = {"starling invite --root-key mesh.root",
                   "starling invite --root-key mesh.root --advertise 203.0.113.5:7900 --for 10m"},
-     .notes = "The line lets one node in: whoever has it first. The root key and all secret keys "
-              "stay where\nthey are. Exit code 4: nobody came in time.",
+     .notes =
+         "An invitation admits one node: the first that uses it. The root key and other secret\n"
+         "keys are never transferred. Exit code 4: no node joined in time.",
      .run = invite},
 };
 

@@ -87,7 +87,9 @@ Result<Exit> join(const Invocation& call, Terminal& terminal) {
 
 std::vector<Option> join_options() {
     constexpr std::array<std::string_view, 2> told_by_the_line{"mesh", "join"};
-    std::vector<Option> options{{"no-run", "", "only join; starling node --dir DIR runs it later"}};
+    std::vector<Option> options{
+        {"no-run", "",
+         "join without starting the node; start it later with starling node --dir DIR"}};
     for (const Option& option : node_command().options) {
         if (std::ranges::find(told_by_the_line, option.name) == told_by_the_line.end()) {
             options.push_back(option);
@@ -103,12 +105,12 @@ std::span<const Command> join_commands() {
     static const std::vector<Command> table{
         {.name = "join",
          .group = "set up",
-         .summary = "join the mesh that a line of starling invite names, run a node",
+         .summary = "join a mesh with an invitation and run a node",
          .usage = "LINE",
          .options = join_options(),
          .examples = {"starling join slj1_...", "starling join slj1_... --dir /var/lib/starling"},
-         .notes = "Keys are made here and stay in the directory. A node that is in the mesh "
-                  "already is only started.",
+         .notes = "The node's keys are generated locally and never leave its directory. If the "
+                  "node is already a member, it is simply started.",
          .run = join},
     };
     return table;

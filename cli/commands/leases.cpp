@@ -98,8 +98,8 @@ Result<Exit> lease_show(const Invocation& call, Terminal& terminal) {
     return print_named(*client, answer, terminal, lease_text);
 }
 
-constexpr Option as_option{"as", "AGENT", "who acts, for people"};
-constexpr Option wait_option{"wait", "TIME", "how long to wait for it to come free"};
+constexpr Option as_option{"as", "AGENT", "the agent name to display"};
+constexpr Option wait_option{"wait", "TIME", "how long to wait for the lease to become available"};
 
 const std::vector<Command> lease_table{
     {.name = "lease run",
@@ -107,56 +107,57 @@ const std::vector<Command> lease_table{
      .summary = "run a program while holding a lease",
      .usage = "NAME -- CMD ARGS...",
      .words_max = 1024,
-     .options = {{"term", "TIME", "how long it stands if this machine is gone, 100ms to 1h", "15s"},
+     .options = {{"term", "TIME", "lease duration (TTL) if this machine fails, 100ms to 1h", "15s"},
                  wait_option,
                  as_option},
      .examples = {"starling lease run nightly -- sh backup.sh",
                   "starling lease run deploy --wait 10m -- make deploy"},
-     .notes =
-         "The program sees STARLING_FENCE, which rises with every holder. The lease is renewed "
-         "while it runs, released when it ends, and survives a restart of the node. If it is "
-         "lost the program gets SIGTERM, and SIGKILL 2 s later. Exit code 5: somebody else "
-         "holds the lease, the program did not run. 1: it ran and failed, its own code is in "
-         "the message.",
+     .notes = "The environment has STARLING_FENCE, a fencing token that increases with each "
+              "holder. The lease is renewed while the program runs, is released when it exits, and "
+              "survives a node restart. If the lease is lost, the program receives SIGTERM, then "
+              "SIGKILL 2 s later. Exit code 5: the lease has another holder, and the program did "
+              "not run; 1: the program failed, and the message has its exit code.",
      .run = lease_run},
     {.name = "lease acquire",
      .group = "agreement",
-     .summary = "hold a name for a while",
+     .summary = "acquire a lease",
      .usage = "NAME",
-     .options = {{"term", "TIME", "how long, 100ms to 1h", "10s"}, wait_option, as_option},
+     .options = {{"term", "TIME", "lease duration (TTL), 100ms to 1h", "10s"},
+                 wait_option,
+                 as_option},
      .examples = {"starling lease acquire printer --term 30s --as press-1",
                   "starling lease acquire printer --wait 1m"},
-     .notes = "Each call is a holder of its own: the second one is refused, exit code 5, until the "
-              "term of the first has passed or it was released. Renew with the fence. Give the "
-              "fence to whatever you write to, too: it rises with every holder.",
+     .notes = "Each call is a separate holder, so a second call fails with exit code 5 until the "
+              "first lease expires or is released. Use the fencing token to renew the lease. The "
+              "token increases with each holder; pass it to the systems that you write to.",
      .run = lease_acquire},
     {.name = "lease renew",
      .group = "agreement",
-     .summary = "hold it for another term",
+     .summary = "renew a lease",
      .usage = "NAME FENCE",
-     .options = {{"term", "TIME", "how long (default as before)"}},
+     .options = {{"term", "TIME", "lease duration (default unchanged)"}},
      .examples = {"starling lease renew printer 4"},
      .run = lease_renew},
     {.name = "lease release",
      .group = "agreement",
-     .summary = "let others hold it",
+     .summary = "release a lease",
      .usage = "NAME FENCE",
      .examples = {"starling lease release printer 4"},
      .run = lease_release},
     {.name = "lease show",
      .group = "agreement",
-     .summary = "who holds a name",
+     .summary = "show the holder of a lease",
      .usage = "NAME",
      .examples = {"starling lease show printer"},
      .run = lease_show},
     {.name = "lease ls",
      .group = "agreement",
-     .summary = "leases that are held, and by whom",
+     .summary = "list held leases and their holders",
      .usage = "[PREFIX]",
-     .options = {{"limit", "N", "the first so many (default all)"}},
+     .options = {{"limit", "N", "show at most N items (default all)"}},
      .examples = {"starling lease ls", "starling lease ls nightly/ --json"},
-     .notes = "LEFT is known of leases of the asked node. Those of acts and claims are shown by "
-              "starling lease ls act/ and claim/.",
+     .notes = "LEFT is known only for leases held through the selected node. To list the leases of "
+              "acts and claims, use the prefix act/ or claim/.",
      .run = lease_ls},
 };
 

@@ -14,7 +14,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr Option owner_option{"as", "AGENT", "whose mail it is"};
+constexpr Option owner_option{"as", "AGENT", "the agent whose mailbox to use"};
 
 tl::unexpected<Error> nobody(std::string_view command) {
     return failure(ErrorCode::invalid, "missing_argument", "--as is missing: whose mail is it?",
@@ -72,39 +72,42 @@ Result<Exit> mail_show(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> mail_table{
     {.name = "send",
      .group = "events",
-     .summary = "send a message to an agent, wherever and whenever it is",
+     .summary = "send a message to an agent's mailbox",
      .usage = "AGENT MESSAGE",
-     .options = options_and({{"as", "AGENT", "who sends it"},
-                             {"id", "ID", "names it: sending it again has no second effect"},
-                             {"reply-to", "ID", "the message that it answers"},
-                             {"keep", "TIME", "then it is undeliverable, such as 7d", "30d"},
-                             {"reason", "TEXT", "why, for people"},
-                             {"trace", "ID", "W3C trace id"}}),
+     .options =
+         options_and({{"as", "AGENT", "the sending agent"},
+                      {"id", "ID", "idempotency key: sending the message again has no effect"},
+                      {"reply-to", "ID", "the id of the message that this one replies to"},
+                      {"keep", "TIME",
+                       "expire the message if it is still unread after TIME, such as 7d", "30d"},
+                      {"reason", "TEXT", "a human-readable reason"},
+                      {"trace", "ID", "W3C trace id"}}),
      .examples = {"starling send reviewer 'please look at 42' --as ann"},
-     .notes = "Prints the id once two nodes have the message. It waits for its agent, also for one "
-              "that was never there, and comes once and in the order of its sender. Exit code 4: "
-              "this node is alone; it keeps the message, which spreads once the others are back.",
+     .notes = "Prints the id once two nodes have the message. The message waits for its recipient, "
+              "even one that has never connected, and is delivered once, in the sender's order. "
+              "Exit code 4: no other node is reachable; the message is stored locally and "
+              "replicates when they return.",
      .run = send},
     {.name = "mail ls",
      .group = "events",
-     .summary = "messages to an agent, with what became of them",
-     .options = {owner_option, {"unread", "", "only those that nobody has done with"}},
+     .summary = "list an agent's messages and their states",
+     .options = {owner_option, {"unread", "", "only messages that have not been acknowledged"}},
      .examples = {"starling mail ls --as reviewer", "starling mail ls --as reviewer --unread"},
-     .notes = "STATE: kept, delivered to a program that thinks about it, read, answered, or "
+     .notes = "STATE is kept (stored), delivered (a client is processing it), read, answered or "
               "undeliverable.",
      .run = mail_ls},
     {.name = "mail read",
      .group = "events",
-     .summary = "show a message, which counts as read then",
+     .summary = "show a message and mark it as read",
      .usage = "ID",
      .options = {owner_option},
      .examples = {"starling mail read 4k2j9dxw0p --as reviewer"},
      .run = mail_read},
     {.name = "mail show",
      .group = "events",
-     .summary = "show a message and what became of it",
+     .summary = "show a message and its state",
      .usage = "ID",
-     .options = {{"as", "AGENT", "whose mail it is, if several have this id"}},
+     .options = {{"as", "AGENT", "the recipient, if several messages have this id"}},
      .examples = {"starling mail show 4k2j9dxw0p"},
      .run = mail_show},
 };

@@ -74,10 +74,10 @@ Result<Exit> new_agent(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> new_agent_table{
     {.name = "new",
      .group = "work",
-     .summary = "write an agent in Python that runs",
+     .summary = "create a runnable Python agent",
      .usage = "PATH",
      .examples = {"starling new agent.py"},
-     .notes = "The agent is called like its file. A file that is there stays as it is.",
+     .notes = "The agent is named after its file. An existing file is never overwritten.",
      .run = new_agent},
 };
 

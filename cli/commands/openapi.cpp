@@ -18,9 +18,9 @@ Result<Exit> print_openapi(const Invocation& /*call*/, Terminal& terminal) {
 const std::vector<Command> openapi_table{
     {.name = "openapi",
      .group = "set up",
-     .summary = "the local interface of a node as an OpenAPI 3.1 document",
+     .summary = "print the OpenAPI 3.1 document of the HTTP API",
      .examples = {"starling openapi > starling.json"},
-     .notes = "docs/guides/http.md explains the interface, with examples.",
+     .notes = "See docs/guides/http.md for a guide with examples.",
      .run = print_openapi},
 };
 

@@ -189,25 +189,26 @@ Result<Exit> wait(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> wait_table{
     {.name = "wait",
      .group = "events",
-     .summary = "end when something happened: mail, an event, a change of a key, the end of a task",
-     .options = {{"mail", "",
-                  "a message to --as that nobody has done with, at once if there is "
-                  "one"},
-                 {.name = "event",
-                  .value = "TYPE",
-                  .help = "an event, or log.* for several types",
-                  .repeats = true},
-                 {.name = "key", .value = "KEY", .help = "another value of a key", .repeats = true},
-                 {"since", "VERSION",
-                  "with --key: the version that you know, so that no change falls between two "
-                  "waits"},
-                 {.name = "task", .value = "ID", .help = "the end of a task", .repeats = true},
-                 {"as", "AGENT", "whose mail it is"},
-                 {"for", "TIME", "at most so long; then exit code 4"}},
+     .summary = "wait for a message, an event, a key change or the end of a task",
+     .options =
+         {{"mail", "", "wait for an unacknowledged message to --as; return at once if one exists"},
+          {.name = "event",
+           .value = "TYPE",
+           .help = "wait for an event of this type, or of a pattern such as log.*",
+           .repeats = true},
+          {.name = "key",
+           .value = "KEY",
+           .help = "wait for the value of this key to change",
+           .repeats = true},
+          {"since", "VERSION",
+           "with --key: the last version you saw, so that no change is missed between waits"},
+          {.name = "task", .value = "ID", .help = "wait for this task to end", .repeats = true},
+          {"as", "AGENT", "the agent whose mailbox to use"},
+          {"for", "TIME", "exit with code 4 after TIME"}},
      .examples = {"starling wait --mail --as reviewer",
                   "starling wait --event 'order.*' --key plan/sku-42 --for 10m"},
-     .notes = "It takes nothing away. The first of several things ends it. It waits on while its "
-              "node restarts.",
+     .notes = "Waiting consumes nothing. With several conditions, the command exits when the first "
+              "is met. It keeps waiting if the node restarts.",
      .run = wait},
 };
 

@@ -123,32 +123,35 @@ Result<Exit> bench_check(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> bench_table{
     {.name = "bench registers",
      .group = "agreement",
-     .summary = "clients on registers while voters die, judged",
-     .options = {{"clients", "N", "each asks one node until that dies, then the next", "5"},
-                 {"keys", "N", "registers that they share", "10"},
-                 {"for", "TIME", "how long", "10s"},
-                 {"kill-every", "TIME", "kill -9 a random voter of dev so often"},
-                 {"restart-after", "TIME", "when a killed voter starts again", "1500ms"},
+     .summary = "benchmark and verify registers while voters crash",
+     .options = {{"clients", "N",
+                  "number of clients; each switches to the next node when its node fails", "5"},
+                 {"keys", "N", "number of registers that the clients share", "10"},
+                 {"for", "TIME", "how long to run", "10s"},
+                 {"kill-every", "TIME", "kill -9 a random voter of the dev mesh at this interval"},
+                 {"restart-after", "TIME", "delay before a killed voter restarts", "1500ms"},
                  {"history", "FILE",
-                  "every call as a line of JSON; the checks read this file alone"},
-                 {"patience", "TIME", "of a client with one operation; then it is unknown", "5s"},
-                 {"pause", "TIME", "of a client between two operations"},
-                 {"seed", "N", "for operations, keys and victims", "1"}},
+                  "write each request as a JSON line; the checks read only this file"},
+                 {"patience", "TIME", "timeout per operation, after which its outcome is unknown",
+                  "5s"},
+                 {"pause", "TIME", "delay between a client's operations"},
+                 {"seed", "N", "random seed for operations, keys and killed voters", "1"}},
      .examples = {"starling bench registers --clients 5 --keys 10 --for 60s --kill-every 3s "
                   "--history H.jsonl"},
-     .notes = "Half of the operations read, a quarter write, a quarter compare and set. A client "
-              "whose node dies asks the next one under the same operation name. A success is an "
-              "operation that was applied; the longest wait is the longest time of a client "
-              "without one. Two checks judge the history: the chain of versions, and a search for "
-              "an order of all calls. Exit code 0: both accept; 9: one rejects.",
+     .notes =
+         "Half of the operations are reads, a quarter are writes and a quarter are "
+         "compare-and-set. A client whose node fails retries on the next node with the same "
+         "operation name. A success is an applied operation, and the longest wait is the longest "
+         "time that a client went without one. Two checks verify the history: the version chain, "
+         "and a search for a linearizable order. Exit code 0: both pass; 9: one fails.",
      .run = bench_registers},
     {.name = "bench check",
      .group = "agreement",
-     .summary = "judge a history of registers",
+     .summary = "check a register history for linearizability",
      .usage = "FILE",
      .examples = {"starling bench check H.jsonl --json"},
-     .notes = "FILE is what bench registers --history wrote. Exit code 0: both checks accept; 9: "
-              "one rejects, and the line that cannot be explained is named.",
+     .notes = "FILE is written by bench registers --history. Exit code 0: both checks pass; 9: one "
+              "fails, and the output names the offending line.",
      .run = bench_check},
 };
 

@@ -158,23 +158,24 @@ Result<Exit> load(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> load_table{
     {.name = "load",
      .group = "work",
-     .summary = "drive a running mesh with many tasks, and count",
+     .summary = "load-test a running mesh with tasks",
      .usage = "[SOURCE]",
-     .options = {{"speed", "X", "offer and serve X times as fast as recorded", "20"},
-                 {"slots", "N", "tasks that a node serves at a time", "4"},
-                 {"for", "TIME", "offer for so long (synthetic: 20s, a trace: all of it)"},
-                 {"seed", "N", "for the generator and for choices", "1"},
+     .options = {{"speed", "X", "submit and run tasks X times as fast as recorded", "20"},
+                 {"slots", "N", "number of concurrent tasks per node", "4"},
+                 {"for", "TIME",
+                  "how long to submit tasks (default 20s if synthetic, else the whole trace)"},
+                 {"seed", "N", "random seed for the generator and other choices", "1"},
                  {"kill-every", "TIME",
-                  "kill -9 the busiest node of dev so often; it is back after 1 s"},
-                 {"ledger", "FILE", "what happened, an event a line, for scripts/check_ledger"}},
+                  "kill -9 the busiest dev node at this interval; it restarts after 1 s"},
+                 {"ledger", "FILE", "write one event per line to FILE, for scripts/check_ledger"}},
      .examples = {"starling load synthetic --for 20s --kill-every 10s",
                   "starling load azure:trace.csv --speed 60 --slots 4 --json"},
      .notes =
-         "SOURCE is synthetic (the default), synthetic:SEED or azure:FILE.csv with the columns "
-         "TIMESTAMP,ContextTokens,GeneratedTokens. Every request becomes a task of the skill "
-         "infer; a demo worker takes 0.2 ms for a token read and 25 ms for one written, divided by "
-         "X. Each accepted result writes done/REQUEST and counts executions/NODE. Exit code 0: "
-         "nothing lost, nothing done twice, and all nodes hold the same results.",
+         "SOURCE is synthetic (the default), synthetic:SEED, or azure:FILE.csv with the columns "
+         "TIMESTAMP,ContextTokens,GeneratedTokens. Each request becomes a task with the skill "
+         "infer. A demo worker takes 0.2 ms per input token and 25 ms per output token, divided by "
+         "X. Each accepted result writes done/REQUEST and increments executions/NODE. Exit code 0: "
+         "no task was lost or completed twice, and all nodes have the same results.",
      .run = load},
 };
 

@@ -104,26 +104,28 @@ Result<Exit> print_config(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
-constexpr Option agent_option{"as", "NAME", "who acts (default what the client calls itself)"};
+constexpr Option agent_option{"as", "NAME",
+                              "the agent name (default the name that the client reports)"};
 constexpr Option policy_option{"allow-policy", "", "let the model write the policy and contracts"};
 
 const std::vector<Command> mcp_table{
     {.name = "mcp",
      .group = "models",
-     .summary = "tools for a model: a server of the Model Context Protocol",
+     .summary = "run a Model Context Protocol (MCP) server",
      .options = {agent_option,
                  policy_option,
                  {"http", "HOST:PORT",
-                  "serve http://HOST:PORT/mcp, for programs of this machine, not standard input"}},
+                  "serve local clients at http://HOST:PORT/mcp instead of standard input"}},
      .examples = {"starling mcp --as sales", "starling mcp --http 127.0.0.1:7900"},
-     .notes = "Editors and agents start it themselves: starling mcp config prints what they need. "
-              "It finds the node at each call, so the node may start later, or again. "
-              "With --http, clients of the same Unix user need no token; all others must send "
-              "Authorization: Bearer TOKEN, with the token in STATE/starling/mcp/http.token.",
+     .notes =
+         "Editors and agents start this server themselves; starling mcp config prints their "
+         "configuration. The server looks up the node on each call, so the node may start later or "
+         "restart. With --http, clients of the same Unix user need no token; all others must send "
+         "Authorization: Bearer TOKEN, with the token in STATE/starling/mcp/http.token.",
      .run = serve_models},
     {.name = "mcp config",
      .group = "models",
-     .summary = "what to paste into an editor so that its model has the tools",
+     .summary = "print the MCP configuration for an editor",
      .usage = "claude|vscode|cursor",
      .options = {agent_option,
                  policy_option,

@@ -187,15 +187,15 @@ Result<Exit> sim_bench(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> sim_bench_table{
     {.name = "sim bench",
      .group = "simulate",
-     .summary = "how fast the simulator is on this machine",
-     .options = {{"seeds", "N", "how many plans of the swarm, at least 5", "50"}},
+     .summary = "measure the simulator's speed on this machine",
+     .options = {{"seeds", "N", "number of randomized scenarios, at least 5", "50"}},
      .examples = {"starling sim bench", "starling sim bench --seeds 200 --json"},
      .notes =
-         "Two kinds of runs, one at a time: plans of the swarm with 7 nodes, seeds 1 to N, 60 "
-         "virtual\nseconds each; and 100 nodes with default plans, 5 runs of 20 virtual seconds. "
-         "Every frame is\nencoded and decoded, every check looks. Time is the processor time, user "
-         "and system, of the\nprocesses that ran; each figure is the median of 5 portions, with "
-         "the least and the most. Exit code 9: a run broke an invariant.",
+         "Runs two workloads, one run at a time: randomized scenarios with 7 nodes, seeds 1 to N\n"
+         "and 60 virtual seconds each; and default scenarios with 100 nodes, 5 runs of 20 virtual\n"
+         "seconds. Every frame is encoded and decoded, and all checks are enabled. Times are user\n"
+         "plus system CPU time of the simulation processes. Each figure is the median of 5\n"
+         "batches, with the minimum and maximum. Exit code 9: a run violated an invariant.",
      .run = sim_bench},
 };
 

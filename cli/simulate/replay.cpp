@@ -216,24 +216,25 @@ Result<Exit> sim_diff(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> sim_replay_table{
     {.name = "sim replay",
      .group = "simulate",
-     .summary = "run a plan and write everything that happens",
+     .summary = "run a scenario file and print its full trace",
      .usage = "PLAN",
-     .options = {{"trace", "FILE", "where the lines go; - is standard output", "-"}},
+     .options = {{"trace", "FILE", "the file to write the trace to; - is standard output", "-"}},
      .examples = {"starling sim replay crash.plan | grep auction",
                   "starling sim replay crash.plan --trace crash.trace --json"},
-     .notes = "A line is a time in seconds, a node (from 1) and an event with its numbers; ids of "
-              "nodes are shown as n1, n2, ... Exit code 9: an invariant broke.",
+     .notes =
+         "Each line has a time in seconds, a node number (from 1), and an event with its values. "
+         "Node ids are shown as n1, n2 and so on. Exit code 9: an invariant was violated.",
      .run = sim_replay},
     {.name = "sim diff",
      .group = "simulate",
-     .summary = "where two runs part",
+     .summary = "find where two simulated runs diverge",
      .usage = "A [B]",
-     .options = {{"seed", "S", "compare A with itself under another seed"},
-                 {"context", "N", "so many lines before and behind", "5"}},
+     .options = {{"seed", "S", "compare A with a run of A that uses this seed"},
+                 {"context", "N", "number of lines to show before and after the difference", "5"}},
      .examples = {"starling sim diff crash.plan crash.small.plan",
                   "starling sim diff crash.plan --seed 8 --json"},
-     .notes = "Both run side by side, and what they do is compared line by line as sim replay "
-              "writes it. Exit code 1: they part.",
+     .notes = "Runs both scenarios and compares their traces line by line, in the format of sim "
+              "replay. Exit code 1: the runs diverge.",
      .run = sim_diff},
 };
 

@@ -71,13 +71,13 @@ Result<Exit> sim_report(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> sim_report_table{
     {.name = "sim report",
      .group = "simulate",
-     .summary = "run a plan and draw what happened",
+     .summary = "run a scenario file and write an HTML report",
      .usage = "PLAN",
-     .options = {{"out", "FILE", "where the page goes", "report.html"}},
+     .options = {{"out", "FILE", "the file to write the report to", "report.html"}},
      .examples = {"starling sim report failed/seed-17.plan --out seed-17.html"},
-     .notes = "One HTML file that opens offline: faults, convergence, staleness, decisions, tasks, "
-              "invariants, the plan and the command that runs it again. Exit code 9: an invariant "
-              "broke; the page is written all the same.",
+     .notes = "The report is one HTML file that works offline. It shows faults, convergence, "
+              "staleness, decisions, tasks, invariants, the scenario and the command to reproduce "
+              "it. Exit code 9: an invariant was violated; the report is still written.",
      .run = sim_report},
 };
 

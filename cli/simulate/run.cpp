@@ -231,14 +231,14 @@ Result<Exit> sim_check(const Invocation& call, Terminal& terminal) {
 
 std::vector<Option> run_options() {
     std::vector<Option> options{
-        {"nodes", "N", "how many nodes (default 5, or 7 with --swarm)", "", 'n'},
-        {"seed", "S", "everything that happens follows from it (default 1)"},
-        {"duration", "TIME", "virtual time; else 20s, or 1m with --swarm"},
-        {"swarm", "", "a plan such as sim sweep --swarm makes of this seed"},
-        {"crashes", "N", "kill -9 and restart so often; else once a round of 25s"},
-        {"partitions", "N", "split the network so often; else once a round"},
-        {"plan-out", "FILE", "write the plan of these options to a file, before the run"},
-        {"print-plan", "", "print the plan and run nothing"}};
+        {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
+        {"seed", "S", "the random seed, which determines the whole run (default 1)"},
+        {"duration", "TIME", "virtual time to simulate (default 20s, or 1m with --swarm)"},
+        {"swarm", "", "use the randomized scenario that sim sweep --swarm generates for this seed"},
+        {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},
+        {"partitions", "N", "number of network partitions (default one per round)"},
+        {"plan-out", "FILE", "write the generated scenario to FILE before the run"},
+        {"print-plan", "", "print the scenario without running it"}};
     for (std::size_t row = 0; row < sim::load_rows.size(); ++row) {
         options.push_back({sim::load_rows.at(row).name, "RATE", load_help(row)});
     }
@@ -248,7 +248,7 @@ std::vector<Option> run_options() {
 const std::vector<Command> sim_run_table{
     {.name = "sim run",
      .group = "simulate",
-     .summary = "run a mesh with faults on virtual time",
+     .summary = "simulate a mesh with faults in virtual time",
      .usage = "[PLAN]",
      .options = run_options(),
      .examples = {"starling sim run --nodes 100 --seed 7 --duration 60s --json",
@@ -256,17 +256,20 @@ const std::vector<Command> sim_run_table{
                   "--crashes 1 --partitions 1",
                   "starling sim run --seed 7 --print-plan > crash.plan",
                   "starling sim run crash.plan"},
-     .notes = "Runs the plan in a file, or one made from the options: the same plan gives the same "
-              "run\nand the same trace_hash. Exit code 9: an invariant broke, and the plan and the "
-              "command to\nrun it again are printed. See docs/reference/scenario-files.md.",
+     .notes =
+         "Runs a scenario file, or a scenario generated from the options. The same scenario "
+         "always\n"
+         "gives the same run and trace_hash. Exit code 9: an invariant was violated; the scenario\n"
+         "and the command to reproduce it are printed. See docs/reference/scenario-files.md.",
      .run = sim_run},
     {.name = "sim check",
      .group = "simulate",
-     .summary = "read a plan without running it",
+     .summary = "validate a scenario file without running it",
      .usage = "PLAN",
      .examples = {"starling sim check crash.plan", "starling sim check crash.plan --json"},
-     .notes = "Says how large the plan is, or what is wrong with it: FILE:LINE:COLUMN, what was "
-              "found\nand what expected. See docs/reference/scenario-files.md.",
+     .notes =
+         "Prints the size of the scenario, or an error with FILE:LINE:COLUMN, what was found and\n"
+         "what was expected. See docs/reference/scenario-files.md.",
      .run = sim_check},
 };
 

@@ -144,20 +144,24 @@ Result<Exit> sim_scale(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> sim_scale_table{
     {.name = "sim scale",
      .group = "simulate",
-     .summary = "how many nodes the simulator carries, and how fast",
-     .options = {{"nodes", "N", "how many nodes, all with the table of all", "100", 'n'},
-                 {"seed", "S", "everything that happens follows from it", "1"},
-                 {"duration", "TIME", "how long members come and go, after a start of 30 s", "10m"},
-                 {"churn", "SHARE", "of the nodes that crash each minute, for 20 s each", "1%"},
-                 {"runs", "N", "so many times the same; figures are medians", "1"},
-                 {"plan-out", "FILE", "write the plan to a file, before the first run"}},
+     .summary = "measure how the simulator scales with the number of nodes",
+     .options = {{"nodes", "N", "number of nodes, each with the full membership table", "100", 'n'},
+                 {"seed", "S", "the random seed, which determines the whole run", "1"},
+                 {"duration", "TIME", "duration of the churn phase, after a 30 s startup", "10m"},
+                 {"churn", "SHARE", "share of the nodes that crash each minute, for 20 s each",
+                  "1%"},
+                 {"runs", "N", "number of identical runs; figures are medians", "1"},
+                 {"plan-out", "FILE", "write the scenario to FILE before the first run"}},
      .examples = {"starling sim scale --nodes 100 --runs 5",
                   "starling sim scale --nodes 1000 --json"},
-     .notes = "All nodes start at once and meet; then some crash and come back, one after the "
-              "other; clients\nask for nothing. Every frame is encoded and decoded, every check "
-              "looks; records lie in plain maps.\nTime is the processor time, user and system, of "
-              "the process that ran, its start included;\nmemory is the most that it had at once. "
-              "Exit code 9: a run broke an invariant.",
+     .notes =
+         "All nodes start together and discover each other. Some then crash and restart, one "
+         "after\n"
+         "another. There is no client load. Every frame is encoded and decoded, all checks are\n"
+         "enabled, and records are stored in plain maps. Time is the user plus system CPU time of\n"
+         "the process, including startup. Memory is its peak usage. Exit code 9: a run violated "
+         "an\n"
+         "invariant.",
      .run = sim_scale},
 };
 

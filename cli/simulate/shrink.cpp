@@ -175,16 +175,16 @@ Result<Exit> sim_shrink(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> sim_shrink_table{
     {.name = "sim shrink",
      .group = "simulate",
-     .summary = "find what a failing plan needs to fail",
+     .summary = "reduce a failing scenario to a minimal one",
      .usage = "PLAN",
      .options = with_mutant_option(
-         {{"out", "FILE", "where the small plan goes; else PLAN with .small before its ending"},
-          {"budget", "TIME", "processor time, the first run included", "60s"},
-          {"jobs", "N", "how many plans run at once", "2", 'j'}}),
+         {{"out", "FILE", "the output file (default PLAN with .small before its extension)"},
+          {"budget", "TIME", "CPU time limit, including the first run", "60s"},
+          {"jobs", "N", "number of scenarios to run in parallel", "2", 'j'}}),
      .examples = {"starling sim shrink failed/seed-17.plan --budget 5m"},
-     .notes = "Removes faults, nodes, load and time as long as the same invariant breaks. The "
-              "result does not depend on --jobs, unless the budget runs out. A search that is "
-              "interrupted leaves what it has.",
+     .notes = "Removes faults, nodes, load and time as long as the same invariant is still "
+              "violated. The result does not depend on --jobs unless the budget runs out. An "
+              "interrupted search saves its best result so far.",
      .run = sim_shrink},
 };
 

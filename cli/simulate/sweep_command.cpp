@@ -291,25 +291,24 @@ Result<Exit> sim_sweep(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> sim_sweep_table{
     {.name = "sim sweep",
      .group = "simulate",
-     .summary = "run many seeds, each in a process of its own",
+     .summary = "simulate many seeds, each in its own process",
      .options = with_mutant_option(
-         {{"seeds", "A..B", "from A to B, both included; or one", "1..100"},
-          {"jobs", "N", "how many run at once", "2", 'j'},
-          {"swarm", "", "plans that are all different: each takes some kinds of faults, all rates"},
-          {"nodes", "N", "how many nodes; else 5, or 7 with --swarm", "", 'n'},
-          {"duration", "TIME", "virtual time of a run; else 20s, or 1m with --swarm"},
-          {"stop-after", "N", "end after so many failures"},
-          {"plans-out", "DIR", "write the plan of each failure to DIR/seed-N.plan"},
-          {"double", "SHARE", "run this share of the seeds twice: both must do the same"},
-          {"cpu", "TIME", "processor time that one run may use, in seconds", "10m"}}),
+         {{"seeds", "A..B", "an inclusive range of seeds, or a single seed", "1..100"},
+          {"jobs", "N", "number of runs in parallel", "2", 'j'},
+          {"swarm", "", "randomize each scenario's kinds of faults and all rates"},
+          {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
+          {"duration", "TIME", "virtual time per run (default 20s, or 1m with --swarm)"},
+          {"stop-after", "N", "stop after N failures"},
+          {"plans-out", "DIR", "write each failing scenario to DIR/seed-N.plan"},
+          {"double", "SHARE", "run this share of the seeds twice to check determinism"},
+          {"cpu", "TIME", "CPU time limit per run, in whole seconds", "10m"}}),
      .examples = {"starling sim sweep --seeds 1..1000 --swarm --plans-out failed",
                   "starling sim sweep --seeds 1..200 --double 5% --json"},
-     .notes =
-         "A run that breaks an invariant, crashes, reads a clock or runs out of time is a failure "
-         "of its seed. The hash is over the trace hashes of all seeds: two builds that do the same "
-         "have the same. For each invariant, the result says how many plans it applies to and in "
-         "how many it checked something. Nothing but CPU time depends on --jobs. Exit code 9: a "
-         "seed failed.",
+     .notes = "A seed fails if its run violates an invariant, crashes, reads a real clock or "
+              "exceeds the time limit. The hash covers the trace hashes of all seeds, so builds "
+              "that behave identically print the same hash. For each invariant, the result shows "
+              "how many scenarios it applies to and in how many it checked something. Only CPU "
+              "time depends on --jobs. Exit code 9: a seed failed.",
      .run = sim_sweep},
 };
 
