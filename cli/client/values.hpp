@@ -20,27 +20,27 @@ namespace starling::cli {
 
 // Of commands that take a value.
 inline constexpr std::array value_options{
-    Option{"text", "", "it is a text, whatever it looks like"},
-    Option{"json-value", "", "it is JSON: 1.10 is a number"},
-    Option{"bytes", "", "it is bytes; standard input is taken whole"},
-    Option{"raw", "", "it is a text; standard input is taken whole"}};
+    Option{"text", "", "treat the value as a string, even if it looks like JSON"},
+    Option{"json-value", "", "parse the value as JSON, so that 1.10 is a number"},
+    Option{"bytes", "", "treat the value as bytes; standard input is read unchanged"},
+    Option{"raw", "", "treat the value as a string; standard input is read unchanged"}};
 
 // Of a command whose --raw is about the result.
 inline constexpr std::span payload_options = std::span(value_options).first<3>();
 
 // Of commands that print one.
 inline constexpr std::array shown_value_options{
-    Option{"raw", "", "the value alone: no newline behind it, bytes as they are"},
-    Option{"json-value", "", "the value alone as JSON, a text in quotes"}};
+    Option{"raw", "", "print only the raw value, without a trailing newline"},
+    Option{"json-value", "", "print only the value, as JSON; strings are quoted"}};
 
 // The options of a command and behind them these.
 [[nodiscard]] std::vector<Option> options_and(std::vector<Option> own,
                                               std::span<const Option> more = value_options);
 
 inline constexpr std::string_view value_notes =
-    "A value that begins with {, [ or \" is JSON, and so are true, false, null and a number that "
-    "is printed as the same word; any other is a text. - reads standard input, without the newline "
-    "at its end.";
+    "A value is parsed as JSON if it begins with {, [ or \", or if it is true, false, null or a "
+    "number that prints back unchanged. Any other value is a string. - reads standard input, "
+    "without its trailing newline.";
 
 // The value that a word of the call gives, as those of `options` say that the call has; "-" reads
 // standard input.  bad_option: two of them.  value_too_long: over what any value can take.  Errors

@@ -76,7 +76,7 @@ Result<Exit> print_man(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> help_table{
     {.name = "completion",
      .group = "about",
-     .summary = "what a shell needs to complete commands and options",
+     .summary = "print a shell completion script",
      .usage = "bash|zsh|fish",
      .examples = {"starling completion bash",
                   "starling completion bash > ~/.local/share/bash-completion/completions/starling",
@@ -85,12 +85,13 @@ const std::vector<Command> help_table{
      .run = print_completion},
     {.name = "man",
      .group = "about",
-     .summary = "the man page of a command, or of the program",
+     .summary = "print the man page of a command or of starling",
      .usage = "[COMMAND]",
      .words_max = 2,
-     .options = {{"out", "DIR", "write all pages and completions there, as below /usr/share"}},
+     .options = {{"out", "DIR",
+                  "write all man pages and completions to DIR, laid out like /usr/share"}},
      .examples = {"starling man mesh init", "starling man set | man -l -"},
-     .notes = "An installed program has them already: man starling, man starling-set.",
+     .notes = "An installation already includes the pages: man starling, man starling-set.",
      .run = print_man},
 };
 

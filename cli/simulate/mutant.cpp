@@ -8,7 +8,7 @@ namespace starling::cli {
 #ifdef STARLING_MUTANTS
 
 std::vector<Option> with_mutant_option(std::vector<Option> options) {
-    options.push_back({"mutant", "N", "the planted mistake of this number", "0"});
+    options.push_back({"mutant", "N", "enable the mutant (injected bug) with this number", "0"});
     return options;
 }
 

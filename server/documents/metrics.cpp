@@ -20,67 +20,68 @@ namespace starling::cli {
 namespace {
 
 constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_view>>({
-    {"award", "From the offer of a task to its award."},
-    {"calls_open", "Calls of programs that wait for their answer."},
-    {"decision", "From a change of a register, lease or decision to its answer."},
-    {"disk_free_bytes", "Free on the disk of the data directory."},
-    {"driver_last_turn_ns", "The last turn of the node's loop."},
-    {"driver_longest_turn_ns", "The longest turn of the node's loop of late."},
-    {"driver_turns", "Turns of the node's loop."},
-    {"frames_dropped", "Frames that a full link dropped."},
-    {"frames_ignored", "Frames from nodes that are no members."},
-    {"frames_received", "Frames from other nodes."},
-    {"frames_refused", "Frames that could not be read or were not allowed."},
-    {"frames_sent", "Frames to other nodes."},
-    {"group_ack", "From the publication of an event until a member at this node has handled it."},
-    {"heartbeat_deviation_ns", "How much the round trips of heartbeats differ."},
-    {"heartbeat_round_trip_ns", "The typical round trip of a heartbeat."},
-    {"journal_batches", "Batches that the journal got."},
+    {"award", "Time from the submission of a task to its assignment."},
+    {"calls_open", "Client requests that are waiting for a response."},
+    {"decision", "Latency of changes to registers, leases and decisions."},
+    {"disk_free_bytes", "Free space on the disk of the data directory."},
+    {"driver_last_turn_ns", "Duration of the last event loop iteration."},
+    {"driver_longest_turn_ns", "Duration of the longest recent event loop iteration."},
+    {"driver_turns", "Event loop iterations."},
+    {"frames_dropped", "Frames dropped because a link's queue was full."},
+    {"frames_ignored", "Frames ignored because the sender is not a member."},
+    {"frames_received", "Frames received from other nodes."},
+    {"frames_refused", "Frames rejected as malformed or not permitted."},
+    {"frames_sent", "Frames sent to other nodes."},
+    {"group_ack",
+     "Time from the publication of an event until a consumer on this node has handled it."},
+    {"heartbeat_deviation_ns", "Variation in heartbeat round-trip time."},
+    {"heartbeat_round_trip_ns", "Typical heartbeat round-trip time."},
+    {"journal_batches", "Batches submitted to the journal."},
     {"journal_batches_waiting", "Batches that are not durable yet."},
     {"journal_busy_ns", "Time that the journal spent writing."},
-    {"journal_bytes", "Size of the journal's file."},
-    {"journal_commits", "Commits of the journal."},
+    {"journal_bytes", "Size of the journal file."},
+    {"journal_commits", "Journal commits."},
     {"journal_oldest_batch_ns", "Age of the oldest batch that is not durable yet."},
-    {"keys_denied", "Connections whose key no member has."},
-    {"links_open", "Connections to other nodes."},
-    {"links_queued_bytes", "What waits to be sent to other nodes."},
+    {"keys_denied", "Connections denied because their key belongs to no member."},
+    {"links_open", "Open connections to other nodes."},
+    {"links_queued_bytes", "Bytes queued for sending to other nodes."},
     {"links_up", "Members that this node is connected to."},
-    {"log_lines_lost", "Lines that the log had no room for."},
-    {"members_absent", "Members that were never heard of since they were admitted."},
-    {"members_alive", "Members that live, this node included."},
-    {"members_dead", "Members that a majority of their observers takes for dead."},
-    {"members_left", "Members that left by themselves."},
-    {"members_suspect", "Members that some observers do not hear."},
-    {"register_bytes", "What this voter keeps of registers, leases and decisions."},
-    {"register_names", "Registers, leases and decisions that this voter keeps."},
-    {"results_offered", "Results that wait to be accepted."},
-    {"results_refused_stale", "Results that came after their task was taken over."},
-    {"staleness", "From a write on another node until it is visible here."},
-    {"state_batches_waiting", "Changes of the state that wait for earlier ones."},
+    {"log_lines_lost", "Log lines dropped because the log buffer was full."},
+    {"members_absent", "Members that have not been seen since they were admitted."},
+    {"members_alive", "Live members, including this node."},
+    {"members_dead", "Members that a majority of their observers considers dead."},
+    {"members_left", "Members that left voluntarily."},
+    {"members_suspect", "Members that some observers cannot reach."},
+    {"register_bytes", "Size of the registers, leases and decisions stored on this voter."},
+    {"register_names", "Registers, leases and decisions stored on this voter."},
+    {"results_offered", "Task results that are waiting to be accepted."},
+    {"results_refused_stale", "Task results rejected because the task had been reassigned."},
+    {"staleness", "Time from a write on another node until it is visible on this node."},
+    {"state_batches_waiting", "State changes that are waiting for their causal dependencies."},
     {"state_conflicts", "Values that a concurrent write displaced."},
-    {"state_changes", "Changes of keys, made here or elsewhere."},
-    {"state_conflicts_listed", "Changes that left concurrent values for somebody to decide."},
-    {"state_conflicts_settled", "Changes that left concurrent values which a rule settles."},
-    {"events_kept_bytes", "Events on the disk."},
-    {"state_log_bytes", "Stored changes of the state."},
-    {"state_values", "Values of the state."},
-    {"state_values_staged",
-     "Values of a snapshot that came and are not stored in their place yet."},
-    {"task_messages", "Messages about tasks."},
-    {"tasks_adopted", "Tasks taken over from an announcer that is gone."},
-    {"tasks_cancelled", "Tasks that somebody cancelled."},
-    {"tasks_completed", "Tasks that ended with a result."},
+    {"state_changes", "Key changes, local or replicated."},
+    {"state_conflicts_listed", "Changes that left concurrent values to be resolved manually."},
+    {"state_conflicts_settled",
+     "Changes that left concurrent values which a policy rule resolves."},
+    {"events_kept_bytes", "Size of the events retained on disk."},
+    {"state_log_bytes", "Size of the stored state change log."},
+    {"state_values", "Values in the replicated state."},
+    {"state_values_staged", "Snapshot values that were received but are not installed yet."},
+    {"task_messages", "Task protocol messages."},
+    {"tasks_adopted", "Tasks taken over from a task coordinator that is gone."},
+    {"tasks_cancelled", "Cancelled tasks."},
+    {"tasks_completed", "Tasks completed with a result."},
     {"tasks_completed_twice", "Tasks with two accepted results: always 0."},
-    {"tasks_dead_lettered", "Tasks that were given up."},
-    {"tasks_executed", "Executions that began on this node."},
-    {"tasks_finished_kept", "Ended tasks that this custodian keeps."},
-    {"tasks_in_custody", "Unfinished tasks that this custodian keeps."},
-    {"tasks_offered", "Tasks that programs of this node offered."},
-    {"tasks_open", "Tasks that this node looks for a worker for."},
-    {"tasks_reassigned", "Tasks that went to another worker."},
-    {"tasks_retried", "Attempts after a failure."},
-    {"tasks_running", "Tasks that run on this node."},
-    {"tasks_waiting", "Tasks that no worker can take now."},
+    {"tasks_dead_lettered", "Dead-lettered tasks."},
+    {"tasks_executed", "Task executions started on this node."},
+    {"tasks_finished_kept", "Finished tasks stored on this replica."},
+    {"tasks_in_custody", "Unfinished tasks stored on this replica."},
+    {"tasks_offered", "Tasks submitted by clients of this node."},
+    {"tasks_open", "Tasks for which this node is seeking a worker."},
+    {"tasks_reassigned", "Tasks reassigned to another worker."},
+    {"tasks_retried", "Task attempts that followed a failure."},
+    {"tasks_running", "Tasks running on this node."},
+    {"tasks_waiting", "Tasks that no worker can currently accept."},
     {"voters_reachable", "Voters that this node can reach."},
 });
 
@@ -122,7 +123,7 @@ void add_metric(std::string& out, const Metric& metric, std::string_view type, s
         begin_family(out, name, meaning_of(metric.name), type);
         out += fmt::format("starling_{} {}\n", name, seconds_text(metric.value));
         if (names == MetricNames::current) return;
-        begin_family(out, old, "The same in nanoseconds, as earlier versions called it.", type);
+        begin_family(out, old, "The same metric in nanoseconds, under its earlier name.", type);
     } else {
         begin_family(out, old, meaning_of(metric.name), type);
     }
@@ -171,8 +172,7 @@ bool is_event(const Metric& counter) {
 
 std::string metrics_text(const Metrics& metrics, MetricNames names) {
     std::string out;
-    begin_family(out, "events_total", "What happened, by the name that it has in the log.",
-                 "counter");
+    begin_family(out, "events_total", "Internal events, by their name in the log.", "counter");
     for (const Metric& event : metrics.counters) {
         if (!is_event(event)) continue;
         out += fmt::format("starling_events_total{{event=\"{}\"}} {}\n", event.name, event.value);
@@ -198,13 +198,14 @@ std::string metrics_text(const GroupList& list) {
                                std::invoke(value, each));
         }
     };
-    add("group_lag", "Events that the group has not done.", &GroupInfo::lag);
-    add("group_lag_seconds", "Age of the oldest of them.", [](const GroupInfo& group) {
-        return seconds_text(group.oldest.value_or(std::chrono::nanoseconds{}));
-    });
+    add("group_lag", "Events that the group has not acknowledged.", &GroupInfo::lag);
+    add("group_lag_seconds", "Age of the group's oldest unacknowledged event.",
+        [](const GroupInfo& group) {
+            return seconds_text(group.oldest.value_or(std::chrono::nanoseconds{}));
+        });
     add("group_alarm", "1 while an event waits for longer than max_lag of the policy.",
         [](const GroupInfo& group) { return group.alarm ? 1 : 0; });
-    add("group_members", "Programs that handle events of the group.", &GroupInfo::members);
+    add("group_members", "Consumers in the group.", &GroupInfo::members);
     add("group_dead", "Events that the group rejected.",
         [](const GroupInfo& group) { return group.dead + group.dropped; });
     add("group_repeated_total", "Events that may have been handled twice.", &GroupInfo::repeated);

@@ -36,15 +36,15 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
 const std::vector<Route> agent_route_table{
     {"GET",
      "/v1/agents",
-     "agents that are attached to a node of the mesh, with their skills, a page at a time",
+     "lists connected agents and their skills, paginated",
      list_agents,
-     {{"after", "the `last` of the page before"}}},
+     {{"after", "pagination cursor: the `last` of the previous page"}}},
     {"GET",
      "/v1/session",
-     "attaches an agent for as long as the client listens; no events come",
+     "registers an agent while the connection is open; sends no events",
      attach_agent,
-     {{"agent", "who it is, for people"},
-      {"session", "the same as in its /v1/serve; tells agents of one name apart"}},
+     {{"agent", "the agent name to display"},
+      {"session", "the same session as in /v1/serve; distinguishes agents with the same name"}},
      Answer::events},
 };
 

@@ -177,24 +177,26 @@ void push_contract(Node& node, const HttpRequest& request, const Exchange& excha
 }
 
 const std::vector<Route> contract_route_table{
-    {"GET", "/v1/contracts", "every version of every contract, without its schema", list_contracts},
+    {"GET", "/v1/contracts", "lists all versions of all contracts, without schemas",
+     list_contracts},
     {"GET", "/v1/contracts/{contract}",
-     "a contract with its schema: customer/2, or the newest version of customer", show_contract},
+     "returns a contract and its schema: customer/2, or customer for the latest version",
+     show_contract},
     {"POST",
      "/v1/contracts/{contract}",
-     "makes the next version of a contract, unless the last one has the same schema and level",
+     "creates the next version of a contract, unless schema and level are unchanged",
      push_contract,
      {{"schema", "a JSON Schema", Field::value, Field::required},
       {"level",
-       "NONE, BACKWARD, FORWARD or FULL, also with _TRANSITIVE: what the version keeps of those "
-       "before it; as the last one, and FULL at first"},
-      {"agent", "who acts"},
-      {"reason", "why, for people"},
-      {"timeout_ms", "how long to wait until all nodes have it", Field::duration}},
+       "compatibility with earlier versions: NONE, BACKWARD, FORWARD or FULL, optionally with "
+       "_TRANSITIVE (default the previous level, initially FULL)"},
+      {"agent", "the agent name to act as"},
+      {"reason", "a human-readable reason"},
+      {"timeout_ms", "how long to wait for replication to all nodes", Field::duration}},
      Answer::late},
     {"POST",
      "/v1/contracts/{contract}/check",
-     "whether a value keeps a contract: broken_contract says where it does not",
+     "validates a value against a contract; the error broken_contract locates a violation",
      check_value,
      {{"value", "any JSON", Field::value, Field::required}}},
 };

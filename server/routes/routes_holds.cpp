@@ -51,14 +51,14 @@ void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange
 const std::vector<Route> hold_route_table{
     {"GET",
      "/v1/holds/{lease}",
-     "holds a lease for as long as the client listens",
+     "holds a lease while the connection is open",
      hold_lease,
-     {{"holder", "who acts, for people"},
-      {"term_ms", "how long it stands if this machine is gone", Field::duration},
-      {"wait_ms", "for it to come free", Field::duration},
-      {"session", "32 hexadecimal digits, to come back after a restart of the node"},
-      {"fence", "of the lease that the session comes back to", Field::number},
-      {"timeout_ms", "how long to try", Field::duration}},
+     {{"holder", "the agent name to display"},
+      {"term_ms", "lease duration (TTL) if this machine fails", Field::duration},
+      {"wait_ms", "how long to wait for the lease", Field::duration},
+      {"session", "32 hexadecimal digits, used to resume after a node restart"},
+      {"fence", "the fencing token of the lease to resume", Field::number},
+      {"timeout_ms", "how long to keep trying", Field::duration}},
      Answer::events},
 };
 

@@ -128,22 +128,21 @@ void end_act(ToolCall& call) {
 
 const std::vector<Tool> act_tool_table{
     {"act_begin",
-     "Waits for your turn to do something about a strict key, such as writing to a customer. "
-     "Nobody "
-     "else acts on it until you call act_end. Gives its value and a handle.",
+     "Waits for exclusive access to a strict key, for example before writing to a customer. No "
+     "other agent can act on it until you call act_end. Returns its value and a handle.",
      Tool::changes,
      begin_act,
-     {{"key", "what it is about", Field::text, Field::required},
+     {{"key", "the strict key", Field::text, Field::required},
       {"action", "what you are going to do, in a word or two", Field::text, Field::required},
-      {"wait_seconds", "how long to wait for your turn, up to 50; 20 unless told", Field::number}},
+      {"wait_seconds", "how long to wait for access, up to 50; default 20", Field::number}},
      "key"},
     {"act_end",
-     "Ends what act_begin began, and writes what came of it.",
+     "Ends an act from act_begin and writes its result.",
      Tool::changes,
      end_act,
-     {{"handle", "as act_begin gave it", Field::text, Field::required},
+     {{"handle", "from act_begin", Field::text, Field::required},
       {"set", "fields of the value to write, as an object; null removes one", Field::value},
-      {"failed", "true: it did not happen, and nothing is written", Field::flag}},
+      {"failed", "true if the action failed; nothing is written", Field::flag}},
      {},
      "set"},
 };

@@ -127,37 +127,37 @@ void release(ToolCall& call) {
     answer_lease_call(call.answer, name, call.node.lease_release(name, fence));
 }
 
-constexpr Field lease_field{"name", "what is held, such as deploy", Field::text, Field::required};
-constexpr Field held_fence_field{"fence", "the number that lease_acquire gave", Field::number,
+constexpr Field lease_field{"name", "lease name, such as deploy", Field::text, Field::required};
+constexpr Field held_fence_field{"fence", "fencing token from lease_acquire", Field::number,
                                  Field::required};
 
 const std::vector<Tool> mesh_tool_table{
-    {"mesh_status", "Shows the nodes of the mesh and which of them are alive.", Tool::reads,
+    {"mesh_status", "Lists the nodes of the mesh and whether each is alive.", Tool::reads,
      tell_mesh},
     {"agent_list",
-     "Lists the agents that are there now, with the skills for which task_offer finds them.",
+     "Lists connected agents and the skills that they serve for task_offer.",
      Tool::reads,
      list_attached,
-     {{"after", "goes on: more_after of the answer before"}}},
+     {{"after", "cursor: more_after of the previous page"}}},
     {"lease_acquire",
-     "Takes a name that one agent holds at a time, before you do what nobody else may do "
-     "meanwhile. Refused while another agent holds it.",
+     "Acquires a lease: a named lock that expires. Use it before work that must be exclusive. "
+     "Fails while another agent holds it.",
      Tool::changes,
      acquire,
      {lease_field,
-      {"seconds", "how long it is yours, 1 to 3600; 120 unless told", Field::number},
-      {"wait_seconds", "for it to come free, 0 to 50; 0 unless told", Field::number}},
+      {"seconds", "lease duration, 1 to 3600; default 120", Field::number},
+      {"wait_seconds", "how long to wait for it, 0 to 50; default 0", Field::number}},
      "name"},
     {"lease_renew",
-     "Keeps a name that you hold for longer. Call it before the time is over.",
+     "Extends a lease that you hold. Call it before the lease expires.",
      Tool::changes,
      renew,
      {lease_field,
       held_fence_field,
-      {"seconds", "from now on, 1 to 3600; as before unless told", Field::number}},
+      {"seconds", "new duration from now, 1 to 3600; default unchanged", Field::number}},
      "name"},
     {"lease_release",
-     "Gives a name that you hold back, so that others can take it.",
+     "Releases a lease that you hold, so that others can acquire it.",
      Tool::changes,
      release,
      {lease_field, held_fence_field},

@@ -230,38 +230,36 @@ void tell_history(ToolCall& call) {
                      });
 }
 
-constexpr Field reason_field{"reason", "why you do this, for people and other agents"};
-constexpr Field more_field{"after", "goes on: more_after of the answer before"};
+constexpr Field reason_field{"reason", "your reason, shown to people and other agents"};
+constexpr Field more_field{"after", "cursor: more_after of the previous page"};
 
 const std::vector<Tool> state_tool_table{
     {"state_get",
-     "Reads one shared value, with who wrote it, why and how long ago. All agents share these "
-     "values.",
+     "Reads a value, with its author, reason and age. All agents share these values.",
      Tool::reads,
      get_value,
-     {{"key", "its name, a path such as price/sku-1", Field::text, Field::required}}},
+     {{"key", "a path such as price/sku-1", Field::text, Field::required}}},
     {"state_list",
-     "Lists shared values by the beginning of their keys. Long values are cut: state_get reads "
-     "them whole.",
+     "Lists shared values by key prefix. Long values are truncated; state_get reads them in full.",
      Tool::reads,
      list_values,
-     {{"prefix", "what the keys begin with, such as price/; all keys without it"},
-      {"max", "how many, 1 to 200; 50 unless told", Field::number},
+     {{"prefix", "key prefix, such as price/; omit for all keys"},
+      {"max", "page size, 1 to 200; default 50", Field::number},
       more_field}},
     {"state_set",
-     "Gives a key a value that every agent sees. The last write wins: to change what you read, "
-     "pass its version, so that no change of others is lost.",
+     "Sets a value that all agents can read. The last write wins: when changing a value that you "
+     "read, pass its version to avoid overwriting another agent's change.",
      Tool::changes,
      set_value,
      {{"key", "a path of 1 to 256 bytes such as price/sku-1", Field::text, Field::required},
-      {"value", "any JSON up to 64 KiB: an object itself, not a text of it", Field::value,
+      {"value", "any JSON up to 64 KiB; pass an object, not a JSON string", Field::value,
        Field::required},
-      {"if_version", "write only if it still has this version, as state_get gave it"},
+      {"if_version", "write only if the key still has this version from state_get"},
       reason_field},
      "key"},
     {"state_add",
-     "Adds to a shared counter, or puts an element into a shared set, and answers with what it "
-     "holds then. Nothing is lost when several agents add at once.",
+     "Increments a shared counter or adds an element to a shared set, and returns the new value. "
+     "Concurrent additions are never lost.",
      Tool::changes,
      add_value,
      {{"key", "the name of the counter or set", Field::text, Field::required},
@@ -270,19 +268,19 @@ const std::vector<Tool> state_tool_table{
       reason_field},
      "key"},
     {"state_delete",
-     "Removes a shared value, or one element of a shared set.",
+     "Deletes a shared value, or one element of a shared set.",
      Tool::changes,
      delete_value,
-     {{"key", "its name", Field::text, Field::required},
-      {"element", "of a set: what to take out; without it the whole value goes", Field::value},
+     {{"key", "the key", Field::text, Field::required},
+      {"element", "the set element to remove; omit to delete the whole value", Field::value},
       reason_field},
      "key"},
     {"state_history",
-     "Tells who changed a shared value, how, when and why, the newest change first.",
+     "Lists who changed a shared value, how, when and why, newest first.",
      Tool::reads,
      tell_history,
-     {{"key", "its name", Field::text, Field::required},
-      {"max", "how many changes, 1 to 32; 10 unless told", Field::number},
+     {{"key", "the key", Field::text, Field::required},
+      {"max", "number of changes, 1 to 32; default 10", Field::number},
       more_field}},
 };
 

@@ -175,16 +175,16 @@ TEST_CASE("a simulated run refuses a load or faults that it cannot have", "[cli]
 
 TEST_CASE("metrics are Prometheus text", "[cli][show]") {
     CHECK(metrics_text(some_metrics(), MetricNames::current) ==
-          "# HELP starling_events_total What happened, by the name that it has in the log.\n"
+          "# HELP starling_events_total Internal events, by their name in the log.\n"
           "# TYPE starling_events_total counter\n"
           "starling_events_total{event=\"gossip.member_dead\"} 2\n"
-          "# HELP starling_frames_sent_total Frames to other nodes.\n"
+          "# HELP starling_frames_sent_total Frames sent to other nodes.\n"
           "# TYPE starling_frames_sent_total counter\n"
           "starling_frames_sent_total 7\n"
-          "# HELP starling_members_alive Members that live, this node included.\n"
+          "# HELP starling_members_alive Live members, including this node.\n"
           "# TYPE starling_members_alive gauge\n"
           "starling_members_alive 5\n"
-          "# HELP starling_award_seconds From the offer of a task to its award.\n"
+          "# HELP starling_award_seconds Time from the submission of a task to its assignment.\n"
           "# TYPE starling_award_seconds histogram\n"
           "starling_award_seconds_bucket{le=\"0.005000000\"} 1\n"
           "starling_award_seconds_bucket{le=\"+Inf\"} 3\n"
