@@ -15,7 +15,7 @@ class Agreement(Session):
     """Registers hold one value each, with one history. Decisions are questions to nodes."""
 
     async def register_get(self, name: str) -> Register:
-        """Reads a register from a majority. The answer is false when the register holds nothing."""
+        """Reads a register from a quorum. The result is falsy if the register is empty."""
         query = query_of({"timeout_ms": self._timeout_ms})
         answer = await self._node.call("GET", path_of("registers", name) + query)
         return Register.of(name, answer)
@@ -30,17 +30,17 @@ class Agreement(Session):
         id: str | None = None,
         **more: Any,
     ) -> Register:
-        """Changes a register if it has this version: 0 if it is absent, None for any.
+        """Sets a register if it has this version: 0 means absent, and None matches any.
 
-        Raises NotApplied with `.value` and `.version` if something else is there. The call may be
-        repeated under the same `id`, which changes nothing twice.
+        Raises NotApplied, with the current `.value` and `.version`, if the version differs.
+        Retrying with the same `id` is idempotent.
         """
         return await self._change(name, {"value": value, **more}, if_version, id)
 
     async def register_delete(
         self, name: str, *, if_version: int | None, id: str | None = None
     ) -> Register:
-        """Removes what a register holds, if it has this version. Its version goes on rising."""
+        """Removes a register's value if it has this version. The version keeps increasing."""
         return await self._change(name, {"remove": True}, if_version, id)
 
     async def _change(
@@ -52,7 +52,7 @@ class Agreement(Session):
         return Register.of(name, await self._agree(path_of("registers", name), fields))
 
     async def register_settle(self, name: str, id: str) -> Register:
-        """Finds out what became of the change with this `id`, whose answer was Unknown."""
+        """Determines the outcome of the operation with this `id` after it raised Unknown."""
         path = path_of("registers", name, "settle")
         return Register.of(name, await self._agree(path, {"operation": id}))
 
@@ -68,9 +68,10 @@ class Agreement(Session):
         within: float = 3600.0,
         **more: Any,
     ) -> Decision:
-        """Asks nodes to decide. An option wins with a majority of them, else the status quo stands.
+        """Proposes a decision.
 
-        `electors` are ids of nodes; without them the voters of the mesh are asked.
+        `electors` are agent names or node ids. The default is the voters of the mesh. An option
+        needs a majority of the electors; otherwise the status quo applies.
         """
         fields = {
             "question": question,
@@ -83,25 +84,29 @@ class Agreement(Session):
         return Decision.of(await self._agree(path_of("decisions", name), fields, safe=False))
 
     async def vote(self, name: str, option: str, *, reason: str | None = None) -> Decision:
-        """Casts this node's vote, once. Raises NotApplied if it has voted or the vote is closed."""
+        """Casts this agent's vote if it is an elector, and otherwise this node's vote.
+
+        Electors are agent names or node ids, and each has one vote. Raises NotApplied if the
+        elector has already voted or the decision is closed.
+        """
         fields = {"option": option, "agent": self.agent, "reason": reason or ""}
         return Decision.of(
             await self._agree(path_of("decisions", name, "votes"), fields, safe=False)
         )
 
     async def decision(self, name: str, *, wait: float = 0.0) -> Decision:
-        """Votes and outcome; waits up to so many seconds until it is closed."""
+        """Returns the votes and outcome, waiting up to `wait` seconds for the decision to close."""
         timeout = round(wait * 1000) or self._timeout_ms
         query = query_of({"timeout_ms": timeout, "wait": "true" if wait else ""})
         answer = await self._node.call("GET", path_of("decisions", name) + query, waits=wait)
         return Decision.of(answer)
 
     async def registers(self, prefix: str = "") -> list[str]:
-        """The names of all registers that begin with this prefix; register_get() reads one."""
+        """Returns the names of registers with this prefix. Read one with register_get()."""
         return await self._names("registers", prefix)
 
     async def leases(self, prefix: str = "") -> list[str]:
-        """The names of leases that are held; one that has just ended may be among them."""
+        """Returns the names of held leases. A lease that has just ended may be included."""
         return await self._names("leases", prefix)
 
     async def decisions(self, prefix: str = "", *, all: bool = False) -> list[str]:

@@ -168,10 +168,10 @@ class SyncTurn:
 
 
 class SyncLease:
-    """A name to hold: `with mesh.lease("nightly") as lease:`.
+    """A lease for blocking code: `with mesh.lease("nightly") as lease:`.
 
-    A lease that is lost cannot stop the block: ask check() before what must not be done twice. The
-    block then ends with LeaseLost in any case.
+    Losing the lease cannot interrupt the block, so call check() before any step that must not run
+    twice. If the lease was lost, the block always raises LeaseLost when it exits.
     """
 
     def __init__(self, lease: Lease, loop: _Loop) -> None:
@@ -184,7 +184,10 @@ class SyncLease:
 
     @property
     def fence(self) -> int:
-        """Rises with every holder: hand it to systems that can check it."""
+        """The fencing token, which increases with each holder.
+
+        Pass it to systems that can check it.
+        """
         return self._lease.fence
 
     @property
@@ -192,7 +195,7 @@ class SyncLease:
         return self._lease.is_held
 
     def check(self) -> None:
-        """Raises LeaseLost when the lease is lost."""
+        """Raises LeaseLost if the lease has been lost."""
         if self._lease.why is not None:
             raise self._lease.why
 
@@ -225,11 +228,11 @@ class SyncMessage:
         return getattr(self._message, name)
 
     def done(self) -> None:
-        """Nobody gets the message again once this returns."""
+        """Acknowledges the message. It is not redelivered after this returns."""
         self._loop.run(self._message.done())
 
     def reply(self, data: Any) -> None:
-        """Sends the sender a message and confirms this one: both, or neither."""
+        """Atomically replies to the sender and acknowledges this message."""
         self._loop.run(self._message.reply(data))
 
     def __repr__(self) -> str:
@@ -237,7 +240,7 @@ class SyncMessage:
 
 
 class SyncMesh:
-    """Everything that an agent can do, with calls that wait. See Mesh for what they promise."""
+    """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
@@ -264,7 +267,7 @@ class SyncMesh:
         self.close()
 
     def close(self) -> None:
-        """Ends skills, streams, connections and the thread."""
+        """Stops skills, streams, connections and the background thread."""
         atexit.unregister(self.close)
         if self._loop.is_open:
             self._loop.run(self._mesh.close())
@@ -298,8 +301,10 @@ class SyncMesh:
     send = _blocking(Mesh.send)
 
     def mail(self) -> Iterator[SyncMessage]:
-        """Messages to this agent, one after the other. Asking for the next one confirms the one
-        before."""
+        """Yields this agent's messages in order.
+
+        Requesting the next one acknowledges the previous one.
+        """
         for message in _iterating(Mesh.mail)(self):
             yield SyncMessage(message, self._loop)
 
@@ -382,15 +387,16 @@ class SyncMesh:
         return serve
 
     def run(self) -> None:
-        """Serves until Ctrl-C."""
+        """Runs the handlers until Ctrl-C."""
         with suppress(KeyboardInterrupt):
             self.ready()
             threading.Event().wait()
 
     def act(self, key: str, what: str, *, within: float = 30.0) -> SyncTurn:
-        """Does something about a strict key, alone: `with mesh.act("customer/a", "call") as act:`.
+        """Opens an exclusive section on a strict key: `with mesh.act("customer/a", "call") as
+        act:`.
 
-        As that of `starling.connect`.
+        See Mesh.act.
         """
         return SyncTurn(self._mesh.act(key, what, within=within), self._loop)
 
@@ -402,16 +408,17 @@ class SyncMesh:
         project: str = "",
         under: str = "",
     ) -> SyncTurn:
-        """Works on several things, alone: `with mesh.claim(["src/db/**"]):`."""
+        """Takes an advisory lock on paths: `with mesh.claim(["src/db/**"]):`."""
         claim = self._mesh.claim(patterns, reason=reason, project=project, under=under)
         return SyncTurn(claim, self._loop)
 
     def lease(
         self, name: str, *, term: float = 10.0, within: float = 0.0, **more: Any
     ) -> SyncLease:
-        """Holds a name while a block runs: `with mesh.lease("nightly") as lease:`.
+        """Holds a lease while a block runs: `with mesh.lease("nightly") as lease:`.
 
-        `within`: how long to wait for it; then, or at once, NotApplied names the `.holder`.
+        `within` is how long to wait for the lease. If it is still held after that, or immediately
+        without `within`, the call raises NotApplied with the `.holder`.
         """
         return SyncLease(self._mesh.lease(name, term=term, within=within, **more), self._loop)
 
@@ -426,9 +433,9 @@ for _name in ("offer", "on", "skill", "tools", "trace"):
 def connect_sync(
     agent: str = "", *, node: str | int | None = None, timeout: float = 5.0
 ) -> SyncMesh:
-    """Connects an agent to the mesh for blocking calls: `with starling.connect_sync() as mesh:`.
+    """Connects an agent with the blocking client: `with starling.connect_sync() as mesh:`.
 
-    Without `with`, in a notebook, it ends with close() or with the program. The parameters are
-    those of connect().
+    Without `with`, as in a notebook, the connection lasts until close() or until the program exits.
+    The parameters are those of connect().
     """
     return SyncMesh(Mesh(agent, node, timeout))

@@ -20,11 +20,13 @@ if TYPE_CHECKING:
 
 
 class Claim:
-    """`async with mesh.claim(["src/db/**", "port/8080"], reason="schema change"):`
+    """An advisory lock on names or paths.
 
-    All things are claimed or none: else Claimed has the `.holder`, the `.pattern`, `.since` when
-    and the `.reason`. A claim ends with its program. When the agent is cut off for 6 s the block
-    ends with LeaseLost.
+    `async with mesh.claim(["src/db/**", "port/8080"], reason="schema change"):`
+
+    Either all patterns are claimed or none. On a conflict, Claimed has `.holder`, `.pattern`,
+    `.since` and `.reason`. A claim is released when its client exits. If the agent is partitioned
+    for 6 s, the block raises LeaseLost.
     """
 
     def __init__(

@@ -22,13 +22,13 @@ class Contracts(Session):
         reason: str | None = None,
         **more: Any,
     ) -> str:
-        """Makes the next version of a contract; returns its name, such as "discount/2".
+        """Creates the next version of a contract and returns its name, such as "discount/2".
 
-        `level` says what it keeps of the last one: with "BACKWARD" whoever has the new schema reads
-        old data, with "FORWARD" whoever has the old one reads new data, with "FULL" both, with
-        "NONE" nothing. Without it the level stays as it was, and the first one is "FULL".
-        BreakingChange names the `.rule` that does not hold. Pushing the schema and level of the
-        last version again creates no new version; the same schema with another level does.
+        `level` is the required compatibility with the previous version: "BACKWARD" (the new schema
+        accepts old data), "FORWARD" (the old schema accepts new data), "FULL" (both) or "NONE". The
+        default is the previous level, or "FULL" for the first version. BreakingChange has the
+        violated `.rule`. Pushing the schema and level of the last version again creates no new
+        version; the same schema with another level does.
         """
         fields = self._signed(reason, {"schema": schema, **more})
         if level is not None:
@@ -37,14 +37,16 @@ class Contracts(Session):
         return str(answer["contract"])
 
     async def contract(self, name: str) -> Any:
-        """The schema of "discount/2", or of the newest version of "discount"."""
+        """Returns the schema of "discount/2", or of the latest version of "discount"."""
         return (await self._node.call("GET", path_of("contracts", name)))["schema"]
 
     async def contracts(self) -> list[str]:
-        """The names of all versions: ["discount/1", "discount/2"]."""
+        """Returns the names of all versions, such as ["discount/1", "discount/2"]."""
         items = (await self._node.call("GET", "/v1/contracts"))["items"]
         return [item["contract"] for item in items]
 
     async def check_contract(self, name: str, value: Any) -> None:
-        """Raises BrokenContract if a value does not keep the contract: `.rule` says which rule."""
+        """Raises BrokenContract, with the violated `.rule`, if a value does not match the
+        contract.
+        """
         await self._node.call("POST", path_of("contracts", name, "check"), {"value": value})

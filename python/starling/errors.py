@@ -11,12 +11,12 @@ from typing import Any, ClassVar
 
 
 class Error(Exception):
-    """A node or this package refused a call, or could not carry it out.
+    """A request was rejected by the node or this package, or it failed.
 
-    `name` is the error's name everywhere: `starling explain NAME` says more about it.
-    `changed` tells whether the call had an effect: "no", "yes" or "unknown".
-    `current` is what is there now, when the node said so. Its fields, and others that the node
-    gave, are attributes of the error, too.
+    `name` identifies the error in every interface; `starling explain NAME` describes it. `changed`
+    says whether the request took effect: "no", "yes" or "unknown". `current` is the current state,
+    if the node returned it. Its fields, and any others that the node returned, are also attributes
+    of the error.
     """
 
     __module__ = "starling"

@@ -28,7 +28,7 @@ _LEAP_SECOND = re.compile(r"(?<=[T ]\d\d:\d\d:)60(\.\d+)?")
 
 @dataclass(slots=True, repr=False)
 class Event:
-    """Something that happened, with the attributes of CloudEvents."""
+    """An event, with its CloudEvents attributes."""
 
     id: str
     type: str
@@ -62,7 +62,7 @@ class Event:
 
     @property
     def source(self) -> str:
-        """Where it comes from. Events of two sources may have the same `id`."""
+        """The origin of the event. Events from different sources may have the same `id`."""
         return _text_in(self.document, "source")
 
     @property
@@ -71,9 +71,9 @@ class Event:
         return trace if len(trace.encode(errors="surrogateescape")) <= _TRACE_BYTES else ""
 
     def set(self, key: str, value: Any) -> None:
-        """Sets a shared key together with the group's checkpoint and output, or not at all.
+        """Sets a shared key atomically with the group's checkpoint and output.
 
-        The handler of the subject's next event reads the value; this one does not yet.
+        The value is visible to the handler of the subject's next event, but not to this handler.
         """
         if self._sets is None:
             raise Invalid("event.set() is for the handler of a group", "mesh.set() writes at once")
@@ -134,13 +134,13 @@ class Events(Session):
         within: float | None = None,
         **more: Any,
     ) -> str:
-        """Tells everybody who listens that something happened; returns the id of the event.
+        """Publishes an event and returns its id.
 
-        It returns once two nodes have the event. CopiesMissing: this node is alone; it keeps the
-        event, which spreads later. Publishing the same type and `id` again within an hour has no
-        second effect; with other data it raises IdDiffers. With `seen_by` it returns once a member
-        of each of these groups has handled the event; NotSeen, after `within` seconds (default 1),
-        names those that have not.
+        Returns once two nodes have the event. If no other node is reachable, it raises
+        CopiesMissing; the event is stored locally and replicates later. Publishing the same type
+        and `id` again within an hour is idempotent, but raises IdDiffers if the data differs. With
+        `seen_by`, it returns once each of these consumer groups has handled the event. After
+        `within` seconds (default 1), it raises NotSeen, which names the groups that have not.
         """
         fields = {"type": type, "data": data, "subject": subject, "id": id, **more}
         fields = self._signed(reason, fields)
@@ -159,10 +159,10 @@ class Events(Session):
         return str(answer["id"])
 
     async def events(self, type: str = "*", *, since: Since = None) -> AsyncGenerator[Event, None]:
-        """Every event of a type, or of all types that begin with what stands before a `*`.
+        """Yields every event of a type, or of all types that match a prefix followed by `*`.
 
-        `since` begins earlier than now: with "start", a time such as "10:00", or a datetime. It
-        goes on over restarts of this node, without a gap.
+        `since` starts in the past: "start", a time such as "10:00", or a datetime. The stream
+        resumes without a gap after the node restarts.
         """
         stream = _Stream(self, type, since)
         try:

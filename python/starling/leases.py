@@ -42,10 +42,11 @@ def _now() -> float:
 
 
 class Lease:
-    """A name to hold: `async with mesh.lease("nightly") as lease:`.
+    """A named lock that expires unless renewed: `async with mesh.lease("nightly") as lease:`.
 
-    `fence` rises with every holder: hand it to systems that can check it. When the lease is lost,
-    the block is cancelled and ends with LeaseLost, before anybody else can hold it.
+    `fence` is a fencing token that increases with each holder; pass it to systems that can check
+    it. If the lease is lost, the block is cancelled and raises LeaseLost before another client can
+    acquire the lease.
     """
 
     def __init__(self, session: Session, name: str, term: float, within: float, more: Document):

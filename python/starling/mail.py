@@ -37,7 +37,7 @@ def _name_of(message: Document) -> Name:
 
 
 class Note:
-    """A message that was sent, and what became of it."""
+    """A sent message and its delivery state."""
 
     def __init__(self, id: str, to: str, state: str) -> None:
         self.id = id
@@ -53,7 +53,7 @@ class Note:
 
 
 class Message:
-    """A message that came. It is confirmed by reply(), by done(), or by asking for the next one."""
+    """A received message. Acknowledge it with reply() or done(), or by requesting the next one."""
 
     def __init__(self, inbox: _Inbox, document: Document) -> None:
         self._inbox = inbox
@@ -71,12 +71,12 @@ class Message:
         return f"<message {self.id} of {self.sender}: {self.text!r}>"
 
     async def done(self) -> None:
-        """Nobody gets the message again once this returns."""
+        """Acknowledges the message. It is not redelivered after this returns."""
         if not self.is_confirmed:
             await self._inbox.confirm(self, {})
 
     async def reply(self, data: Any) -> None:
-        """Sends the sender a message and confirms this one: both, or neither."""
+        """Atomically replies to the sender and acknowledges this message."""
         if self.is_confirmed:
             raise Invalid(f"message {self.id} was confirmed before", "mesh.send() sends another")
         await self._inbox.confirm(self, {"reply": data})
@@ -221,11 +221,12 @@ class Mail(Session):
         reason: str | None = None,
         **more: Any,
     ) -> Note:
-        """Sends an agent a text, or any other data; the `.state` of the note follows by itself.
+        """Sends a string or other data to an agent. The returned note's `.state` updates
+        automatically.
 
-        It returns once two nodes have the message, which waits for its agent for 30 days (`keep`
-        seconds). Sending the same `id` again has no second effect; with other data it raises
-        IdDiffers.
+        Returns once two nodes have the message. It waits for the recipient for `keep` seconds
+        (default 30 days). Sending the same `id` again is idempotent, but raises IdDiffers if the
+        data differs.
         """
         self._needs_name()
         note = Note(id or secrets.token_hex(5), to, "kept")
@@ -241,10 +242,10 @@ class Mail(Session):
         return note
 
     async def mail(self) -> AsyncGenerator[Message, None]:
-        """Messages to this agent, one after the other, for ever.
+        """Yields this agent's messages one at a time, indefinitely.
 
-        Asking for the next one confirms the one before. What is not confirmed when the loop ends
-        comes again, to the next program of this agent.
+        Requesting the next message acknowledges the previous one. A message that is unacknowledged
+        when the loop ends is redelivered to the agent's next client.
         """
         self._needs_name()
         inbox = _Inbox(self)

@@ -37,10 +37,10 @@ HANDLER_LIMIT = 60.0  # seconds
 
 
 class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
-    """Everything that an agent can do. Durations are seconds.
+    """An agent's asyncio connection to the mesh. Durations are in seconds.
 
-    The mesh is an agent's view through one node. When that node restarts, streams and
-    skills go on by themselves, and calls wait for it up to `timeout`.
+    The agent is connected through one node. If that node restarts, streams and skills resume
+    automatically, and calls wait for it for up to `timeout`.
     """
 
     def __init__(self, agent: str, node: str | int | None, timeout: float) -> None:
@@ -81,7 +81,10 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         await self.close()
 
     async def close(self) -> None:
-        """Ends handlers, streams and connections. Values and offered tasks stay in the mesh."""
+        """Stops handlers, streams and connections.
+
+        Values and submitted tasks remain in the mesh.
+        """
         if self._connected is None:
             return
         handlers, self._handlers = self._handlers, {}
@@ -103,12 +106,13 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
     def skill(self, name: str | None = None, *, slots: int = 1) -> Callable[[Handler], Handler]: ...
 
     def skill(self, name: Any = None, *, slots: int = 1) -> Any:
-        """Makes a function do the tasks of this skill, `slots` at a time.
+        """Registers a function as a worker for this skill, running up to `slots` tasks at a
+        time.
 
-        Without a name, as in `@mesh.skill`, the skill is named after the function.
-        The function gets the data of the task; a parameter called `task` gets the task itself.
-        Its return value is the result. It may raise Retry(after=20) or Reject("why"). After any
-        other error the task is tried again. A function that is no coroutine runs in a thread.
+        Without a name, as in `@mesh.skill`, the skill is named after the function. The function
+        receives the task's data; a parameter called `task` receives the task itself. Its return
+        value is the result. It may raise Retry(after=20) or Reject("why"). After any other
+        exception, the task is retried. A function that is not a coroutine runs in a thread.
         """
         if callable(name):
             return self.skill(slots=slots)(name)
@@ -134,18 +138,19 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         since: Since = None,
         limit: float | None = None,
     ) -> Callable[[Handler], Handler]:
-        """Makes a function get the events of a type: `@mesh.on("order.paid")`.
+        """Registers a function as the handler of an event type: `@mesh.on("order.paid")`.
 
-        `log.*` stands for all types that begin so. Without a group it gets every event, one after
-        the other, from now on or `since` a time such as "10:00"; one on which it fails is not
-        repeated.
+        `log.*` matches all types with that prefix. Without a group, the handler receives every
+        event in order, starting now or `since` a time such as "10:00". An event on which it fails
+        is not redelivered.
 
-        The members of a `group` share the events: each is handled by one of them, those of one
-        subject in order. What the function returns is told as an event of the type `out`, once,
-        even if a member dies and another one handles the event again. It may raise
-        Retry(after=20), and events of other subjects go on, or Reject("why"). With `batch=20` it
-        gets a list of up to so many events. It has `limit` seconds, 60 by default. `out`, `batch`
-        and `limit` require a group. A function that is no coroutine runs in a thread.
+        The consumers of a `group` divide the events: each event goes to one consumer, and events
+        with the same subject are handled in order. The return value is published exactly once as an
+        event of type `out`, even if a consumer fails and another handles the event again. The
+        handler may raise Retry(after=20), which does not block other subjects, or Reject("why").
+        With `batch=20`, it receives a list of up to 20 events. `limit` is its timeout in seconds,
+        60 by default. `out`, `batch` and `limit` require a group. A function that is not a
+        coroutine runs in a thread.
         """
         if not isinstance(type, str) or not type:
             given = "a function" if callable(type) else repr(type)
@@ -180,12 +185,12 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         self._handlers[handler] = asyncio.get_running_loop().create_task(handler.serve())
 
     async def ready(self) -> None:
-        """Returns when the node knows all handlers of this mesh; raises its refusal."""
+        """Waits until the node has registered all handlers. Raises if the node rejects one."""
         for handler in list(self._handlers):
             await asyncio.shield(handler.ready)
 
     async def run(self) -> None:
-        """Serves until Ctrl-C or SIGTERM, or until this call is cancelled."""
+        """Runs the handlers until Ctrl-C or SIGTERM, or until this call is cancelled."""
         await self.ready()
         stop = asyncio.Event()
         loop = asyncio.get_running_loop()
@@ -204,19 +209,20 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
     # ---- leases and traces
 
     def lease(self, name: str, *, term: float = 10.0, within: float = 0.0, **more: Any) -> Lease:
-        """Holds a name while a block runs: `async with mesh.lease("nightly") as lease:`.
+        """Holds a lease while a block runs: `async with mesh.lease("nightly") as lease:`.
 
-        `within`: how long to wait for it; then, or at once, NotApplied names the `.holder`. The
-        lease is renewed by itself. If that fails for a whole `term` the block ends with LeaseLost.
+        `within` is how long to wait for the lease. If it is still held after that, or immediately
+        without `within`, the call raises NotApplied with the `.holder`. The lease is renewed
+        automatically. If renewal fails for a whole `term`, the block raises LeaseLost.
         """
         return Lease(self, name, term, within, more)
 
     def act(self, key: str, what: str, *, within: float = 30.0) -> Act:
-        """Does something about a strict key, alone: `async with mesh.act("customer/a", "call") as
-        act:`.
+        """Opens an exclusive section on a strict key.
 
-        It waits up to `within` seconds for its turn. The rules of the mesh are asked as the block
-        begins: Deferred names whose turn it is. Others may write the key meanwhile.
+        Use it as `async with mesh.act("customer/a", "call") as act:`. It waits up to `within`
+        seconds for access. The policy is checked when the block begins; Deferred names the agent
+        that has priority. Other clients can still write the key during the act.
         """
         return Act(self, key, what, within)
 
@@ -228,44 +234,47 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         project: str = "",
         under: str = "",
     ) -> Claim:
-        """Works on several things, alone: `async with mesh.claim(["src/db/**"]):`.
+        """Takes an advisory lock on paths: `async with mesh.claim(["src/db/**"]):`.
 
-        A pattern is a name, or FOLDER/** for a folder and all below it. Names of one `project`
-        alone are compared. `under` is the id of a claim within which this one is.
+        A pattern is a name, or FOLDER/** for a directory and everything in it. Claims conflict only
+        within the same `project`. `under` is the id of a parent claim.
         """
         return Claim(self, patterns, reason, project, under)
 
     def trace(self, reason: str = "") -> Trace:
-        """Connects all that is done in `with mesh.trace("customer complained"):`.
+        """Groups the operations of a block into a trace: `with mesh.trace("customer
+        complained"):`.
 
-        Each write and each task in the block carries the id of the trace. A handler continues the
-        trace of its task.
+        Each write and task in the block carries the trace id. A handler continues the trace of its
+        task.
         """
         return Trace(reason)
 
     # ---- nodes
 
     async def status(self) -> Status:
-        """How this node is doing."""
+        """Returns the status of this node."""
         return Status.of(await self._node.call("GET", "/v1/status"))
 
     async def members(self) -> list[Member]:
-        """The nodes of the mesh, as this node sees them."""
+        """Returns the members of the mesh, as this node sees them."""
         members: list[Member] = []
         async for page in self._pages("/v1/members", "id"):
             members += map(Member.of, page["items"])
         return members
 
     async def agents(self) -> list[Agent]:
-        """The agents that are attached to any node of the mesh, with their skills."""
+        """Returns the agents that are connected to any node, with their skills."""
         agents: list[Agent] = []
         async for page in self._pages("/v1/agents", "last"):
             agents += map(Agent.of, page["items"])
         return agents
 
     async def watch_members(self) -> AsyncGenerator[Member, None]:
-        """Every member, then each as it changes, for ever. After a restart of this node all come
-        again."""
+        """Yields every member, then each change.
+
+        After the node restarts, it yields all members again.
+        """
         events = self._node.events("/v1/events")
         try:
             async for name, document in events:
@@ -275,9 +284,9 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
             await events.aclose()
 
     async def request(self, method: str, path: str, fields: dict[str, Any] | None = None) -> Any:
-        """Any request of the local interface, such as ("GET", "/v1/mesh"); the document it gives.
+        """Sends any HTTP API request, such as ("GET", "/v1/mesh"), and returns the response.
 
-        Use it for requests without a method here. If the answer to a change gets lost, the call
+        Use it for routes that have no method here. If the response to a write is lost, the call
         raises ConnectionLost.
         """
         return await self._node.call(method, path, fields)
@@ -286,8 +295,9 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
 def connect(agent: str = "", *, node: str | int | None = None, timeout: float = 5.0) -> Mesh:
     """Connects an agent to the mesh: `async with starling.connect("sales") as mesh:`.
 
-    `agent` is who acts, for people and for those who ask why. `node` is a node of `starling dev`
-    (dev-2 or 2) or unix:PATH; else STARLING_NODE, else the first node of the running
-    `starling dev`. `timeout`: seconds that a call waits for its answer, also over a restart.
+    `agent` is the name under which its actions are recorded. `node` is a node of `starling dev`
+    (dev-2 or 2) or unix:PATH. It defaults to STARLING_NODE, and then to the first node of the
+    running `starling dev`. `timeout` is how many seconds a call waits for its response, including
+    across a node restart.
     """
     return Mesh(agent, node, timeout)

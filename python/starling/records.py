@@ -33,9 +33,9 @@ def _brief(node: str) -> str:
 
 @dataclass(slots=True, repr=False)
 class Record:
-    """The value of a key, and who wrote it, when and why.
+    """The value of a key, with its author, time and reason.
 
-    A record is true when there is a value: `if await mesh.get("stock/a"): ..`
+    A record is truthy if the key has a value: `if await mesh.get("stock/a"): ...`
     """
 
     key: str
@@ -67,7 +67,7 @@ class Record:
 
     @property
     def behind(self) -> bool:
-        """Of a strict key: this node lacks state that the writer had seen."""
+        """For a strict key: whether this node is missing writes that the writer had seen."""
         return bool(self.document.get("behind"))
 
     def __bool__(self) -> bool:
@@ -84,7 +84,7 @@ class Record:
 
 @dataclass(slots=True, repr=False)
 class Register:
-    """The value of a register, on which a majority agreed. False when it holds nothing."""
+    """The value of a register, as agreed by a quorum. It is falsy if the register is empty."""
 
     name: str
     value: Any
@@ -107,7 +107,7 @@ class Register:
 
 @dataclass(slots=True, repr=False)
 class Member:
-    """A node of the mesh, as the asked node sees it."""
+    """A node of the mesh, as the connected node sees it."""
 
     id: str
     name: str
@@ -135,7 +135,7 @@ class Member:
 
 @dataclass(slots=True, repr=False)
 class Agent:
-    """An agent that is attached to a node."""
+    """An agent that is connected to a node."""
 
     agent: str  # as it calls itself
     node: str  # the id of its node
@@ -153,7 +153,7 @@ class Agent:
 
 @dataclass(slots=True, repr=False)
 class Status:
-    """How a node is doing."""
+    """The status of a node."""
 
     id: str
     name: str
@@ -183,7 +183,7 @@ class Status:
 
 @dataclass(slots=True, repr=False)
 class TaskInfo:
-    """A task as the mesh knows it."""
+    """The stored state of a task."""
 
     id: str
     skill: str
@@ -216,7 +216,7 @@ class TaskInfo:
 
 @dataclass(slots=True, repr=False)
 class Decision:
-    """A question that nodes vote on."""
+    """A question that electors (agents or nodes) vote on."""
 
     name: str
     question: str

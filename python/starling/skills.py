@@ -44,7 +44,7 @@ Report: TypeAlias = tuple[str, Document]  # finish or fail, and the fields of th
 
 @dataclass(slots=True, eq=False)
 class Task:
-    """A task that this agent does now."""
+    """A task that this agent is running."""
 
     id: str  # of the mesh
     skill: str
@@ -61,7 +61,7 @@ class Task:
     stopped: str = ""  # why nobody waits for the result any more: cancelled, lost, run_limit, ..
 
     async def progress(self, note: str) -> bool:
-        """Tells people how far it is. False: nobody waits for this attempt any more."""
+        """Reports progress. Returns False if this attempt's result is no longer needed."""
         return await self._report("progress", {"note": note})
 
     async def _report(self, action: str, fields: Document) -> bool:
@@ -72,14 +72,14 @@ class Task:
 
 
 class BlockingTask:
-    """The same for handlers that are no coroutines."""
+    """The equivalent of Task for handlers that are not coroutines."""
 
     def __init__(self, task: Task, loop: asyncio.AbstractEventLoop) -> None:
         self._task = task
         self._loop = loop
 
     def progress(self, note: str) -> bool:
-        """Tells people how far it is. False: nobody waits for this attempt any more."""
+        """Reports progress. Returns False if this attempt's result is no longer needed."""
         return asyncio.run_coroutine_threadsafe(self._task.progress(note), self._loop).result()
 
     def __getattr__(self, name: str) -> Any:

@@ -32,9 +32,10 @@ class Tools(Session):
         self._described: list[dict[str, Any]] = []
 
     def tools(self, form: Literal["anthropic", "openai"] = "anthropic") -> list[dict[str, Any]]:
-        """The tools as `messages.create(tools=..)` of this provider takes them.
+        """Returns the tool definitions in this provider's format, for
+        `messages.create(tools=...)`.
 
-        The first call asks the node and waits for it; its answer is kept.
+        The first call blocks while it fetches them from the node. The result is cached.
         """
         if form not in ("anthropic", "openai"):
             raise Invalid(f"tools({form!r})", "tools('anthropic') or tools('openai')")
@@ -56,11 +57,11 @@ class Tools(Session):
         ]
 
     async def call_tool(self, block: Any, *, allow_policy: bool = False) -> dict[str, Any]:
-        """Does what a model asks for, and returns what to hand back to it.
+        """Runs a model's tool call and returns the result to send back to the model.
 
-        `block` is a `tool_use` block of Anthropic or an item of `tool_calls` of OpenAI, as an
-        object or as a dict. A call that fails raises nothing: the result tells the model what went
-        wrong and what it can do.
+        `block` is an Anthropic `tool_use` block or an item of OpenAI's `tool_calls`, as an object
+        or a dict. A failed call does not raise: the result tells the model what went wrong and what
+        it can do.
 
         The model cannot change names under `starling/`. `allow_policy=True` lets it write the
         policy and contracts.

@@ -23,9 +23,10 @@ def fresh_id() -> str:
 
 @dataclass
 class Trace:
-    """A trace in the sense of W3C: `id` has 32 hexadecimal digits.
+    """A W3C trace, whose `id` has 32 hexadecimal digits.
 
-    Use it with `with` or `async with`. Inside, a write without a reason has the trace's.
+    Use it with `with` or `async with`. Inside the block, a write without a reason uses the trace's
+    reason.
     """
 
     reason: str = ""
@@ -71,7 +72,7 @@ _of_program = _trace_of_environment()
 
 
 def current_trace() -> Trace | None:
-    """The trace that writes and offers made here belong to."""
+    """Returns the trace that writes and tasks in the current context belong to."""
     return _current.get() or _of_program
 
 

@@ -63,11 +63,13 @@ class Work(Session):
         wait: bool = True,
         **more: Any,
     ) -> Any:
-        """Offers a task and returns its result; with wait=False returns once the mesh keeps it.
+        """Submits a task and returns its result. With wait=False, returns once the task is
+        stored.
 
-        `within`: the task is given up after so many seconds. The same `id` is the same task for a
-        day, whoever offers it again. Further fields go to the node as they are: priority=9,
-        attempts=3. Raises DeadLettered or TaskCancelled when the task ended without a result.
+        The task is dead-lettered if it is unfinished after `within` seconds. `id` is an idempotency
+        key: for a day, it refers to the same task for every client. Other keyword arguments, such
+        as priority=9 or attempts=3, are passed to the node. Raises DeadLettered or TaskCancelled if
+        the task ends without a result.
         """
         if more.get("reason"):
             raise Invalid(
@@ -137,24 +139,24 @@ class Work(Session):
         return task
 
     async def task(self, id: str) -> TaskInfo:
-        """A task with its result, by the `id` of its TaskInfo."""
+        """Returns a task and its result, given the `id` of its TaskInfo."""
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
 
     async def tasks(self, state: str | None = None) -> list[TaskInfo]:
-        """The tasks that the mesh keeps, or those in this state; without results."""
+        """Returns the stored tasks, optionally only those in one state, without their results."""
         return await self._listed("/v1/tasks", state=state)
 
     async def cancel(self, id: str, reason: str = "") -> TaskInfo:
-        """Ends a task that nobody needs any more. The answer shows how it really ended."""
+        """Cancels a task. The returned value shows how the task actually ended."""
         path = path_of("tasks", id) + query_of({"reason": reason})
         return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
 
     async def dead_letters(self) -> list[TaskInfo]:
-        """The tasks that were given up."""
+        """Returns the dead-lettered tasks."""
         return await self._listed("/v1/dead-letters")
 
     async def dead_letter(self, id: str) -> TaskInfo:
-        """One of them, with its history in `document`."""
+        """Returns one dead-lettered task, with its history in `document`."""
         return TaskInfo.of(await self._node.call("GET", path_of("dead-letters", id)))
 
     async def _listed(self, path: str, **query: Any) -> list[TaskInfo]:
