@@ -301,7 +301,7 @@ const std::vector<Command> sim_sweep_table{
           {"stop-after", "N", "stop after N failures"},
           {"plans-out", "DIR", "write each failing scenario to DIR/seed-N.plan"},
           {"double", "SHARE", "run this share of the seeds twice to check determinism"},
-          {"cpu", "TIME", "CPU time limit per run, in whole seconds", "10m"}}),
+          {"cpu", "TIME", "CPU time limit per run, counted in seconds", "10m"}}),
      .examples = {"starling sim sweep --seeds 1..1000 --swarm --plans-out failed",
                   "starling sim sweep --seeds 1..200 --double 5% --json"},
      .notes = "A seed fails if its run violates an invariant, crashes, reads a real clock or "
