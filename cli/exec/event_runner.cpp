@@ -20,7 +20,23 @@ constexpr std::size_t printed_max = 64 * 1024;
 constexpr std::size_t reason_max = 256;
 constexpr std::size_t trace_digits = 32;
 constexpr std::size_t span_digits = 16;
-constexpr std::int64_t timeouts_max = 8;  // attempts; then the event is dead-lettered
+constexpr std::int64_t timeouts_max = 8;              // attempts; then the event is dead-lettered
+constexpr std::chrono::milliseconds idle_check{200};  // how often stray output is looked for
+
+std::string stray_output_warning(std::string_view cause) {
+    return fmt::format(
+        "warning: {}; restarting it. Earlier results may belong to other inputs. With --keep, "
+        "print exactly one line for each line read, and log to standard error",
+        cause);
+}
+
+// Empty if the kept program has printed nothing since its last answer.
+std::string idle_output_warning(KeptProgram& kept) {
+    const std::size_t bytes = kept.discard_output();
+    if (bytes == 0) return {};
+    return stray_output_warning(
+        fmt::format("the program printed {} bytes while it had no input to answer", bytes));
+}
 
 // For TRACEPARENT: what the event belongs to, or a trace that begins with it.
 std::string traceparent_of(const Value& event) {
@@ -112,7 +128,11 @@ void EventRunner::serve() {
     KeptProgram kept(setup_.words, {"STARLING_NODE=unix:" + client_.path()}, printed_max, halt_);
     std::unique_lock held(lock_);
     while (true) {
-        changed_.wait(held, [this] { return ending_ || !waiting_.empty(); });
+        const auto is_due = [this] { return ending_ || !waiting_.empty(); };
+        while (setup_.keep && !changed_.wait_for(held, idle_check, is_due)) {
+            terminal_.note(idle_output_warning(kept));
+        }
+        changed_.wait(held, is_due);
         if (ending_) break;
         const Value delivery = std::move(waiting_.front());
         waiting_.pop_front();
@@ -134,13 +154,10 @@ ProgramEnd EventRunner::run(const Value& event, KeptProgram& kept) {
              "STARLING_NODE=unix:" + client_.path()},
             setup_.limit);
     }
-    if (const std::size_t extra = kept.discard_output(); extra > 0) {
-        note(
-            fmt::format("discarded {} extra bytes of output: with --keep the program must print "
-                        "exactly one line for each line it reads",
-                        extra));
-    }
-    return kept.ask(json_text(event), setup_.limit);
+    note(idle_output_warning(kept));
+    ProgramEnd end = kept.ask(json_text(event), setup_.limit);
+    if (!end.last_words.empty()) note(stray_output_warning(end.last_words));
+    return end;
 }
 
 Result<Value> EventRunner::post(const Value& delivery, const Value::Map& report) const {

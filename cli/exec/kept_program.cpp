@@ -63,9 +63,8 @@ bool KeptProgram::read() {
 std::size_t KeptProgram::discard_output() {
     if (pid_ == 0) return 0;
     const std::size_t pending = came_.size() + bytes_in_pipe(from_);
-    while (came_.size() < pending && read()) {
-    }
-    return std::exchange(came_, {}).size();
+    if (pending > 0) static_cast<void>(reap());
+    return pending;
 }
 
 std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view& input,
@@ -117,14 +116,18 @@ ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds l
     std::string_view input = whole;
     const auto stopped =
         exchange(input, limit.count() > 0 ? Clock::now() + limit : Clock::time_point::max());
-    if (!stopped) {
-        const std::size_t end = came_.find('\n');
-        ProgramEnd answer{ProgramEnd::How::exited, 0, came_.substr(0, end)};
-        came_.erase(0, end + 1);
-        return answer;
-    }
     const bool is_unread = input.size() + bytes_in_pipe(to_) >= whole.size();
+    if (!stopped && !is_unread && came_.find('\n') + 1 == came_.size()) {
+        came_.pop_back();
+        return {ProgramEnd::How::exited, 0, std::exchange(came_, {})};
+    }
     ProgramEnd ended = reap();
+    if (!stopped) {  // I3
+        // An early line is left over from a previous input, if there was one, so this is retried.
+        return {is_unread && was_running ? ProgramEnd::How::halted : ProgramEnd::How::exited, 1, "",
+                is_unread ? "the program printed a line before it read its input"
+                          : "the program printed more than one line"};
+    }
     if (*stopped != ProgramEnd::How::exited) return {*stopped};
     // It exited after its previous answer, so its exit code says nothing about this line.
     if (was_running && is_unread) return ask(line, limit);

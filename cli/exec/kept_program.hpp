@@ -7,6 +7,7 @@
 //   I1  The program dies with this object, and with the thread that started it.
 //   I2  A program that misses its time limit is killed, so its late answer cannot be taken for the
 //       answer to the next line.
+//   I3  A program that is seen to print a stray line is killed, for the same reason.
 //
 // REQUIRES: SIGPIPE is ignored.  Not thread safe: one thread makes all calls.
 #pragma once
@@ -41,10 +42,10 @@ public:
     ~KeptProgram();
 
     // Blocks until the program answers (reported as exit code 0 with the line as output), exits or
-    // exceeds `limit`. A zero limit is none.
+    // exceeds `limit`. A zero limit is none. `last_words` is set only to describe stray output.
     [[nodiscard]] ProgramEnd ask(const std::string& line, std::chrono::milliseconds limit);
 
-    // Drops what the program has printed since its last answer. Returns the number of bytes.
+    // Kills the program if it has printed since its last answer. Returns the number of bytes.
     [[nodiscard]] std::size_t discard_output();
 
 private:

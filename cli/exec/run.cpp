@@ -283,7 +283,12 @@ const std::vector<Command> run_table{
          "for a task that it offers (starling task offer --wait) its slot takes other tasks. When "
          "its task was cancelled or is somebody else's it gets SIGTERM, and SIGKILL 2 s later. "
          "SIGTERM lets the worker end its tasks first, a second one ends it at once. When its node "
-         "restarts it waits for it and goes on; a result that it could not report waits in a file.",
+         "restarts it waits for it and goes on; a result that it could not report waits in a file. "
+         "With --on the program gets the whole CloudEvent as one line of JSON, with the payload "
+         "under `data`, and sees STARLING_EVENT_ID, STARLING_EVENT_SOURCE, TRACEPARENT and "
+         "STARLING_NODE. With --keep only STARLING_NODE is set, and the program must print exactly "
+         "one line for each line that it reads: a stray line gives later events the wrong results "
+         "until it is detected and the program is restarted. Log to standard error.",
      .run = run},
 };
 

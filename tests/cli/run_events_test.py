@@ -31,6 +31,11 @@ for line in sys.stdin:
     sizes = {"large": 40_000, "huge": 200_000}
     sys.stdout.write("x" * sizes.get(data, 0) + data + "\n" + ("extra\n" if data == "two" else ""))
     sys.stdout.flush()
+    if data == "late":
+        while not os.path.exists(log + ".go"):
+            time.sleep(0.02)
+        print("stray", flush=True)
+        time.sleep(3600)
     if data == "last":
         sys.exit(3)
 """
@@ -44,7 +49,9 @@ class Consumer(contextlib.AbstractContextManager):
         open(self.log, "w", encoding="utf-8").close()
         words = place.words("run", "--on", name, "--group", name, "--out", name + ".out", *options,
                             "--", sys.executable, "-c", HANDLER, self.log)
-        self.process = subprocess.Popen(words, env=place.env, stdout=subprocess.DEVNULL)
+        with open(self.log + ".err", "w", encoding="utf-8") as errors:
+            self.process = subprocess.Popen(words, env=place.env, stdout=subprocess.DEVNULL,
+                                            stderr=errors)
         self.until("the consumer joins", lambda: (group(place, name) or {}).get("members"))
 
     def __exit__(self, *_):
@@ -62,6 +69,10 @@ class Consumer(contextlib.AbstractContextManager):
     def started(self):
         with open(self.log, encoding="utf-8") as file:
             return file.read().split()
+
+    def has_warned(self, text):
+        with open(self.log + ".err", encoding="utf-8") as file:
+            return text in file.read()
 
     def outputs(self, last):
         def read():
@@ -105,7 +116,29 @@ def kept_program_that_exits_between_events_fails_none(place):
 def extra_line_is_not_the_next_answer(place):
     with Consumer(place, "extra", "--keep") as consumer:
         consumer.publish("two", "after")
-        assert consumer.outputs("after") == ["two", "after"]
+        assert consumer.outputs("after") == ["after"]
+        (dead,) = [each for each in place.json("dead", "ls")["events"] if each["group"] == "extra"]
+        assert dead["reason"] == "the program printed more than one line", dead
+        assert consumer.has_warned("more than one line; restarting it")
+
+
+def output_without_an_event_restarts_the_program(place):
+    with Consumer(place, "idle", "--keep") as consumer:
+        consumer.publish("late")
+        consumer.outputs("late")
+        open(consumer.log + ".go", "w", encoding="utf-8").close()
+        consumer.until("the warning", lambda: consumer.has_warned("had no input to answer"))
+        consumer.publish("after")
+        assert consumer.outputs("after") == ["late", "after"]
+
+
+def output_before_the_event_is_read_is_not_its_answer(place):
+    with Consumer(place, "early", "--keep") as consumer:
+        consumer.publish("late", "after")
+        consumer.outputs("late")
+        open(consumer.log + ".go", "w", encoding="utf-8").close()
+        assert consumer.outputs("after") == ["late", "after"]
+        assert consumer.has_warned("restarting it")
 
 
 def oversized_output_is_dead_lettered(place):
@@ -136,6 +169,8 @@ def node_is_not_asked_to_time_out_a_slow_program(place):
 
 PARTS = (redelivery_waits_for_a_busy_program, program_over_its_limit_is_killed_and_retried,
          kept_program_that_exits_between_events_fails_none, extra_line_is_not_the_next_answer,
+         output_without_an_event_restarts_the_program,
+         output_before_the_event_is_read_is_not_its_answer,
          oversized_output_is_dead_lettered, node_is_not_asked_to_time_out_a_slow_program)
 
 if __name__ == "__main__":
