@@ -299,6 +299,7 @@ Result<Exit> serve_http(const McpOptions& options, const std::string& address, T
     const std::string url = fmt::format("http://{}{}", server->path(), mcp_path);
     const auto file = mcp_token_file();
     const auto token = file.and_then(token_in);
+    if (!token && token.error().name == "key_open") return tl::unexpected(token.error());
     if (token) web.accept_token(*token);
     terminal.result({{"url", url}, {"token_file", token ? Value(*file) : Value()}},
                     [&] { return "tools for models at " + url; });

@@ -2,6 +2,7 @@
 
 #include "server/common/places.hpp"
 #include "server/common/random_name.hpp"
+#include "server/common/words.hpp"
 
 #include <strings.h>
 
@@ -37,6 +38,13 @@ Result<std::string> port_token(const std::string& directory) {
     }
     auto token = read_text(path);
     if (!token) return token;
+    using std::filesystem::perms;
+    const perms mode = std::filesystem::status(path, ignored).permissions();
+    if ((mode & (perms::group_all | perms::others_all)) != perms::none) {
+        return failure(ErrorCode::invalid, "key_open",
+                       "other users have access to the token file " + printable(path),
+                       "delete it to get a new token, or run: chmod 600 " + shell_word(path));
+    }
     token->erase(token->find_last_not_of(" \r\n") + 1);
     if (token->size() >= token_digits / 2) return token;
     return failure(ErrorCode::invalid, "file_unreadable", path + " holds no token",

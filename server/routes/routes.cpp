@@ -2,6 +2,7 @@
 
 #include "server/common/moments.hpp"
 #include "server/common/words.hpp"
+#include "server/routes/cloud_events.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/request_headers.hpp"
@@ -113,6 +114,12 @@ std::optional<Error> stray_field(const Route& route, const HttpRequest& request)
         const bool is_twice = request.repeated.contains(name) && is_known &&
                               field->kind != Field::texts;  // skill=a&skill=b is skill=a,b
         if (is_known && has_query && !is_twice) continue;
+        if (takes_cloud_events(route) && content_mode(request) != ContentMode::none) {
+            return malformed(name != "agent"
+                                 ? "a CloudEvent takes no query; remove " + printable(name)
+                                 : "a CloudEvent takes no query; send agent as an attribute (in "
+                                   "binary mode, the header ce-agent)");
+        }
         return malformed(!is_known    ? "nothing here is called " + printable(name)
                          : !has_query ? printable(name) + " belongs into the body"
                                       : printable(name) + " stands there twice");

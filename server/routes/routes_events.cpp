@@ -71,12 +71,33 @@ void publish_batch(Node& node, const std::vector<Publication>& events, const Exc
 void publish_cloud_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
     auto events = publications_in(request);
     if (!events) return exchange.fail(events.error());
+    const auto key = header_in(request, "idempotency-key");
+    const auto refuse_key = [&](const std::string& why) {
+        exchange.fail(
+            {ErrorCode::invalid, "header_unsupported", "the header Idempotency-Key " + why,
+             "remove the header: type, source and id identify a CloudEvent", Changed::no});
+    };
     if (content_mode(request) == ContentMode::batched) {
+        if (key) return refuse_key("is not supported on a batch");
         return publish_batch(node, *events, exchange);
     }
     Publication& event = events->front();
-    if (event.id.empty()) event.id = unquoted(header_in(request, "idempotency-key").value_or(""));
+    if (key) {
+        const std::string id = unquoted(*key);
+        if (id.empty()) return refuse_key("is empty");
+        if (!event.id.empty() && event.id != id) {
+            return refuse_key("contradicts id, which is " + shortened(json_text(event.id), 100));
+        }
+        event.id = id;
+    }
     answer_with(publish_traced(node, event), exchange, shown_document);
+}
+
+Error after_publishing(const Published& published, Error error) {
+    error.message = fmt::format("event {} was published, but waiting for seen_by failed: {}",
+                                printable(published.id), error.message);
+    error.changed = Changed::yes;
+    return error;
 }
 
 void publish_event(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -84,6 +105,11 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
         return publish_cloud_events(node, request, exchange);
     }
     Fields in = Fields::of_body(request);
+    if (in.has("specversion")) {
+        return exchange.fail({ErrorCode::invalid, "query_malformed",
+                              "the body has specversion, but its media type is not a CloudEvent's",
+                              fmt::format("send Content-Type: {}", cloud_event_type), Changed::no});
+    }
     Publication event;
     event.type = in.required("type");
     event.data = in.value("data");
@@ -112,7 +138,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
             if (!published) return exchange.fail(published.error());
             seen.version = published->version;
             node.seen_by(seen).then([published, exchange](const Result<GroupsUnseen>& unseen) {
-                if (!unseen) return exchange.fail(unseen.error());
+                if (!unseen) return exchange.fail(after_publishing(*published, unseen.error()));
                 if (unseen->groups.empty()) return exchange.reply(Value(document_of(*published)));
                 exchange.fail(node::not_seen(published->id, unseen->groups));
             });

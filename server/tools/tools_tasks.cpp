@@ -59,7 +59,13 @@ void answer_end(Node& node, const ToolAnswer& answer, const std::string& id,
                 const Result<TaskInfo>& end) {
     if (end) return answer.give(shown_task(*end));
     if (end.error().name != "timed_out" || id.empty()) return answer.refuse(end.error());
-    answer.give(node.task(id), still_under_way);
+    node.task(id).then([answer, id](const Result<TaskInfo>& task) {
+        if (task) return answer.give(still_under_way(*task));
+        Error error = task.error();
+        error.message = "task " + id + " was offered, but its state is unknown: " + error.message;
+        error.changed = Changed::yes;
+        answer.refuse(error);
+    });
 }
 
 void offer_work(ToolCall& call) {

@@ -174,5 +174,28 @@ class BatchTest(EventTest):
         self.assertRegex(error["message"], "^event 2 of the batch: .*2 of 3 events were published")
 
 
+class MisplacedInputTest(EventTest):
+    def test_an_idempotency_key_must_not_contradict_the_id(self):
+        key = {"Idempotency-Key": "2"}
+        for answer in (self.binary("keyed", b"1", key),
+                       self.binary("keyed", b"1", {"Idempotency-Key": '""'}),
+                       self.post(event_of("keyed"), STRUCTURED | key),
+                       self.post([event_of("keyed", id="2")], BATCHED | key)):
+            self.assert_refused(answer, 400, "header_unsupported", "Idempotency-Key")
+        for same in ("2", None):
+            answer = self.post(event_of("keyed", id=same), STRUCTURED | key)
+            self.assertEqual(self.stored("keyed", answer)["id"], "2")
+
+    def test_an_event_sent_as_plain_json_points_to_the_media_type(self):
+        answer = self.post(event_of("plain"), {"Content-Type": "application/json"})
+        self.assert_refused(answer, 400, "query_malformed", "media type")
+        self.assertIn(STRUCTURED["Content-Type"], answer.document["hint"])
+
+    def test_an_agent_in_the_query_points_to_the_attribute(self):
+        answer = self.ask("POST", "/v1/events?agent=ann", b"1", {"ce-type": "query"})
+        self.assert_refused(answer, 400, "query_malformed", "ce-agent")
+        self.assertEqual(self.from_binary(b"1", {"ce-agent": "ann"})["agent"], "ann")
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -51,6 +51,19 @@ class FileModes(unittest.TestCase):
         self.home.told("journal", "check", "--dir", "ann")
         self.assertEqual(open_to_others(*(self.root / "ann").glob("journal.db*")), {})
 
+    def test_a_token_that_others_can_read_is_refused(self):
+        for directory, words in (("starling/mcp", ["mcp", "--http"]),
+                                 ("ann", ["node", "--dir", "ann", "--log", "off", "--tcp"])):
+            with self.subTest(directory):
+                token = self.root / directory / "http.token"
+                os.umask(0o077)
+                token.parent.mkdir(parents=True, exist_ok=True)
+                token.write_text("a" * 64)
+                token.chmod(0o640)
+                done = self.home.run(*words, "127.0.0.1:0")
+                self.assertIn("E604", done.stderr)
+                self.assertRegex(done.stderr, f"chmod 600 .*{directory}/http.token")
+
     def test_a_backup_is_private_even_after_a_readable_leftover(self):
         self.start_and_write()
         (self.root / "copy.db.part").touch(0o666)
