@@ -7,8 +7,46 @@
 
 #include <algorithm>
 #include <array>
+#include <sstream>
 
 namespace starling::cli {
+namespace {
+
+// Other options take lists, but an event type may contain a comma.
+void warn_about_type_list(const Invocation& call, Terminal& terminal) {
+    const std::string_view name = call.command->name;
+    if (name != "run" && name != "wait" && name != "event tail") return;
+    for (const std::string& type :
+         name == "event tail" ? call.words : call.texts(name == "run" ? "on" : "event")) {
+        if (type.find(',') == std::string::npos) continue;
+        terminal.note(
+            fmt::format("warning: {} is one event type that contains a comma, not a list; "
+                        "for several types use a prefix such as log.*",
+                        printable(type)));
+    }
+}
+
+// These commands act on the name in their first word, and their result does not repeat it.
+bool is_named_by_first_word(const Invocation& call) {
+    constexpr auto named = std::to_array<std::string_view>(
+        {"set", "update", "del", "add", "insert", "remove", "lease acquire", "lease renew",
+         "lease release", "lease show", "register get", "register cas", "register settle",
+         "decide propose", "decide vote", "decide show"});
+    return !call.words.empty() && std::ranges::find(named, call.command->name) != named.end();
+}
+
+Result<Exit> run_and_print_name(const Invocation& call, Terminal& terminal) {
+    std::ostringstream result;
+    std::ostringstream notes;
+    Terminal captured(result, notes);
+    captured.set_format(call.format, call.quiet);
+    auto exit = call.command->run(call, captured);
+    terminal.note(notes.str());
+    if (!result.view().empty()) terminal.text(printable(call.words[0]));
+    return exit;
+}
+
+}  // namespace
 
 std::span<const Command> commands() {
     static const std::vector<Command> all = [] {
@@ -91,7 +129,11 @@ WordCount word_count(const Command& command) {
 }
 
 Result<Exit> carry_out(const Invocation& call, Terminal& terminal) {
-    if (!call.help) return call.command->run(call, terminal);
+    if (!call.help) {
+        warn_about_type_list(call, terminal);
+        const bool prints_word = call.format == Format::name && is_named_by_first_word(call);
+        return prints_word ? run_and_print_name(call, terminal) : call.command->run(call, terminal);
+    }
     terminal.text(help_text(*call.command));
     return Exit::ok;
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 namespace starling::cli {
 namespace {
@@ -75,6 +76,17 @@ std::vector<OptionRule> common_rules() {
     };
 }
 
+// Whether the result of the command has no name for `-o name` to print.
+bool is_nameless(const Invocation& call) {
+    constexpr auto nameless = std::to_array<std::string_view>(
+        {"apply", "policy show", "act", "claim", "invite", "new", "openapi", "backup",
+         "journal check", "dev heal", "load", "acp", "mcp", "mcp config"});
+    const std::string_view name = call.command->name;
+    const auto is_under = [&](std::string_view word) { return name.starts_with(word); };
+    return std::ranges::find(nameless, name) != nameless.end() || is_under("sim ") ||
+           is_under("bench ") || is_under("hook ") || is_under("mesh ");
+}
+
 bool is_listed_in(std::span<const std::string_view> names, std::string_view name) {
     return std::ranges::find(names, name) != names.end();
 }
@@ -131,6 +143,10 @@ std::optional<Error> ineffective_option(const Invocation& call,
     if (is_listed_in(flags, "output") && is_listed_in(flags, "json") &&
         call.text("output") != "json") {
         return no_effect(call, "output", "with --json");
+    }
+    if (is_listed_in(flags, "output") && call.format == Format::name && is_nameless(call)) {
+        return no_effect(call, "output name", fmt::format("on starling {}", call.command->name),
+                         "its result has no name, use --json");
     }
     if (is_listed_in(flags, "verbose") && is_listed_in(flags, "quiet")) {
         return no_effect(call, "verbose", "with --quiet");

@@ -31,15 +31,14 @@ std::string name_in(const Value& item) {
     return {};
 }
 
-// Never empty, so that `-o name` prints a line for every item of a listing.
+// Exactly one line, so that `-o name` prints one for every result and every item of a listing.
 std::string listed_name(const Value& item) {
-    const std::string dead_event = text_at(at(item, "event"), "id");
-    if (!dead_event.empty()) return text_at(item, "group") + '/' + dead_event;
-    if (std::string name = name_in(item); !name.empty()) return name;
-    for (const char* field : {"contract", "group", "field", "version", "agent"}) {
-        if (std::string name = text_at(item, field); !name.empty()) return name;
+    std::string name = name_in(item);
+    for (const char* field : {"contract", "lease", "group", "field", "version", "agent"}) {
+        if (name.empty()) name = text_at(item, field);
     }
-    return "-";
+    if (name.empty()) return "-";
+    return name.find_first_of("\r\n") == std::string::npos ? name : printable(name);
 }
 
 }  // namespace
@@ -60,7 +59,7 @@ void Terminal::result(Value::Map document, const std::function<std::string()>& t
     const auto items = document.find("items");
     const Value::List* list = items == document.end() ? nullptr : items->second.as<Value::List>();
     if (format_ == Format::text) return line(out_, text());
-    if (format_ == Format::name && list == nullptr) return line(out_, name_in(document));
+    if (format_ == Format::name && list == nullptr) return line(out_, listed_name(document));
     if (format_ != Format::json && list != nullptr) {
         const auto print = [this](const Value& each) {
             line(out_, format_ == Format::name ? listed_name(each) : json_text(each));
@@ -81,7 +80,8 @@ bool Terminal::has_reader() const {
 
 void Terminal::item(Value::Map document, const std::function<std::string()>& text) {
     if (format_ == Format::text) return line(out_, text());
-    if (format_ == Format::name) return line(out_, name_in(document));
+    if (format_ == Format::name)
+        return line(out_, name_in(document).empty() ? "" : listed_name(document));
     line(out_, json_text(document));
 }
 

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iostream>
 #include <iterator>
 #include <utility>
@@ -62,6 +63,30 @@ std::string with_plain_lines(std::string_view text) {
     return plain;
 }
 
+// What a text that is not valid JSON has instead; empty if that is not evident.
+std::string_view foreign_syntax(std::string_view text) {
+    const std::string_view core = core_of(text);
+    if (core.starts_with("```") || core.find("\n```") != std::string_view::npos) {
+        return "remove the Markdown fence (```) around the JSON";
+    }
+    std::string_view cause;
+    bool in_string = false;
+    for (std::size_t i = 0; i < core.size(); ++i) {
+        const std::string_view rest = core.substr(i);
+        if (rest.front() == '"') in_string = !in_string;
+        if (in_string && rest.front() == '\\') ++i;
+        if (in_string) continue;
+        if (rest.starts_with("//") || rest.starts_with("/*") || rest.starts_with('#')) {
+            cause = "JSON has no comments; remove them";
+            i += std::min(rest.find('\n'), rest.size());
+        } else if ((rest.starts_with(": ") || rest.starts_with(":\n")) &&
+                   core.find_first_of("{[") > i) {
+            return "this looks like YAML; convert it to JSON";
+        }
+    }
+    return cause;
+}
+
 }  // namespace
 
 Result<Value> typed_value(std::string_view word, WordType type) {
@@ -98,6 +123,17 @@ Result<std::string> written_text(const std::string& path) {
     }
     return read_text(path).and_then(
         [&](std::string bytes) { return written_text(std::move(bytes), path); });
+}
+
+Result<Value> written_json(const std::string& path) {
+    const auto text = written_text(path);
+    if (!text) return tl::unexpected(text.error());
+    auto document = json_value(*text);
+    if (document) return document;
+    Error& error = document.error();
+    error.message = (path == "-" ? "standard input" : printable(path)) + ": " + error.message;
+    if (const auto cause = foreign_syntax(*text); !cause.empty()) error.hint = cause;
+    return document;
 }
 
 Printed printed_value(std::string output) {

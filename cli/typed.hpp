@@ -31,6 +31,10 @@ enum class WordType : std::uint8_t { as_it_looks, text, json, bytes };
 [[nodiscard]] Result<std::string> written_text(const std::string& path);
 [[nodiscard]] Result<std::string> written_text(std::string bytes, const std::string& source);
 
+// The JSON document in such a file. A syntax error names the file, and the cause if that is a
+// comment, a Markdown fence or YAML.
+[[nodiscard]] Result<Value> written_json(const std::string& path);
+
 // The output of a program as a value.  Nobody is there to ask: it is bytes when it cannot be a
 // text, and a text when it begins like JSON but is none, with a remark that says so.
 struct Printed {

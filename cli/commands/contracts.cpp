@@ -17,19 +17,6 @@ namespace {
 
 constexpr std::string_view contracts_path = "/v1/contracts";
 
-// The schema of a file; - reads standard input.
-Result<Value> schema_in(const std::string& path) {
-    const auto text = written_text(path);
-    if (!text) return tl::unexpected(text.error());
-    auto schema = json_value(*text);
-    if (!schema) {
-        Error error = schema.error();
-        error.message = (path == "-" ? "standard input" : printable(path)) + ": " + error.message;
-        return tl::unexpected(error);
-    }
-    return schema;
-}
-
 std::string path_to(const std::string& contract, std::string_view what = {}) {
     return std::string(contracts_path) + '/' + percent_encoded(contract) + std::string(what);
 }
@@ -48,7 +35,7 @@ Result<Exit> push_contract_file(const Invocation& call, Terminal& terminal) {
     if (!present && present.error().name != "contract_missing") {
         return tl::unexpected(present.error());
     }
-    auto schema = schema_in(path);
+    auto schema = written_json(path);
     if (!schema) return tl::unexpected(schema.error());
     const auto answer =
         client->post(path_to(name), Value::Map{{"schema", std::move(*schema)},

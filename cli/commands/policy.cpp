@@ -25,7 +25,7 @@ const Option root_key_option{"root-key", "FILE",
 
 // The document of --file.  The output of `policy show --json` is accepted too.
 Result<Value> policy_in(const Invocation& call) {
-    auto policy = written_text(call.text("file")).and_then(json_value);
+    auto policy = written_json(call.text("file"));
     if (!policy || at(*policy, "apiVersion") != Value("starling/v1")) return policy;
     Value::Map rules = map_of(*policy);
     rules.erase("apiVersion");

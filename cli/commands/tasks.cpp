@@ -5,6 +5,7 @@
 #include "cli/commands.hpp"
 #include "cli/texts.hpp"
 #include "server/common/json.hpp"
+#include "server/common/moments.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
@@ -14,8 +15,10 @@
 #include <fmt/format.h>
 #include <sys/random.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
+#include <functional>
 
 namespace starling::cli {
 namespace {
@@ -150,13 +153,24 @@ std::string listing_text(const Value& listing) {
     const auto& tasks = list_at(listing, "items");
     const auto& events = list_at(listing, "events");
     if (events.empty()) return tasks_text(tasks, now_ms());
-    std::vector<std::vector<std::string>> rows{{"GROUP", "TYPE", "SUBJECT", "REASON"}};
-    for (auto each = events.rbegin(); each != events.rend(); ++each) {
-        const Value& event = at(*each, "event");
-        rows.push_back({printable(text_at(*each, "group")), printable(text_at(event, "type")),
-                        printable(text_at(event, "subject")), printable(text_at(*each, "reason"))});
+    std::vector<std::vector<std::string>> rows{
+        {"GROUP", "TYPE", "SOURCE", "ID", "SUBJECT", "REASON"}};
+    for (const Value& each : events) {
+        const Value& event = at(each, "event");
+        rows.push_back({printable(text_at(each, "group")), printable(text_at(event, "type")),
+                        printable(text_at(event, "source")), printable(text_at(event, "id")),
+                        printable(text_at(event, "subject")), printable(text_at(each, "reason"))});
     }
     return (tasks.empty() ? "" : tasks_text(tasks, now_ms()) + '\n') + table_text(rows);
+}
+
+// Tasks by the time of their offer, dead events by their `time` attribute.
+void sort_newest_first(Value::List& items) {
+    std::ranges::stable_sort(items, std::greater(), [now = now_ms()](const Value& item) {
+        const std::string time = text_at(item, "offered_at") + text_at(at(item, "event"), "time");
+        const auto ms = ms_since_1970(time);
+        return ms ? *ms : parse_moment(time, now).value_or(now);
+    });
 }
 
 Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string& path) {
@@ -170,13 +184,23 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
         std::erase_if(*items, [&](const Value& task) { return text_at(task, "skill") != skill; });
     }
     if (partial) terminal.note("some custodians did not answer: tasks may be missing");
+    sort_newest_first(*items);
     Value::Map listing{{"items", std::move(*items)}, {"partial", partial}};
     if (path == dead_path && skill.empty()) {
         auto events = all_dead_events(*client);
         // A node of an earlier release has no such route, and no groups.
         if (!events && events.error().code != ErrorCode::not_found)
             return tl::unexpected(events.error());
-        if (events && !events->empty()) listing["events"] = std::move(*events);
+        if (events && !events->empty() && call.format == Format::name) {
+            // The names are input for dead show, requeue and drop, which take only tasks.
+            terminal.note(
+                fmt::format("-o name lists only tasks; see the dead events ({}) with -o "
+                            "jsonl, and retry them with dead requeue GROUP --all",
+                            events->size()));
+        } else if (events && !events->empty()) {
+            sort_newest_first(*events);
+            listing["events"] = std::move(*events);
+        }
     }
     return print_named(*client, Value(std::move(listing)), terminal, listing_text);
 }
@@ -331,7 +355,7 @@ const std::vector<Command> task_table{
      .options = {skill_option},
      .examples = {"starling dead ls", "starling dead ls -o name"},
      .notes = "With --json the events stand under `events`, with their data. starling dead requeue "
-              "GROUP --all tries them again.",
+              "GROUP --all tries them again. -o name lists only tasks.",
      .run = dead_ls},
     {.name = "dead show",
      .group = "work",
@@ -345,8 +369,8 @@ const std::vector<Command> task_table{
      .usage = "ID",
      .options = {{"all", "", "ID is a consumer group: all events that it rejected"}},
      .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse --all"},
-     .notes = "To requeue all tasks: starling dead ls -o name | grep -v / | xargs -n1 starling "
-              "dead requeue. Dead events are listed as GROUP/ID; requeue them with --all.",
+     .notes = "To requeue all tasks: starling dead ls -o name | xargs -n1 starling dead requeue. "
+              "Dead events are requeued by group, with --all.",
      .run = dead_requeue},
     {.name = "dead drop",
      .group = "work",

@@ -130,8 +130,10 @@ class Formats(OnOneNode):
         dead = self.place.json("dead", "ls")
         self.assertEqual([*map(json.loads, self.lines("dead", "ls", "-o", "jsonl"))][1]["group"],
                          "books")
-        self.assertEqual(self.lines("dead", "ls", "-o", "name"),
-                         [dead["items"][0]["id"], "books/" + event])
+        names = self.place.run("dead", "ls", "-o", "name")
+        self.assertEqual(names.stdout.splitlines(), [dead["items"][0]["id"]])
+        self.assertIn("dead events (1)", names.stderr)
+        self.assertIn(event, self.lines("dead", "ls")[-1])
         refusal = self.place.refused(2, "task_malformed", "dead", "requeue", "books/" + event)
         self.assertIn("starling dead requeue --all books", refusal["hint"])
         self.assertEqual(self.lines("group", "ls", "-o", "name"), ["books"])
@@ -144,8 +146,9 @@ class Formats(OnOneNode):
                 listing = self.place.json(*command.split())
                 count = len(listing["items"]) + len(listing.get("events", []))
                 self.assertGreater(count, 0)
-                for form in ("jsonl", "name"):
-                    self.assertEqual(len(self.lines(*command.split(), "-o", form)), count, form)
+                for form, lines in (("jsonl", count), ("name", len(listing["items"]))):
+                    self.assertEqual(len(self.lines(*command.split(), "-o", form)), lines, form)
+        self.lines("dead", "requeue", names.stdout.strip())
 
     def test_a_truncated_history_says_so_in_every_format(self):
         for value in "12":
@@ -153,6 +156,31 @@ class Formats(OnOneNode):
         for form in ("text", "jsonl", "name"):
             done = self.place.run("history", "past", "--max", "1", "-o", form)
             self.assertIn("older changes", done.stdout + done.stderr, form)
+
+
+class NamesAndOrder(OnOneNode):
+    def test_a_single_result_prints_its_name_on_one_line(self):
+        self.post("/v1/contracts/single", {"schema": {"type": "object"}})
+        self.post("/v1/events", {"type": "odd", "id": "two\nlines"})
+        self.assertEqual(self.lines("contract", "show", "single", "-o", "name"), ["single/1"])
+        self.assertEqual(self.lines("set", "single", "1", "-o", "name"), ["single"])
+        self.assertEqual(self.lines("lease", "show", "single", "-o", "name"), ["single"])
+        self.assertEqual(self.lines("register", "get", "single", "-o", "name"), ["single"])
+        self.assertEqual(self.lines("event", "tail", "odd", "--from", "start", "--once", "-o",
+                                    "name"), ["two\\x0alines"])
+
+    def test_dead_events_are_listed_newest_first(self):
+        runner = self.place.begin("run", "--on", "bad", "--group", "bad", "--", "false")
+        self.addCleanup(finish, runner)
+        self.addCleanup(runner.terminate)
+        await_true(lambda: self.place.json("group", "ls")["items"], "the group")
+        times = ["2020-01-01T12:00:00+05:00", "2020-01-01T08:00:00Z", "2020-01-01T09:00:00.000Z"]
+        for index in (1, 0, 2):
+            self.post("/v1/events", {"type": "bad", "id": f"e{index}", "subject": "s",
+                                     "attributes": {"time": times[index]}})
+        await_true(lambda: len(self.lines("dead", "ls", "-o", "jsonl")) == 3, "the dead events")
+        self.assertEqual([each["event"]["id"] for each in self.place.json("dead", "ls")["events"]],
+                         ["e2", "e1", "e0"])
 
 
 if __name__ == "__main__":

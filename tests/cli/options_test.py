@@ -38,6 +38,8 @@ REJECTED_FLAGS = [
     ("--node", "node --node ann"),
     ("--timeout", "sim sweep --timeout 1s"),
     ("--output", "ls --json -o name"),
+    ("--output name", "policy show -o name"),
+    ("--output name", "apply -o name"),
     ("--verbose", "ls -q -v"),
     ("--out", "man get --out pages"),
 ]
@@ -116,10 +118,27 @@ def patterns_that_match_no_event_are_rejected(place):
     assert done.returncode == 2 and "b.*" in done.stderr, done
 
 
+def a_list_of_event_types_gets_a_warning(place):
+    for words in ("event tail a,b --once", "wait --event a,b --for 10ms",
+                  "run --on a,b -- true"):
+        assert "a,b is one event type" in place.run(*words.split()).stderr, words
+
+
+def files_that_are_not_json_name_their_syntax(place):
+    for cause, text in (("comments", '// note: x\n{"a": 1}'), ("comments", '{"a": 1 /* b */}'),
+                        ("fence", 'Here:\n```json\n{}\n```\n'), ("YAML", "# a\ntype: object\n"),
+                        ("commas", '{"a": "http://b#c\\"//",}')):
+        for words in (["apply"], ["contract", "push", "-", "--name", "c"]):
+            done = subprocess.run(place.words(*words), env=place.env, input=text, text=True,
+                                  capture_output=True, check=False)
+            assert done.returncode == 2 and cause in done.stderr, (text, done)
+
+
 PARTS = (flags_without_effect_are_rejected, environment_may_set_options_that_are_not_used,
          switches_can_be_turned_off, verbose_shows_the_options_in_effect,
          fields_without_effect_are_rejected, types_that_do_not_fit_a_strict_key_are_rejected,
-         patterns_that_match_no_event_are_rejected)
+         patterns_that_match_no_event_are_rejected, a_list_of_event_types_gets_a_warning,
+         files_that_are_not_json_name_their_syntax)
 
 if __name__ == "__main__":
     with Place() as one:
