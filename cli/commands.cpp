@@ -73,13 +73,14 @@ std::span<const Command> commands() {
 
 std::span<const Option> common_options() {
     static const std::array<Option, 7> all{{
-        {"help", "", "show what the command does", "", 'h'},
-        {"json", "", "the result as JSON, the same as -o json"},
-        {"node", "NODE", "the node to ask: a name, the beginning of an id, or unix:PATH"},
-        {"output", "FORM", "text, json, jsonl (an item a line) or name (names only)", "text", 'o'},
-        {"quiet", "", "results only, no notes", "", 'q'},
-        {"timeout", "TIME", "how long to wait for an answer", "5s"},
-        {"verbose", "", "more notes", "", 'v'},
+        {"help", "", "show help for the command", "", 'h'},
+        {"json", "", "print the result as JSON (same as -o json)"},
+        {"node", "NODE", "the node to connect to: a name, an id prefix, or unix:PATH"},
+        {"output", "FORM",
+         "output format: text, json, jsonl (one item per line) or name (names only)", "text", 'o'},
+        {"quiet", "", "print only results", "", 'q'},
+        {"timeout", "TIME", "how long to wait for a response", "5s"},
+        {"verbose", "", "print more detail", "", 'v'},
     }};
     return all;
 }

@@ -86,52 +86,52 @@ Result<Exit> check_by_contract(const Invocation& call, Terminal& terminal) {
 }
 
 constexpr std::string_view push_notes =
-    "The contract has the name of its file, without .json, or --name; each push makes its "
-    "next version. The policy says what must keep it: {\"events\": {\"log.raw\": {\"contract\": "
-    "\"line/1\"}}}, and so in the sections records (by prefix), skills and results. BACKWARD: "
-    "who has the new version reads old data; FORWARD: who has the old one reads new data; "
-    "FULL: both; with _TRANSITIVE for all versions before it. A push without --level keeps "
-    "the level of the last one; the first has FULL. The same schema with another level makes a "
-    "new version. In an object that takes further fields, "
-    "one that a version does not name counts as unused. Keywords: type, enum, const, anyOf, "
-    "$ref within the schema, minimum, maximum, exclusiveMinimum, exclusiveMaximum, minLength, "
+    "The contract is named after its file, without .json, or by --name. Each push creates the next "
+    "version. The policy says which data must match it: {\"events\": {\"log.raw\": {\"contract\": "
+    "\"line/1\"}}}, and likewise in the sections records (by prefix), skills and results. BACKWARD "
+    "means that the new version accepts old data, FORWARD that the old version accepts new data, "
+    "and FULL both. With _TRANSITIVE, the check covers all earlier versions. Without --level, a "
+    "push uses the previous level, or FULL for the first version. The same schema with another "
+    "level creates a new version. In an object that allows additional fields, a field that a "
+    "version does not name is assumed to be unused. Keywords: type, enum, const, anyOf, $ref "
+    "within the schema, minimum, maximum, exclusiveMinimum, exclusiveMaximum, minLength, "
     "maxLength, items, minItems, maxItems, uniqueItems, properties, required, "
-    "additionalProperties, minProperties, maxProperties. Others are refused, unless they say "
-    "nothing about values, such as title, description and format.";
+    "additionalProperties, minProperties, maxProperties. Other keywords are rejected, except "
+    "annotations such as title, description and format.";
 
 const std::vector<Command> contract_table{
     {.name = "contract push",
      .group = "state",
-     .summary = "say what data looks like: the next version of a JSON Schema",
+     .summary = "publish a JSON Schema as the next version of a contract",
      .usage = "FILE",
-     .options = {{"level", "LEVEL", "refuse what breaks the last version: FULL, BACKWARD, .."},
-                 {"name", "NAME", "of the contract (default the name of the file)"},
-                 {"reason", "TEXT", "why, for people"},
-                 {"as", "AGENT", "who acts (default this program)"}},
+     .options = {{"level", "LEVEL", "the compatibility level to enforce, such as FULL or BACKWARD"},
+                 {"name", "NAME", "the contract name (default the file name)"},
+                 {"reason", "TEXT", "a human-readable reason"},
+                 {"as", "AGENT", "the agent name to act as (default this program)"}},
      .examples = {"starling contract push discount.json --level FULL"},
      .notes = push_notes,
      .run = push_contract_file},
     {.name = "contract ls",
      .group = "state",
-     .summary = "the contracts of the mesh, each version",
+     .summary = "list all contracts and their versions",
      .examples = {"starling contract ls"},
      .run = list_contracts_of_mesh},
     {.name = "contract show",
      .group = "state",
-     .summary = "the schema of a contract",
+     .summary = "print the schema of a contract",
      .usage = "CONTRACT",
      .examples = {"starling contract show discount/2 > discount.json",
                   "starling contract show discount"},
-     .notes = "Without a version it is the newest.",
+     .notes = "Without a version, prints the latest.",
      .run = show_contract_schema},
     {.name = "contract check",
      .group = "state",
-     .summary = "whether a value keeps a contract",
+     .summary = "validate a value against a contract",
      .usage = "CONTRACT VALUE",
      .options = options_and({}),
      .examples = {"starling contract check discount/2 '{\"percent\": 5}'",
                   "starling contract check discount - < order.json"},
-     .notes = "Exit code 5: it does not, and the message says where.",
+     .notes = "Exit code 5: the value violates the contract; the message says where.",
      .run = check_by_contract},
 };
 

@@ -19,9 +19,8 @@ constexpr std::string_view policy_key = "starling/policy";
 
 const Option file_option{"file", "FILE", "the policy as JSON; - reads standard input", "-", 'f'};
 
-const Option applier_option{"as", "AGENT", "who acts (default this program)"};
-const Option root_key_option{"root-key", "FILE",
-                             "the mesh's root key: it may apply whatever may_apply says"};
+const Option applier_option{"as", "AGENT", "the agent name to act as (default this program)"};
+const Option root_key_option{"root-key", "FILE", "the mesh's root key, which overrides may_apply"};
 
 // The document of --file.  The output of `policy show --json` is accepted too.
 Result<Value> policy_in(const Invocation& call) {
@@ -146,33 +145,34 @@ Result<Exit> diff(const Invocation& call, Terminal& terminal) {
 
 constexpr std::string_view policy_notes =
     "The file replaces the whole policy, and the output lists the rules that this removes. A new "
-    "rule that can have no effect is rejected. "
-    "{\"records\": {\"stock/\": {\"strict\": true}}} makes every key under stock/ strict: it has "
-    "one history, on which a majority of the voters agrees. Other keys are shared: each node "
-    "writes them at once, cut off or not. The longest prefix counts, and a prefix changes its kind "
-    "only while it is empty. A prefix may have \"owners\", \"defer\", a \"contract\" (starling "
-    "help contract push) and \"conflicts\": {\"merge\": latest, max, min, union or owner}. A type "
-    "under \"events\" may have \"contract\", \"keep\", \"notify\" and \"max_lag\". "
-    "docs/reference/policy.md "
-    "explains each field.";
+    "rule that can have no effect is rejected. {\"records\": {\"stock/\": {\"strict\": true}}} "
+    "makes every key under stock/ strict: its writes are linearizable and need a quorum. Other "
+    "keys are shared (eventually consistent): any node can write them, even during a partition. "
+    "The longest matching prefix applies, and a prefix can change its kind only while it is empty. "
+    "A prefix may have \"owners\", \"defer\", a \"contract\" (starling help contract push) and "
+    "\"conflicts\": {\"merge\": latest, max, min, union or owner}. A type under \"events\" may "
+    "have \"contract\", \"keep\", \"notify\" and \"max_lag\". docs/reference/policy.md explains "
+    "each field.";
 
 const std::vector<Command> policy_table{
     {.name = "apply",
      .group = "state",
-     .summary = "give the mesh its rules",
-     .options =
-         {file_option, {"reason", "TEXT", "why, for people"}, applier_option, root_key_option},
+     .summary = "replace the policy of the mesh",
+     .options = {file_option,
+                 {"reason", "TEXT", "a human-readable reason"},
+                 applier_option,
+                 root_key_option},
      .examples = {"starling apply -f mesh.json"},
      .notes = policy_notes,
      .run = apply},
     {.name = "policy show",
      .group = "state",
-     .summary = "the rules of the mesh, as this node has them",
+     .summary = "print this node's copy of the policy",
      .examples = {"starling policy show > mesh.json"},
      .run = show},
     {.name = "policy diff",
      .group = "state",
-     .summary = "what apply would change",
+     .summary = "show what apply would change",
      .options = {file_option, applier_option, root_key_option},
      .examples = {"starling policy diff -f mesh.json"},
      .notes = "The node validates the policy exactly as for apply, including may_apply, and the "

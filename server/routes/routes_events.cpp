@@ -223,39 +223,41 @@ void stream_events(Node& node, const HttpRequest& request, const Exchange& excha
 }
 
 std::vector<Field> query_fields_and(std::vector<Field> more) {
-    more.insert(more.begin(), {{"type", "a type, or the beginning of several: log.*"},
+    more.insert(more.begin(), {{"type", "an event type, or a pattern such as log.*"},
                                {"from", "start, now or a time such as 10:00"},
-                               {"after", "events behind this `place` or `last`"}});
+                               {"after", "only events after this offset (`place` or `last`)"}});
     return more;
 }
 
 const std::vector<Route> event_route_table{
     {"POST",
      "/v1/events",
-     "publishes an event; a CloudEvent, in JSON or with ce- headers, is taken too",
+     "publishes an event; also accepts a CloudEvent as JSON or with ce- headers",
      publish_event,
-     {{"type", "such as log.raw", Field::text, Field::required},
+     {{"type", "the event type, such as log.raw", Field::text, Field::required},
       {"data", "any JSON", Field::value},
-      {"subject", "what it is about"},
-      {"id", "names it: publishing the same type and id again has no second effect"},
-      {"attributes", "further ones of CloudEvents, by name", Field::value},
-      {"agent", "who acts"},
-      {"reason", "why, for people"},
+      {"subject", "what the event is about"},
+      {"id", "idempotency key: publishing the same type and id again has no effect"},
+      {"attributes", "additional CloudEvents attributes, by name", Field::value},
+      {"agent", "the agent name to act as"},
+      {"reason", "a human-readable reason"},
       {"trace", "W3C trace id or traceparent"},
-      {"copies", "answer once so many nodes have it on disk; at least 2, if there are as many",
+      {"copies",
+       "respond once this many nodes have it on disk; at least 2 if the mesh has that many",
        Field::number},
-      {"timeout_ms", "how long to wait for them", Field::duration},
-      {"seen_by", "consumer groups: answer once a member of each has handled it", Field::texts},
-      {"within_ms", "how long to wait for these; then the error is not_seen", Field::duration}},
+      {"timeout_ms", "how long to wait for the replicas", Field::duration},
+      {"seen_by", "consumer groups; respond once each has handled the event", Field::texts},
+      {"within_ms", "how long to wait for seen_by before failing with not_seen", Field::duration}},
      Answer::late},
     {"GET", "/v1/events/list",
-     "events in the order in which they came to this node, a page at a time", list_events,
+     "lists events in the order in which this node received them, paginated", list_events,
      query_fields_and(
-         {{"max", "events of a page", Field::number},
-          {"wait_ms", "for the first one, if there is none", Field::duration},
-          {"by_time", "those of one type, in the order of their writers' clocks", Field::flag}}),
+         {{"max", "maximum number of events per page", Field::number},
+          {"wait_ms", "how long to wait for the first item if there is none", Field::duration},
+          {"by_time", "list events of one type in the order of their publishers' clocks",
+           Field::flag}}),
      Answer::late},
-    {"GET", "/v1/events/stream", "events as they come, from a place or a time on", stream_events,
+    {"GET", "/v1/events/stream", "streams events, starting from an offset or a time", stream_events,
      query_fields_and({}), Answer::events},
 };
 

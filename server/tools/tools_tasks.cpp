@@ -243,22 +243,22 @@ void fail_work(ToolCall& call) {
     answer_report(call, award, call.node.fail(award, reason, retry));
 }
 
-constexpr Field task_field{"task", "its id, as task_offer gave it", Field::text, Field::required};
-constexpr Field handle_field{"handle", "as task_take gave it", Field::text, Field::required};
+constexpr Field task_field{"task", "task id from task_offer", Field::text, Field::required};
+constexpr Field handle_field{"handle", "from task_take", Field::text, Field::required};
 
 const std::vector<Tool> task_tool_table{
     {"task_offer",
-     "Gives work to whichever agent or program of the mesh has the skill, and waits a little for "
-     "its result. The task outlives crashes and is done once.",
+     "Submits a task to any worker that has the skill, and waits briefly for the result. The task "
+     "survives crashes and completes once.",
      Tool::changes,
      offer_work,
-     {{"skill", "what a worker must be able to do, such as resize", Field::text, Field::required},
-      {"data", "any JSON: what the worker gets", Field::value},
-      {"key", "the same key is the same task: offering it again does nothing twice"},
-      {"wait_seconds", "how long to wait for the result, 0 to 50; 10 unless told", Field::number},
-      {"within_seconds", "give the task up after so long; never unless told", Field::number}}},
+     {{"skill", "the skill that a worker needs, such as resize", Field::text, Field::required},
+      {"data", "any JSON: the worker's input", Field::value},
+      {"key", "idempotency key: the same key refers to the same task"},
+      {"wait_seconds", "how long to wait for the result, 0 to 50; default 10", Field::number},
+      {"within_seconds", "dead-letter the task after this time; default never", Field::number}}},
     {"task_show",
-     "Tells how a task is doing: its state, result, and what went wrong in each attempt.",
+     "Returns a task's state, its result, and the error of each attempt.",
      Tool::reads,
      show_work,
      {task_field}},
@@ -266,34 +266,34 @@ const std::vector<Tool> task_tool_table{
      "Lists the tasks of the mesh with their states.",
      Tool::reads,
      list_work,
-     {{"state", "only waiting, open, awarded, running, done, dead (given up) or cancelled"},
-      {"max", "how many, 1 to 100; 20 unless told", Field::number},
-      {"after", "goes on: more_after of the answer before"}}},
+     {{"state", "filter: waiting, open, awarded, running, done, dead (dead-lettered) or cancelled"},
+      {"max", "page size, 1 to 100; default 20", Field::number},
+      {"after", "cursor: more_after of the previous page"}}},
     {"task_cancel",
-     "Cancels a task that nobody needs any more.",
+     "Cancels a task that is no longer needed.",
      Tool::changes,
      cancel_work,
-     {task_field, {"reason", "why, for people and for its worker"}}},
+     {task_field, {"reason", "shown to people and to the worker"}}},
     {"task_take",
-     "Makes you a worker: waits for one task of a skill and gives you its data. Do it, then call "
-     "task_finish or task_fail. If you do neither in time, somebody else gets it.",
+     "Waits for one task with a skill, assigns it to you and returns its data. Do the work, then "
+     "call task_finish or task_fail. If you do neither in time, the task is reassigned.",
      Tool::changes,
      take_work,
-     {{"skill", "what you can do; offers name it", Field::text, Field::required},
-      {"wait_seconds", "how long to wait for a task, 1 to 50; 20 unless told", Field::number},
-      {"hold_seconds", "how long you may need, up to a day; 600 unless told", Field::number}}},
+     {{"skill", "the skill that you serve", Field::text, Field::required},
+      {"wait_seconds", "how long to wait for a task, 1 to 50; default 20", Field::number},
+      {"hold_seconds", "time allowed for the work, up to a day; default 600", Field::number}}},
     {"task_finish",
-     "Ends a task that you took, with its result.",
+     "Completes a task that you took, with its result.",
      Tool::changes,
      finish_work,
-     {handle_field, {"result", "any JSON: what the one who offered it gets", Field::value}}},
+     {handle_field, {"result", "any JSON: returned to the submitter", Field::value}}},
     {"task_fail",
-     "Gives up a task that you took.",
+     "Fails a task that you took.",
      Tool::changes,
      fail_work,
      {handle_field,
       {"reason", "what went wrong", Field::text, Field::required},
-      {"retry", "true unless told: others may try; false: it cannot be done", Field::flag}}},
+      {"retry", "true (default): others may retry it; false: it fails permanently", Field::flag}}},
 };
 
 }  // namespace
