@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
+#include "crdt/stamped_id.hpp"
 
 #include <array>
 #include <string>
@@ -41,10 +42,23 @@ struct GivenRecord {
     }
 };
 
+// Named by the id and the keys alone: the stamp covers actions and values.
+IdentifiedWrite stamped_write(std::string_view id, const std::vector<Operation>& operations) {
+    Hasher name("starling/v2/write-id");
+    name.add(without_stamp(id));
+    std::string_view before;
+    for (const Operation& each : operations) {
+        if (each.key != before) name.add(std::string_view(each.key));
+        before = each.key;
+    }
+    return {name.finish64(), Hasher("starling/v2/write-contents").add(id).finish64()};
+}
+
 }  // namespace
 
 // A draft makes several clears of one, one for each type under the key.
 IdentifiedWrite IdentifiedWrite::of(std::string_view id, const std::vector<Operation>& operations) {
+    if (is_stamped(id)) return stamped_write(id, operations);
     Hasher name("starling/v1/write-id");
     Hasher imprint("starling/v1/write-contents");
     name.add(id);

@@ -2,6 +2,7 @@
 #include "base/assert.hpp"
 #include "base/probes.hpp"
 #include "crdt/draft.hpp"
+#include "crdt/stamped_id.hpp"
 #include "crdt/store.hpp"
 
 #include <algorithm>
@@ -93,7 +94,8 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
 
 Error id_differs(const std::string& id, const std::string& key) {
     return {ErrorCode::conflict, "id_differs",
-            "the id \"" + id + "\" stands for another write of '" + key + "'",
+            "the id \"" + std::string(without_stamp(id)) + "\" stands for another write of '" +
+                key + "'",
             "one id is one write: use another id for this one", Changed::no};
 }
 

@@ -126,6 +126,29 @@ Bytes bytes_within_limit(Record& record) {
     return record.bytes();
 }
 
+// The changes of an act either are a merge patch, or replace the fields that they name.
+Value with_changes(const Value& before, const Edit& edit) {
+    const auto* changes = edit.next->value.as<Value::Map>();
+    if (edit.merges || changes == nullptr) return merged(before, edit.next->value);
+    Value::Map fields =
+        before.as<Value::Map>() == nullptr ? Value::Map() : *before.as<Value::Map>();
+    for (const auto& [name, value] : *changes) {
+        if (value.is_null()) {
+            fields.erase(name);
+        } else {
+            fields.insert_or_assign(name, value);
+        }
+    }
+    return fields;
+}
+
+bool sets_field_without_map(const Value& before, const Edit& edit) {
+    const bool has_changes = edit.step == ActStep::begin || edit.step == ActStep::end;
+    return has_changes && !edit.merges && edit.next &&
+           edit.next->value.as<Value::Map>() != nullptr && !before.is_null() &&
+           before.as<Value::Map>() == nullptr;
+}
+
 EditVerdict judged(const Edit& edit, const Value& before, const Value& after) {
     const EditVerdict verdict = edit.rules->judge(edit, before, after);
     if (verdict != EditVerdict::changed || edit.step != ActStep::begin) return verdict;
@@ -209,13 +232,13 @@ Value value_after(const Value& before, const Edit& edit) {
     if (edit.step == ActStep::begin || edit.step == ActStep::fail) return before;
     if (!edit.next) return {};
     const Value& next = edit.next->value;
-    if (edit.step == ActStep::end && next.is_null()) return before;
+    if (edit.step == ActStep::end) return next.is_null() ? before : with_changes(before, edit);
     return edit.merges ? merged(before, next) : next;
 }
 
 Value value_intended(const Value& before, const Edit& edit) {
     const bool announces = edit.step == ActStep::begin && edit.next && !edit.next->value.is_null();
-    return announces ? merged(before, edit.next->value) : value_after(before, edit);
+    return announces ? with_changes(before, edit) : value_after(before, edit);
 }
 
 std::optional<std::string> overwritten_field(const Record& record, const Edit& edit) {
@@ -253,11 +276,14 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
         next.rules = edit.rules->version();
     }
     if (overwritten_field(before, edit)) return EditVerdict::act_conflict;
+    if (sets_field_without_map(before.value, edit)) return EditVerdict::malformed;
     if (ForeignChanges* foreign = changes_to_note(next.acts, edit)) {
         note_changes(*foreign, before.value, next.value);
     }
-    if (edit.merges && stands && next.acts == before.acts &&
-        is_identical(next.value, before.value)) {
+    // A patch under an id always makes a version. Otherwise nothing would remember the id, and a
+    // retry would overwrite later writes.
+    const bool may_skip = edit.step != ActStep::none || (edit.merges && next.id.empty());
+    if (may_skip && stands && next.acts == before.acts && is_identical(next.value, before.value)) {
         return EditVerdict::same;
     }
     const bool removes = !edit.next || edit.step != ActStep::none;

@@ -38,7 +38,10 @@ public:
 
     [[nodiscard]] Result<Value> tell(const std::string& action, Value value = {}) const {
         Value::Map step{{"action", action}, {"key", call_.words[0]}, {"act", id_}};
-        if (!value.is_null()) step["value"] = std::move(value);
+        if (!value.is_null()) {
+            step["value"] = std::move(value);
+            step["replace"] = true;
+        }
         return client_.post("/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
                                                     {"agent", call_.text("as")},
                                                     {"reason", call_.words[1]},

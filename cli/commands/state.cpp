@@ -80,6 +80,11 @@ Result<Exit> set(const Invocation& call, Terminal& terminal) {
 Result<Exit> update(const Invocation& call, Terminal& terminal) {
     auto patch = value_of_word(call, call.words[1]);
     if (!patch) return tl::unexpected(patch.error());
+    if (patch->as<Value::Map>() == nullptr) {
+        return failure(ErrorCode::invalid, "invalid",
+                       "the patch is not a JSON object: " + shortened(value_line(*patch), 60),
+                       "write it as '{\"a\": 2}', or replace the whole value with starling set");
+    }
     Value::Map step{{"action", "patch"}, {"value", std::move(*patch)}};
     if (call.has("if")) step["if"] = call.text("if");
     if (call.has("if-version")) step["if_version"] = call.text("if-version");

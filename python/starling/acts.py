@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from .errors import Error
 from .leases import Lease
-from .named_errors import ActOver, NotOwner
-from .stored import as_stored, check_limits, is_identical, merged
+from .named_errors import ActOver, NotOwner, TypeMismatch
+from .stored import as_stored, check_limits, is_identical
 from .tracing import fresh_id
 
 if TYPE_CHECKING:
@@ -36,6 +36,11 @@ def _field_of(value: Any, field: str) -> Any:
     if not field:
         return value
     return value.get(field) if isinstance(value, dict) else None
+
+
+def _with_fields(record: dict[str, Any] | None, changes: dict[str, Any]) -> dict[str, Any]:
+    kept = {name: value for name, value in (record or {}).items() if name not in changes}
+    return kept | {name: value for name, value in changes.items() if value is not None}
 
 
 class Act:
@@ -74,8 +79,9 @@ class Act:
     def set(self, /, **fields: Any) -> None:
         """Fields to write as the block ends; None removes one. The values are copied.
 
-        Raises at once, and keeps none of these fields, if one belongs to another agent (NotOwner)
-        or cannot be stored (TypeError, Invalid).
+        Each value replaces its field: nested maps are not merged. Raises at once, and keeps none of
+        these fields, if one belongs to another agent (NotOwner) or cannot be stored (TypeError,
+        Invalid), or if the record is not a map (TypeMismatch).
         """
         if self._is_over:
             raise ActOver(
@@ -83,8 +89,16 @@ class Act:
                 "call act.set() inside the with block",
             )
         changes = {**self._changes, **as_stored(fields)}
-        check_limits(merged(None, changes))
-        self._check_owners(merged(self._before, changes) if changes else self._before)
+        if not changes:
+            return
+        if self._before is not None and not isinstance(self._before, dict):
+            raise TypeMismatch(
+                f"cannot set a field of '{self.key}': its value is not a map",
+                "store a map under the key first",
+                code="E306",
+            )
+        check_limits(_with_fields(None, changes))
+        self._check_owners(_with_fields(self._before, changes))
         self._changes = changes
 
     def _check_owners(self, after: Any) -> None:
@@ -131,7 +145,7 @@ class Act:
             return  # the block ends with LeaseLost, which says that nothing was written
         if error is None:
             self._lease.ignore_loss()  # only the node's response says whether the end was written
-            await self._tell("end", value=self._changes or None)
+            await self._tell("end", value=self._changes or None, replace=True)
         else:
             with suppress(Error):  # then the next one is told of it
                 await self._tell("fail")

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from .errors import Conflict, Error, Invalid
-from .named_errors import IdDiffers, KeyMissing
+from .named_errors import KeyMissing
 from .records import Record
 from .session import Session
 from .stored import as_stored, is_identical
@@ -21,6 +21,7 @@ from .wire import path_of, query_of
 LOSSES = 3  # then an update goes before those that began later
 
 _NEVER = ". and . == null"  # a condition that no value meets
+_INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms"}  # options that need no write
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
 
@@ -40,6 +41,13 @@ def _contents(entry: dict[str, Any]) -> Any:
     version = entry["version"]
     alone = entry.get("type") in ("lww", "strict")
     return version if alone else to_json([version, entry["value"], entry.get("siblings")])
+
+
+def _changed(value: Any, change: Callable[[Any], Any]) -> Any:
+    argument = copy.deepcopy(value)
+    result = change(argument)
+    in_place = result is None and isinstance(argument, dict | list)
+    return as_stored(argument if in_place else result)
 
 
 class State(Session):
@@ -101,18 +109,23 @@ class State(Session):
     ) -> Record:
         """Writes what `change` makes of the value, None if there is none; returns that record.
 
-        `change` may return a new value, or modify its argument and return it. If the result is
-        identical to the stored value, nothing is written; 1, 1.0 and True are different values.
+        `change` may return a new value, or modify a map or list in place and return it or None.
+        If the result is identical to the stored value, nothing is written unless `id` or `copies`
+        is given; 1, 1.0 and True are different values.
         No change by another agent of this node is lost: `change` is called again with its value.
         Two nodes can update a shared key at the same time; then different fields are both kept,
         and of the same field one value wins. For a strict key `change` is called again instead,
         and an update that lost three times goes first.
 
-        An update with an `id` happens once within an hour. A repetition returns the record of the
-        first call, or the current record if the history no longer has that value.
+        An update with an `id` happens once within an hour. A repetition does not call `change`. It
+        returns the record of the first call, or the current one if the history has lost that value.
         Where many agents change one key, `patch` is much quicker.
         """
-        id = id or secrets.token_hex(16)
+        if "if_version" in more:
+            raise Invalid(
+                "update() does not take if_version: it applies the function to the current version",
+                "to write only at a known version, use set() or patch() with if_version",
+            )
         began = time.monotonic()
         losses = 0
         while (record := await self._try_update(key, change, id, reason, more)) is None:
@@ -125,47 +138,64 @@ class State(Session):
         self,
         key: str,
         change: Callable[[Any], Any],
-        id: str,
+        id: str | None,
         reason: str | None,
         more: dict[str, Any],
     ) -> Record | None:
         """None: another agent wrote the key meanwhile."""
         record = await self.get(key)
-        value = as_stored(change(copy.deepcopy(record.value)))
-        if record and is_identical(value, record.value):
+        if id and (version := await self._version_under(id, record, more)):
+            return await self._record_at(key, version) or await self.get(key)
+        value = _changed(record.value, change)
+        if record and is_identical(value, record.value) and not id and more.keys() <= _INCIDENTAL:
             if record.document.get("type") != "strict":
                 return record
             # This replica may be stale, and then the update is not a no-op.
             latest = await self.get(key, latest=True)
             return latest if latest.version == record.version else None
+        fields: dict[str, Any] = (
+            {"id": id, "derived": True} if id else {"id": secrets.token_hex(16)}
+        )
         try:
             version = await self.set(
-                key, value, reason=reason, id=id, if_version=record.version or "", **more
+                key, value, reason=reason, if_version=record.version or "", **fields, **more
             )
-        except IdDiffers:  # it happened before, and made another value of what was there then
-            return await self._first_update(key, id)
         except Conflict as refusal:
             if refusal.name != "conflict":
                 raise  # trying again would get the same refusal
             return None
-        with suppress(Error):  # the write succeeded, whatever happens to this read
+        with suppress(Error):  # the write succeeded, whatever happens to these reads
             record = await self.get(key)
             if record.version == version:
                 return record
+            if id and (first := await self._record_at(key, version)):
+                return first  # a concurrent call with this id may have written it
         known = {"key": key, "value": value, "version": version, "age_ms": 0}
         known["written_at"] = datetime.now(UTC).isoformat(timespec="milliseconds")
         return Record.of(self._signed(reason, known))
 
-    async def _first_update(self, key: str, id: str) -> Record:
-        """The record that an earlier update wrote under this id, else the current one."""
-        with suppress(Conflict, Invalid):
-            # A patch under a known id returns the version of the first write and changes nothing.
-            version = await self.patch(key, {}, when=_NEVER, id=id)
-            async for page in self._pages(path_of("history", key), "last"):
-                for item in page["items"]:
-                    if item["version"] == version and not item.get("value_gone"):
-                        return Record.of({**item, "key": key})
-        return await self.get(key)
+    async def _version_under(self, id: str, record: Record, more: dict[str, Any]) -> str | None:
+        """Repeats the update with this id if there was one, and writes nothing otherwise."""
+        step = {"key": record.key, "value": record.value, "derived": True, "if": _NEVER}
+        options = {name: value for name, value in more.items() if name != "type"}
+        try:
+            fields = self._signed(None, {"steps": [step], "id": id, **options})
+            return await self._write("POST", "/v1/state", fields)
+        except Conflict as refusal:
+            if refusal.name not in ("condition_false", "conflict"):
+                raise
+            return None
+
+    async def _record_at(self, key: str, version: str) -> Record | None:
+        """None if neither the key nor its history has the value of this version."""
+        record = await self.get(key)
+        if record.version == version:
+            return record
+        async for page in self._pages(path_of("history", key), "last"):
+            for item in page["items"]:
+                if item["version"] == version:
+                    return None if item.get("value_gone") else Record.of({**item, "key": key})
+        return None
 
     async def delete(self, /, key: str, *, reason: str | None = None, **more: Any) -> str:
         """Removes a key. Raises KeyMissing when there is none."""

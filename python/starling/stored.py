@@ -27,19 +27,6 @@ def is_identical(a: Any, b: Any) -> bool:
     return bool(a.hex() == b.hex() if isinstance(a, float) else a == b)
 
 
-def merged(target: Any, patch: Any) -> Any:
-    """The result of a JSON merge patch (RFC 7396)."""
-    if not isinstance(patch, dict):
-        return patch
-    result = dict(target) if isinstance(target, dict) else {}
-    for name, change in patch.items():
-        if change is None:
-            result.pop(name, None)
-        else:
-            result[name] = merged(result.get(name), change)
-    return result
-
-
 def check_limits(value: Any) -> None:
     """Raises the error that a node is certain to return for this value."""
     size = _least_bytes(value, 0)

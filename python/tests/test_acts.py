@@ -183,8 +183,12 @@ async def test_the_act_command_checks_owners_before_it_runs_the_program(dev: Dev
 
 
 async def test_the_act_tools_end_with_a_conflict(dev: DevMesh) -> None:
-    key = "starling/acts/tools"
-    async with starling.connect("model") as model, starling.connect("billing") as billing:
+    key = "customer/tools"  # tools cannot change keys under starling/
+    async with (
+        two_agents(),
+        starling.connect("model") as model,
+        starling.connect("billing") as billing,
+    ):
         while "model" not in [each.agent for each in await model.agents()]:
             await asyncio.sleep(0.01)
 
@@ -198,6 +202,8 @@ async def test_the_act_tools_end_with_a_conflict(dev: DevMesh) -> None:
         assert ended["error"] == "conflict"
         assert "field 'credit'" in ended["message"]
         assert (await billing.get(key)).value == {"credit": 500}
+        async with billing.act(key, "clear the unfinished act"):
+            pass
 
 
 async def test_a_prefix_removal_that_fails_half_way_says_that_it_changed_keys(dev: DevMesh) -> None:
@@ -209,3 +215,27 @@ async def test_a_prefix_removal_that_fails_half_way_says_that_it_changed_keys(de
         await support.delete("customer/i")
         error = json.loads(failed.stdout or failed.stderr)
         assert (error["name"], error["changed"]) == ("not_owner", "yes")
+
+
+async def test_set_replaces_a_nested_map(dev: DevMesh) -> None:
+    key = "starling/acts/nested"
+    async with starling.connect("sales") as mesh:
+        await mesh.set(key, {"cards": {"visa": 1, "amex": 2}, "name": "a", "old": 1})
+        async with mesh.act(key, "remove a card") as act:
+            act.set(cards={"visa": 1, "spare": None}, old=None)
+        assert (await mesh.get(key)).value == {"cards": {"visa": 1, "spare": None}, "name": "a"}
+        assert dev.run("act", key, "clear", "--set", "cards={}", "--", "true").returncode == 0
+        assert (await mesh.get(key, latest=True)).value == {"cards": {}, "name": "a"}
+
+
+async def test_an_act_sets_no_field_of_a_list(dev: DevMesh) -> None:
+    key = "starling/acts/list"
+    async with starling.connect("sales") as mesh:
+        await mesh.set(key, [1, 2])
+        async with mesh.act(key, "set a field") as act:
+            with pytest.raises(starling.TypeMismatch):
+                act.set(f=1)
+        refused = dev.run("act", key, "set", "--set", "f=1", "--", "echo", "it ran")
+        assert (refused.returncode, refused.stdout) == (2, "")
+        assert "not a map" in refused.stderr
+        assert (await mesh.get(key, latest=True)).value == [1, 2]

@@ -146,3 +146,79 @@ async def test_concurrent_state_add_tools_return_distinct_sums(dev: DevMesh) -> 
     async with starling.connect("model") as mesh:
         results = await asyncio.gather(*(mesh.call_tool(block) for _ in range(30)))
     assert sorted(json.loads(each["content"])["value"] for each in results) == list(range(1, 31))
+
+
+@PREFIXES
+async def test_a_function_that_returns_none_keeps_the_record(dev: DevMesh, prefix: str) -> None:
+    key = prefix + "none"
+    async with starling.connect("ann") as mesh:
+        await mesh.set(key, {"l": [1]})
+        assert (await mesh.update(key, lambda v: v["l"].append(2))).value == {"l": [1, 2]}
+        assert (await mesh.update(key, lambda v: v["l"].sort())).value == {"l": [1, 2]}
+        refused = dev.run("update", key, "a=2")
+        assert refused.returncode == 2
+        assert "not a JSON object" in refused.stderr
+        assert (await mesh.get(key)).value == {"l": [1, 2]}
+
+
+@PREFIXES
+@pytest.mark.parametrize("id", ["short", "x" * 256], ids=["short", "longest"])
+async def test_another_write_under_a_used_id_is_refused(dev: DevMesh, prefix: str, id: str) -> None:
+    writes = [
+        lambda mesh, key: mesh.set(key, {"a": 1}, id=id),
+        lambda mesh, key: mesh.patch(key, {"a": 1}, id=id),
+        lambda mesh, key: mesh.patch(key, {"z": 2}, id=id),
+        lambda mesh, key: mesh.delete(key, id=id),
+    ]
+    async with starling.connect("ann") as mesh:
+        for number, first in enumerate(writes):
+            key = f"{prefix}used/{len(id)}/{number}"
+            await mesh.set(key, {"a": 0})
+            version = await first(mesh, key)
+            await mesh.set(key, {"later": True})
+            for other in writes:
+                if other is first:
+                    assert await first(mesh, key) == version
+                    continue
+                with pytest.raises(starling.IdDiffers):
+                    await other(mesh, key)
+            assert (await mesh.get(key)).value == {"later": True}
+
+
+@PREFIXES
+async def test_a_retried_no_op_does_not_overwrite_a_later_write(dev: DevMesh, prefix: str) -> None:
+    key = prefix + "no-op"
+    async with starling.connect("ann") as mesh:
+        await mesh.set(key, {"status": "open"})
+        for status in ("open", "closed"):
+            await mesh.patch(key, {"status": "open"}, id="patch")
+            record = await mesh.update(key, lambda _: {"status": "open"}, id="update")
+            assert record.value == {"status": "open"}
+            assert (await mesh.get(key)).value["status"] == status
+            await mesh.patch(key, {"status": "closed"})
+
+
+@PREFIXES
+async def test_a_repeated_update_does_not_call_the_function(dev: DevMesh, prefix: str) -> None:
+    key = prefix + "once"
+    async with starling.connect("ann") as mesh:
+        await mesh.set(key, 1)
+        first = await mesh.update(key, lambda left: left - 1, id="take")
+        again = await mesh.update(key, lambda left: 1 / left, id="take")
+        assert (again.value, again.version) == (0, first.version)
+
+
+async def test_a_repeated_update_waits_for_its_copies(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        for _ in range(2):
+            with pytest.raises(starling.CopiesMissing):
+                await mesh.update("update/copies", increment, id="c", copies=9, timeout_ms=100)
+        assert (await mesh.get("update/copies")).value == 1
+
+
+async def test_an_update_refuses_options_that_it_does_not_have(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        await mesh.set("update/options", 1)
+        for option in ("bogus", "if_version"):
+            with pytest.raises(starling.Invalid, match=option):
+                await mesh.update("update/options", lambda value: value, **{option: "1"})

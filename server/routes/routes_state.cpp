@@ -50,9 +50,16 @@ void take_conditions(Fields& in, WriteStep& step) {
     if (in.has("if")) step.condition = in.text("if");
 }
 
+// WriteStep has no member for this flag: the node reads it from `amount`.
+WriteStep with_flag(WriteStep step, Fields& in, const char* name) {
+    step.amount = in.flag(name, false) ? 1 : 0;
+    return step;
+}
+
 WriteStep step_for(Fields& in, const std::string& key, const std::string& action) {
     if (action.empty() || action == "set") {
-        return WriteStep::set(key, in.required_value("value"), type_in(in));
+        return with_flag(WriteStep::set(key, in.required_value("value"), type_in(in)), in,
+                         "derived");
     }
     if (action == "del") return WriteStep::del(key);
     if (action == "add") return WriteStep::add(key, in.amount("amount"));
@@ -62,9 +69,11 @@ WriteStep step_for(Fields& in, const std::string& key, const std::string& action
     if (action == "begin") {
         WriteStep step = WriteStep::begin(key, in.required("act"));
         step.value = in.value("value");
-        return step;
+        return with_flag(std::move(step), in, "replace");
     }
-    if (action == "end") return WriteStep::end(key, in.required("act"), in.value("value"));
+    if (action == "end") {
+        return with_flag(WriteStep::end(key, in.required("act"), in.value("value")), in, "replace");
+    }
     if (action == "fail") return WriteStep::fail(key, in.required("act"));
     in.fault("action must be set, patch, del, add, insert, remove, begin, end or fail");
     return {};
@@ -125,7 +134,8 @@ void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     const Value value = in.required_value("value");
     const KeyType type = type_in(in);
     const WriteOptions options = options_in(in);
-    WriteStep step = WriteStep::set(path_rest(request, state_path), value, type);
+    WriteStep step =
+        with_flag(WriteStep::set(path_rest(request, state_path), value, type), in, "derived");
     step.if_version = version_in(in);
     if (const auto error = in.error()) return exchange.fail(*error);
     write_entry(node, step, options, exchange);
@@ -293,7 +303,7 @@ const std::vector<Route> state_route_table{
      write_fields_and(
          {{"steps",
            "each {key, action: set, patch, del, add, insert, remove, begin, end or fail, value, "
-           "type, amount, if_version, if, act}",
+           "type, amount, if_version, if, derived, act, replace}",
            Field::maps, Field::required},
           {"root_signature", "of a policy, as starling apply --root-key makes it"}}),
      Answer::late},
@@ -307,6 +317,10 @@ const std::vector<Route> state_route_table{
     {"PUT", "/v1/state/{key}", "gives a key a value", put_entry,
      write_fields_and({{"value", "any JSON", Field::value, Field::required},
                        {"type", "lww or mv"},
+                       {"derived",
+                        "the value was computed from the stored one, so a retry under the same id "
+                        "may carry another value",
+                        Field::flag},
                        if_version_field}),
      Answer::late},
     {"PATCH", "/v1/state/{key}", "changes fields of a value: a JSON merge patch", patch_entry,

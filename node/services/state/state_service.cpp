@@ -107,29 +107,39 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
         }
         return strict_.write(call, strict, turn);
     }
+    WriteOptions options = ask.options;
+    std::vector<crdt::Operation> plain;
+    for (const WriteStep& step : ask.steps) {
+        if (!options.id.empty()) plain.push_back(operation_of(step));
+    }
+    // Events and the writes of 6ab1d7b have ids without a stamp.
+    const auto unstamped = store_.first_write(options.id, plain);
+    const bool is_relative = std::ranges::any_of(ask.steps, [](const WriteStep& step) {
+        return step.action == WriteAction::patch || is_derived(step);
+    });
+    if (unstamped && is_relative) {  // it made another value of what was there then
+        return turn.out.answer(call, Ok{Written{version_text(*unstamped), 1}});
+    }
+    if (!unstamped && !std::ranges::all_of(ask.steps, publishes)) {
+        options.id = stamped_id(options.id, ask.steps);
+    }
+    if (std::ranges::any_of(ask.steps, publishes)) {
+        options.copies = std::max(options.copies, copies_of_events());
+    }
+    if (store_.first_write(options.id, plain)) {  // the store returns its version, or id_differs
+        return write(call, std::move(plain), options, {}, turn);
+    }
     std::vector<crdt::Operation> operations;
     for (const WriteStep& step : ask.steps) {
         auto operation = reads_its_key(step) ? operation_on(step, read(step.key, turn), operations,
                                                             store_.next_dot(), turn.now.wall)
                                              : operation_of(step);
-        const bool is_known =
-            !operation && store_.first_write(ask.options.id, {operation_of(step)});
-        if (!operation && !is_known) return turn.out.answer(call, Failed{operation.error()});
-        operations.push_back(operation ? std::move(*operation) : operation_of(step));
-    }
-    const bool patches = std::ranges::any_of(
-        ask.steps, [](const WriteStep& step) { return step.action == WriteAction::patch; });
-    const auto first = store_.first_write(ask.options.id, operations);
-    if (patches && first) {  // it made another value of what was there then
-        return turn.out.answer(call, Ok{Written{version_text(*first), 1}});
+        if (!operation) return turn.out.answer(call, Failed{operation.error()});
+        operations.push_back(std::move(*operation));
     }
     auto fault = changed_meanwhile(ask.steps, turn);
     if (!fault) fault = broken_contract(ask.steps, operations);
-    if (fault && !first) return turn.out.answer(call, Failed{*fault});
-    WriteOptions options = ask.options;
-    if (std::ranges::any_of(ask.steps, publishes)) {
-        options.copies = std::max(options.copies, copies_of_events());
-    }
+    if (fault) return turn.out.answer(call, Failed{*fault});
     write(call, std::move(operations), options, {}, turn);
 }
 

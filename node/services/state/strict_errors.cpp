@@ -102,6 +102,13 @@ Error StrictKeys::error_of(const Told& told, const Turn& turn) {
                 "it is not known whether '" + told.key + "' was changed",
                 "repeat the write under the same id, or read the key", Changed::unknown};
     }
+    const Bytes* stands = std::get_if<Bytes>(&told.ended.snapshot.contents);
+    const bool acts = told.edit && told.edit->step != quorum::ActStep::none;
+    if (reason == Reason::invalid && acts && (stands == nullptr || quorum::Record::from(*stands))) {
+        return {ErrorCode::invalid, "type_mismatch",
+                "cannot set a field of '" + told.key + "': its value is not a map",
+                "store a map under the key first", Changed::no};
+    }
     if (reason == Reason::invalid) {
         return {ErrorCode::invalid, "wrong_content",
                 "'" + told.key + "': the register of this name holds no record of a strict key",

@@ -5,8 +5,10 @@
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "base/value_codec.hpp"
+#include "crdt/stamped_id.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/agreement/agreement_service.hpp"
+#include "node/services/state/state_operations.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -116,8 +118,13 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     const bool merges = step.action == WriteAction::patch || acts;
     WriteOptions options = ask.options;
     if (acts && options.id.empty()) options.id = step.act + '/' + std::string(name_of(act));
+    const auto receipt = operation_of(options.id, step);
+    // The writes of 6ab1d7b have ids without a stamp.
+    const auto unstamped =
+        store_.first_write(options.id, {crdt::Operation::agree(step.key, 0, Bytes())});
+    if (!unstamped) options.id = stamped_id(options.id, ask.steps);
     quorum::Edit edit{.condition = step.condition.value_or(""),
-                      .merges = merges,
+                      .merges = merges && !replaces_fields(step),
                       .step = act,
                       .act = step.act,
                       .began_ms = wall_ms(turn.now.wall),
@@ -131,7 +138,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
         edit.next = {step.value, options.agent, options.reason, options.trace, options.id};
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
     const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());
-    const auto first = merges ? store_.first_write(options.id, {copy}) : std::nullopt;
+    const auto first = merges || is_derived(step) ? unstamped : std::nullopt;
     const auto known = first ? first : store_.known_write({copy}, info, turn.now);
     if (!known) return turn.out.answer(program, Failed{known.error()});
     const std::uint64_t here = store_.agreed_version(step.key, turn.out);
@@ -142,10 +149,8 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     Asked asked{step.key, program, options, here, removes};
     if (acts || rules_.guard(step.key)) asked.edit = edit;
     if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
-    if (!options.id.empty() && !merges && !removes) asked.sets = step.value;
     const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
-    quorum_.edit(from, {std::move(edit), operation_of(options.id, step), false}, turn.now,
-                 turn.out);
+    quorum_.edit(from, {std::move(edit), receipt, false}, turn.now, turn.out);
 }
 
 void StrictKeys::read(CallId program, const LatestAsk& ask, const Turn& turn) {
@@ -204,18 +209,20 @@ void StrictKeys::take(const quorum::CallEnded& ended, const Turn& turn) {
                      shows ? ended.snapshot.version : 0, until, ended, std::move(asked.edit)});
 }
 
-// The id made another value, of which no copy had come here.
+// The id made another write, of which no copy had come here.
 bool StrictKeys::is_of_another(const quorum::CallEnded& ended, const Asked& asked) {
-    const Bytes* bytes = asked.sets ? record_in(ended.snapshot) : nullptr;
-    const auto record = bytes == nullptr ? std::nullopt : quorum::Record::from(*bytes);
-    return record && ended.version == ended.snapshot.version && record->id == asked.options.id &&
-           value_bytes(record->value) != value_bytes(*asked.sets);
+    const Bytes* bytes = asked.options.id.empty() ? nullptr : record_in(ended.snapshot);
+    const auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
+    return record && ended.version == ended.snapshot.version && crdt::is_stamped(record->id) &&
+           record->id != asked.options.id &&
+           crdt::without_stamp(record->id) == crdt::without_stamp(asked.options.id);
 }
 
 void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const Turn& turn) {
     if (asked.program && is_of_another(ended, asked)) {
         turn.out.answer(*asked.program, Failed{crdt::id_differs(asked.options.id, asked.key)});
         asked.program.reset();
+        asked.removes = false;
     }
     asked.made = ended.version;
     // A removal leaves no record to carry its id, so only this node's copy can make the id known.

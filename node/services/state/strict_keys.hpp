@@ -83,7 +83,6 @@ private:
         std::uint64_t here = 0;  // version of the copy when it was asked
         bool removes = false;
         std::optional<quorum::Edit> edit{};  // of a program
-        std::optional<Value> sets{};         // under an id, which stands for this value
         std::uint64_t made = 0;              // the version that the write made, once it is agreed
     };
 
