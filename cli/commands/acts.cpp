@@ -224,48 +224,50 @@ Result<Exit> conflict_resolve(const Invocation& call, Terminal& terminal) {
                    "starling conflict ls " + shell_word(printable(key)));
 }
 
-const Option as_option{"as", "AGENT", "who acts (default this program)"};
+const Option as_option{"as", "AGENT", "the agent name to act as (default this program)"};
 
 const std::vector<Command> act_table{
     {.name = "act",
      .group = "state",
-     .summary = "run a program about a strict key, while nobody else acts on it",
+     .summary = "run a program with exclusive access to a strict key",
      .usage = "KEY WHAT -- CMD ARGS...",
      .words_max = 1024,
      .options = {as_option,
-                 {"set", "FIELD=VALUE", "written when the program ended with 0", "", 0, true},
-                 {"within", "TIME", "how long to wait for its turn", "30s"}},
+                 {"set", "FIELD=VALUE", "set this field if the program exits with code 0", "", 0,
+                  true},
+                 {"within", "TIME", "how long to wait for exclusive access", "30s"}},
      .examples = {"starling act customer/acme upsell --as sales --set last_upsell=2025-01-15 -- "
                   "sh send_mail.sh"},
-     .notes = "The rules of the mesh are asked first. Exit code 5: it is another agent's turn or "
-              "field, and the program did not run; or another agent changed a field of --set while "
-              "it ran (error conflict), nothing is written, and the act is shown as unfinished. 1: "
-              "it ran and failed, and nothing is written. The program sees "
-              "STARLING_RECORD, the value as JSON, and STARLING_FENCE. If this machine is cut off "
-              "for 6 s the program is told to end, and the act is shown as unfinished.",
+     .notes =
+         "The policy is checked first. Exit code 5 means that another agent has priority or owns "
+         "the field, and the program did not run; or that another agent changed a --set field "
+         "during the run (error conflict), so nothing is written and the act is shown as "
+         "unfinished. Exit code 1: the program failed, and nothing is written. The environment has "
+         "STARLING_RECORD (the value as JSON) and STARLING_FENCE. If this machine is partitioned "
+         "for 6 s, the program is signalled to stop and the act is shown as unfinished.",
      .run = act},
     {.name = "activity",
      .group = "state",
-     .summary = "who acted on a strict key, the oldest act first",
+     .summary = "list the acts on a strict key, oldest first",
      .usage = "KEY",
-     .options = {{"since", "TIME", "no longer ago than this"}},
+     .options = {{"since", "TIME", "only acts within the last TIME"}},
      .examples = {"starling activity customer/acme --since 5m"},
      .run = activity},
     {.name = "conflict ls",
      .group = "state",
-     .summary = "shared keys that several nodes wrote at once, with all values",
+     .summary = "list shared keys that have concurrent values",
      .usage = "[PREFIX]",
      .examples = {"starling conflict ls draft/"},
-     .notes = "The first value of a key is the one that readers get. A conflict ends with the next "
-              "write of the key. Values that a rule of the policy settles are left out: starling "
-              "help apply.",
+     .notes =
+         "Reads return the first value listed for a key. The next write to the key resolves the "
+         "conflict. Conflicts that a policy rule resolves are not listed; see starling help apply.",
      .run = conflict_ls},
     {.name = "conflict resolve",
      .group = "state",
-     .summary = "take one of the values of a conflict",
+     .summary = "resolve a conflict by choosing one of its values",
      .usage = "KEY",
-     .options = {{"take", "VERSION", "of the value, as conflict ls shows it"},
-                 {"reason", "TEXT", "why, for people"},
+     .options = {{"take", "VERSION", "the version of the value to keep, as shown by conflict ls"},
+                 {"reason", "TEXT", "a human-readable reason"},
                  as_option},
      .examples = {"starling conflict resolve draft/plan --take 3f2a1b00.1.7 --as eva"},
      .run = conflict_resolve},

@@ -20,18 +20,18 @@ namespace {
 constexpr std::uint64_t changes_page_max = 32;
 
 const std::vector<Option> write_options{
-    {"reason", "TEXT", "why, for people"},
-    {"as", "AGENT", "who acts (default this program)"},
+    {"reason", "TEXT", "a human-readable reason"},
+    {"as", "AGENT", "the agent name to act as (default this program)"},
     {"trace", "ID", "W3C trace id"},
     {"copies", "K",
-     "answer once K nodes have it on disk; with 1 it is lost if this node's disk dies before the "
-     "others heard of it",
+     "wait until K nodes have the write on disk; with 1, it is lost if this node's disk fails "
+     "before replication",
      "1"},
-    {"id", "ID", "names the write: repeating it within an hour has no second effect"},
+    {"id", "ID", "idempotency key: repeating the write within an hour has no effect"},
 };
 
-const Option if_version_option{"if-version", "N",
-                               "only if a strict key still has this version, as get prints it"};
+const Option if_version_option{
+    "if-version", "N", "write only if the strict key still has this version, as printed by get"};
 
 std::vector<Option> write_options_and(std::initializer_list<Option> more) {
     std::vector<Option> all = write_options;
@@ -219,27 +219,26 @@ Result<Exit> watch(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> state_table{
     {.name = "get",
      .group = "state",
-     .summary = "the value of a key, as this node holds it",
+     .summary = "read the value of a key from this node",
      .usage = "KEY [KEY...]",
      .words_max = 1024,
-     .options =
-         options_and({{"type", "TYPE", "lww, mv, counter or set (default all under this name)"},
-                      {"latest", "", "of a strict key: ask a majority"}},
-                     shown_value_options),
+     .options = options_and(
+         {{"type", "TYPE", "lww, mv, counter or set (default every type stored under the key)"},
+          {"latest", "", "read a strict key from a quorum"}},
+         shown_value_options),
      .examples = {"starling get stock/sku-42", "starling get price --node dev-2 --json",
                   "starling get price/sku-1 price/sku-2", "starling get logo --raw > logo.png"},
-     .notes = "The value goes to standard output, who wrote it to standard error. A text goes out "
-              "as it is and a newline behind it; of several values each takes a line. Of several "
-              "keys all "
-              "are there, or nothing is printed.",
+     .notes = "Prints the value to standard output and its author to standard error. A string is "
+              "printed as is, followed by a newline. Multiple values are printed one per line. "
+              "With multiple keys, nothing is printed unless all of them exist.",
      .run = get},
     {.name = "set",
      .aliases = {"put"},
      .group = "state",
-     .summary = "give a key a value",
+     .summary = "set the value of a key",
      .usage = "KEY VALUE",
      .options = options_and(write_options_and({
-         {"type", "TYPE", "lww: the last writer wins; mv: concurrent values stay side by side",
+         {"type", "TYPE", "lww: the last writer wins; mv: concurrent values are all retained",
           "lww"},
          if_version_option,
      })),
@@ -249,31 +248,33 @@ const std::vector<Command> state_table{
      .run = set},
     {.name = "update",
      .group = "state",
-     .summary = "change fields of a value",
+     .summary = "update fields of a value",
      .usage = "KEY PATCH",
      .options = options_and(write_options_and({
-         {"if", "CONDITION", "only if this holds of the value, else exit code 5"},
+         {"if", "CONDITION",
+          "update only if the value meets this condition; otherwise exit with code 5"},
          if_version_option,
      })),
      .examples = {"starling update plan/sku-42 '{\"price\":\"keep\"}' --if .reorder",
                   "starling update stock/sku-42 '{\"left\":5}' --if '.left == 6 and .open'"},
-     .notes =
-         "PATCH is a JSON merge patch: fields that it does not name stay, null removes one. A "
-         "condition is .path, or .path with ==, !=, <, <=, > or >= and a JSON value; several are "
-         "joined by and. .path alone asks for anything but null and false.",
+     .notes = "PATCH is a JSON merge patch: omitted fields are unchanged, and null removes a "
+              "field. A condition is .path, optionally followed by ==, !=, <, <=, > or >= and a "
+              "JSON value. Combine conditions with the word and. A bare .path is true for any "
+              "value except null and false.",
      .run = update},
     {.name = "del",
      .aliases = {"delete", "rm"},
      .group = "state",
-     .summary = "remove a key, or all under a prefix",
+     .summary = "delete a key, or all keys with a prefix",
      .usage = "[KEY]",
      .options = write_options_and({
-         {"prefix", "P", "every key that begins with P, in place of KEY"},
-         {"yes", "", "remove them without a question", "", 'y'},
+         {"prefix", "P", "delete every key that begins with P, instead of KEY"},
+         {"yes", "", "do not ask for confirmation", "", 'y'},
      }),
      .examples = {"starling del stock/sku-42 --reason 'sold out'",
                   "starling del --prefix test/ --yes"},
-     .notes = "With --prefix, keys that are written meanwhile may stay, and counters do.",
+     .notes = "With --prefix, counters are not deleted, and keys that are written concurrently may "
+              "remain.",
      .run = del},
     {.name = "add",
      .group = "state",
@@ -284,7 +285,7 @@ const std::vector<Command> state_table{
      .run = add},
     {.name = "insert",
      .group = "state",
-     .summary = "put an element into a set",
+     .summary = "add an element to a set",
      .usage = "KEY ELEMENT",
      .options = options_and(write_options),
      .examples = {"starling insert tags/sku-42 fragile"},
@@ -292,41 +293,40 @@ const std::vector<Command> state_table{
      .run = insert},
     {.name = "remove",
      .group = "state",
-     .summary = "take an element out of a set",
+     .summary = "remove an element from a set",
      .usage = "KEY ELEMENT",
      .options = options_and(write_options),
      .examples = {"starling remove tags/sku-42 fragile"},
      .notes =
-         "A concurrent insert of the same element wins. ELEMENT is read as by starling insert.",
+         "A concurrent insert of the same element wins. ELEMENT is parsed as in starling insert.",
      .run = remove},
     {.name = "ls",
      .aliases = {"list", "keys"},
      .group = "state",
-     .summary = "keys and values that begin with a prefix",
+     .summary = "list keys and values by prefix",
      .usage = "[PREFIX]",
-     .options = {{"limit", "N", "the first so many (default all)"}},
+     .options = {{"limit", "N", "show at most N items (default all)"}},
      .examples = {"starling ls stock/", "starling ls -o name", "starling ls stock/ --limit 20"},
      .run = ls},
     {.name = "history",
      .aliases = {"log"},
      .group = "state",
-     .summary = "who changed a key, when and why, the oldest change first",
+     .summary = "show who changed a key, when and why, oldest first",
      .usage = "KEY",
-     .options = {{"max", "N", "the newest so many changes", "100"}},
+     .options = {{"max", "N", "show only the latest N changes", "100"}},
      .examples = {"starling history stock/sku-42",
                   "starling history stock/sku-42 --json | jq -r '.items[].reason'"},
-     .notes =
-         "It comes from the log of the node that is asked, and the first line says how far that "
-         "goes back.",
+     .notes = "History comes from the selected node's change log. The first line shows how far "
+              "back the log goes.",
      .run = history},
     {.name = "watch",
      .group = "state",
-     .summary = "values under a prefix, then every change",
+     .summary = "print the values under a prefix, then stream changes",
      .usage = "[PREFIX]",
      .options = {once_option},
      .examples = {"starling watch stock/", "starling watch --json | jq -c .entry.value"},
-     .notes = "Goes on until it is interrupted. When its node restarts it waits for it, and shows "
-              "what changed meanwhile.",
+     .notes = "Runs until interrupted. If the node restarts, the command reconnects and shows what "
+              "changed in the meantime.",
      .run = watch},
 };
 

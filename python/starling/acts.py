@@ -44,16 +44,17 @@ def _with_fields(record: dict[str, Any] | None, changes: dict[str, Any]) -> dict
 
 
 class Act:
-    """`async with mesh.act("customer/acme", "upsell") as act:`
+    """An exclusive section on a strict key: `async with mesh.act("customer/acme", "upsell") as
+    act:`.
 
-    `record` is the value as it was when the act began. `unfinished` has the acts whose agents died
-    before they told the end: what they did outside may have happened. `set(field=value)` is
-    written as the block ends; if the block raises, nothing is. `fence` rises with every act of the
-    key: hand it to systems that can check it.
+    `record` is the value at the start of the act. `unfinished` lists earlier acts whose agents
+    failed before ending them; their external side effects may have happened. Fields passed to
+    `set(field=value)` are written when the block exits, unless it raises. `fence` is a fencing
+    token that increases with each act on the key; pass it to systems that can check it.
 
-    Writers do not wait for an act. If another agent changed a field that `set` names, or removed
-    the record, the block ends with Conflict: nothing is written, and the next act finds this one
-    in `unfinished`.
+    An act does not block ordinary writes. If another agent changed a field passed to `set`, or
+    deleted the record, the block raises Conflict: nothing is written, and the next act finds this
+    one in `unfinished`.
     """
 
     def __init__(self, mesh: Mesh, key: str, what: str, within: float) -> None:

@@ -59,9 +59,9 @@ class State(Session):
     """
 
     async def get(self, /, key: str, **query: Any) -> Record:
-        """Reads a key as this node holds it. The record is false when there is no value.
+        """Reads a key from this node's replica. The record is falsy if the key has no value.
 
-        `latest=True`: of a strict key, with every change that was agreed on before this call.
+        For a strict key, `latest=True` includes every write that was committed before this call.
         """
         try:
             page = await self._node.call("GET", path_of("state", key) + query_of(query))
@@ -70,10 +70,11 @@ class State(Session):
         return Record.of(page["items"][0], page.get("as_of_ms"))
 
     async def set(self, /, key: str, value: Any, *, reason: str | None = None, **more: Any) -> str:
-        """Gives a key a value: anything that JSON can say, at most 64 KiB.
+        """Sets a key to any JSON value of at most 64 KiB.
 
-        `if_version=record.version`: only if the key still has that version at this node, else
-        Conflict has the `.value` that is there; "" stands for no value.
+        With `if_version=record.version`, it writes only if the key still has that version on this
+        node, and otherwise raises Conflict with the current `.value`. The version "" means that the
+        key has no value.
         """
         fields = self._signed(reason, {"value": value, **more})
         return await self._write("PUT", path_of("state", key), fields)
@@ -88,9 +89,10 @@ class State(Session):
         reason: str | None = None,
         **more: Any,
     ) -> str:
-        """Sets the fields that `changes` names, and leaves the others; None removes a field.
+        """Sets the fields in `changes` and leaves the others unchanged. None removes a field.
 
-        `when=".left > 3"`: only if that holds of the value that is there, else ConditionFalse.
+        With `when=".left > 3"`, it writes only if the current value meets the condition, and
+        otherwise raises ConditionFalse.
         """
         fields = self._signed(reason, {"value": changes, **more})
         if when is not None:
@@ -198,32 +200,35 @@ class State(Session):
         return None
 
     async def delete(self, /, key: str, *, reason: str | None = None, **more: Any) -> str:
-        """Removes a key. Raises KeyMissing when there is none."""
+        """Deletes a key. Raises KeyMissing if it does not exist."""
         return await self._write("DELETE", path_of("state", key), self._signed(reason, more))
 
     async def add(
         self, /, key: str, amount: int = 1, *, reason: str | None = None, **more: Any
     ) -> str:
-        """Adds to a counter; what several nodes add at once is all in the sum."""
+        """Adds to a counter. Concurrent additions from all nodes are included in the sum."""
         return await self.write([("add", key, amount)], reason=reason, **more)
 
     async def insert(
         self, /, key: str, element: Any, *, reason: str | None = None, **more: Any
     ) -> str:
-        """Puts an element into a set."""
+        """Adds an element to a set."""
         return await self.write([("insert", key, element)], reason=reason, **more)
 
     async def remove(
         self, /, key: str, element: Any, *, reason: str | None = None, **more: Any
     ) -> str:
-        """Takes an element out of a set. Raises ElementMissing when it is not there."""
+        """Removes an element from a set. Raises ElementMissing if it is not in the set."""
         return await self.write([("remove", key, element)], reason=reason, **more)
 
     async def write(
         self, /, steps: Iterable[tuple[Any, ...]], *, reason: str | None = None, **more: Any
     ) -> str:
-        """Makes all steps or none: ("set", key, value), ("delete", key), ("add", key, 5),
-        ("insert", key, element), ("remove", key, element)."""
+        """Applies a batch of steps atomically.
+
+        Each step is ("set", key, value), ("delete", key), ("add", key, 5), ("insert", key, element)
+        or ("remove", key, element).
+        """
         fields = self._signed(reason, {"steps": [_step(*step) for step in steps], **more})
         return await self._write("POST", "/v1/state", fields)
 
@@ -232,7 +237,7 @@ class State(Session):
         return str(answer["version"])
 
     async def ls(self, prefix: str = "") -> list[Record]:
-        """All keys that begin with this prefix, in their order."""
+        """Lists all keys with this prefix, in key order."""
         records: list[Record] = []
         async for page in self._pages("/v1/state", "key", prefix=prefix):
             as_of = page.get("as_of_ms")
@@ -240,7 +245,7 @@ class State(Session):
         return records
 
     async def history(self, key: str) -> list[Record]:
-        """All changes of a key that this node still has, the oldest first."""
+        """Returns the changes to a key that this node retains, oldest first."""
         changes: list[Record] = []
         async for page in self._pages(path_of("history", key), "last"):
             for item in page["items"]:
@@ -249,11 +254,11 @@ class State(Session):
         return changes[::-1]
 
     async def watch(self, prefix: str = "") -> AsyncGenerator[Record, None]:
-        """The records under a prefix, then each as it changes, for ever.
+        """Yields the records under a prefix, then each change, indefinitely.
 
-        A key that was removed comes as a record without a value. When this node restarts the watch
-        goes on with what changed meanwhile. Of many changes of one key some may be left out, never
-        the last.
+        A deleted key is yielded as a record without a value. After the node restarts, the watch
+        resumes with what changed in the meantime. Intermediate changes to a key may be skipped, but
+        never the latest.
         """
         shown: dict[tuple[str, str], Any] = {}  # what was handed out
         present: set[tuple[str, str]] = set()  # since the stream, or its listing, began again

@@ -275,46 +275,48 @@ void watch_entries(Node& node, const HttpRequest& request, const Exchange& excha
 
 // The fields of options_in(), and more.
 std::vector<Field> write_fields_and(std::vector<Field> more) {
-    more.insert(more.end(), {{"agent", "who acts"},
-                             {"reason", "why, for people"},
-                             {"trace", "W3C trace id"},
-                             {"copies", "answer once so many nodes have it on disk", Field::number},
-                             {"timeout_ms", "how long to wait for them", Field::duration},
-                             {"id", "names the write: repeating it has no second effect"},
-                             {"waited_ms",
-                              "how long others were quicker to change the strict key: the write "
-                              "goes before those that waited less",
-                              Field::duration}});
+    more.insert(
+        more.end(),
+        {{"agent", "the agent name to act as"},
+         {"reason", "a human-readable reason"},
+         {"trace", "W3C trace id"},
+         {"copies", "respond once this many nodes have it on disk", Field::number},
+         {"timeout_ms", "how long to wait for the replicas", Field::duration},
+         {"id", "idempotency key: repeating the write has no effect"},
+         {"waited_ms",
+          "how long this write has been losing races for the strict key; longer waits get priority",
+          Field::duration}});
     return more;
 }
 
-constexpr Field if_version_field{"if_version",
-                                 "only if the key has this version here; empty: no value"};
+constexpr Field if_version_field{
+    "if_version", "write only if the key has this version on this node; empty means absent"};
 
 const std::vector<Route> state_route_table{
     {"GET",
      "/v1/state",
-     "keys and values in the order of keys, a page at a time",
+     "lists keys and values in key order, paginated",
      list_entries,
-     {{"prefix", "what the keys begin with"},
-      {"after", "keys behind this one"},
-      {"max", "entries of a page", Field::number}}},
-    {"POST", "/v1/state", "all steps or none", write_entries,
+     {{"prefix", "only keys with this prefix"},
+      {"after", "only keys after this one"},
+      {"max", "maximum number of entries per page", Field::number}}},
+    {"POST", "/v1/state", "applies a batch of steps atomically", write_entries,
      write_fields_and(
          {{"steps",
            "each {key, action: set, patch, del, add, insert, remove, begin, end or fail, value, "
            "type, amount, if_version, if, derived, act, replace}",
            Field::maps, Field::required},
-          {"root_signature", "of a policy, as starling apply --root-key makes it"}}),
+          {"root_signature",
+           "the signature of a policy, as created by starling apply --root-key"}}),
      Answer::late},
     {"GET",
      "/v1/state/{key}",
-     "what a key holds, an entry for each type",
+     "reads a key, with one entry per type",
      get_entry,
      {{"type", "lww, mv, counter, set or strict"},
-      {"latest", "of a strict key: ask a majority", Field::flag},
-      {"timeout_ms", "how long to wait for it", Field::duration}}},
-    {"PUT", "/v1/state/{key}", "gives a key a value", put_entry,
+      {"latest", "read a strict key from a quorum", Field::flag},
+      {"timeout_ms", "how long to wait", Field::duration}}},
+    {"PUT", "/v1/state/{key}", "sets the value of a key", put_entry,
      write_fields_and({{"value", "any JSON", Field::value, Field::required},
                        {"type", "lww or mv"},
                        {"derived",
@@ -323,28 +325,30 @@ const std::vector<Route> state_route_table{
                         Field::flag},
                        if_version_field}),
      Answer::late},
-    {"PATCH", "/v1/state/{key}", "changes fields of a value: a JSON merge patch", patch_entry,
-     write_fields_and({{"value", "the patch", Field::value, Field::required},
-                       {"if", "only if this holds of the value: .left < 10 and .open"},
-                       if_version_field}),
+    {"PATCH", "/v1/state/{key}", "updates fields of a value with a JSON merge patch", patch_entry,
+     write_fields_and(
+         {{"value", "the patch", Field::value, Field::required},
+          {"if", "update only if the value meets this condition, such as .left < 10 and .open"},
+          if_version_field}),
      Answer::late},
-    {"DELETE", "/v1/state/{key}", "removes a key", erase_entry,
+    {"DELETE", "/v1/state/{key}", "deletes a key", erase_entry,
      write_fields_and({if_version_field})},
     {"GET",
      "/v1/history/{key}",
-     "who changed a key, how, when and why, the newest change first, a page at a time",
+     "lists who changed a key, how, when and why, newest first, paginated",
      list_changes,
-     {{"after", "changes behind this `last`"}, {"max", "changes of a page", Field::number}}},
+     {{"after", "pagination cursor: the `last` of the previous page"},
+      {"max", "maximum number of changes per page", Field::number}}},
     {"GET",
      "/v1/conflicts",
-     "shared keys that were written at once on several nodes, with all their values",
+     "lists shared keys that have concurrent values, with all values",
      list_contests,
-     {{"prefix", "what the keys begin with"}, {"after", "keys behind this one"}}},
+     {{"prefix", "only keys with this prefix"}, {"after", "only keys after this one"}}},
     {"GET",
      "/v1/watch",
-     "values under a prefix, then every change",
+     "streams the values under a prefix, then each change",
      watch_entries,
-     {{"prefix", "what the keys begin with"}},
+     {{"prefix", "only keys with this prefix"}},
      Answer::events},
 };
 
