@@ -86,7 +86,10 @@ std::vector<std::string> split(std::string_view text, char separator) {
     std::size_t start = 0;
     while (start <= text.size()) {
         const std::size_t end = std::min(text.find(separator, start), text.size());
-        if (end > start) parts.emplace_back(text.substr(start, end - start));
+        std::string_view part = text.substr(start, end - start);
+        while (separator == ',' && part.starts_with(' ')) part.remove_prefix(1);
+        while (separator == ',' && part.ends_with(' ')) part.remove_suffix(1);
+        if (!part.empty()) parts.emplace_back(part);
         start = end + 1;
     }
     return parts;

@@ -44,6 +44,7 @@ using starling::printable;
 // A number without sign or blanks that fits; nothing otherwise.
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
 
+// Returns the parts that are not empty.  Spaces around a comma belong to the comma.
 [[nodiscard]] std::vector<std::string> split(std::string_view text, char separator);
 
 // At most so many bytes of a text, "..." behind what was cut; no character is cut in two.

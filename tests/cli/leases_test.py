@@ -192,6 +192,19 @@ class Leases(unittest.TestCase):
         self.assertEqual(self.place.http("GET", path + "&after=page/b")[1]["items"], ["page/c"])
         self.assertEqual(self.place.http("GET", "/v1/leases?max=0")[0], 400)
 
+    def test_spaces_after_commas_are_not_part_of_options_or_electors(self):
+        self.place.json("decide", "propose", "spaces", "ship?", "--options", "yes, no",
+                        "--status-quo", "yes", "--electors", "risk, finance")
+        voted = self.place.json("decide", "vote", "spaces", "no", "--as", "finance")
+        self.assertEqual((voted["options"], voted["electors"]),
+                         (["yes", "no"], ["finance", "risk"]))
+
+    def test_an_invalid_proposal_is_rejected_with_the_name_of_the_option(self):
+        ask = ["decide", "propose", "invalid", "ship?", "--status-quo", "no"]
+        self.assertIn("invalid within: 90000 s",
+                      self.place.run(*ask, "--options", "yes,no", "--within", "25h").stderr)
+        self.assertIn("invalid options: 1 given", self.place.run(*ask, "--options", "no").stderr)
+
     def test_a_node_has_one_vote_and_agents_that_are_electors_one_each(self):
         ask = ["--options", "yes,no", "--status-quo", "no"]
         self.place.json("decide", "propose", "a", "ship?", *ask)

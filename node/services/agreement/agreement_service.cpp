@@ -49,6 +49,23 @@ bool looks_like_id(const std::string& elector) {
     return elector.size() >= NodeId::size && elector.find_first_not_of(digits) == std::string::npos;
 }
 
+// The usual mistakes in a proposal, by name.  The quorum checks the remaining limits.
+std::optional<Failed> fault_in_proposal(const Proposal& proposal) {
+    if (proposal.within < Duration{} || proposal.within > limits::decision_duration_max) {
+        const auto seconds = std::chrono::floor<std::chrono::seconds>(proposal.within).count();
+        return refused("invalid",
+                       "invalid within: " + std::to_string(seconds) + " s, expected 0 to 24 h",
+                       "choose a deadline within a day");
+    }
+    if (proposal.options.size() < 2 || proposal.options.size() > limits::decision_options) {
+        return refused("invalid",
+                       "invalid options: " + std::to_string(proposal.options.size()) +
+                           " given, expected 2 to " + std::to_string(limits::decision_options),
+                       "list the options separated by commas, such as yes,no");
+    }
+    return std::nullopt;
+}
+
 std::string why_closed(const quorum::Decision& decision) {
     switch (decision.state) {
         case quorum::DecisionState::open:
@@ -262,6 +279,7 @@ void AgreementService::on(CallId call, const DecideProposeAsk& ask, const Turn& 
                                       "name one of the options as --status-quo"));
         return;
     }
+    if (const auto fault = fault_in_proposal(proposal)) return turn.out.answer(call, *fault);
     decision.question = proposal.question;
     decision.options = proposal.options;
     decision.status_quo = *status_quo;
