@@ -33,6 +33,8 @@ void use_all_events(starling::Node& node) {
     use(node.registers());
     use(node.leases());
     use(node.decisions());
+    use(node.decisions({}, starling::DecisionScope::all));
+    use(node.check_policy(starling::Value::Map{}));
 }
 
 void use_all_mail(starling::Node& node) {
@@ -48,6 +50,7 @@ void use_all_ways_in(starling::Node& node) {
     static_cast<void>(node.attach("agent"));
     static_cast<void>(starling::check_root_key("mesh", "file"));
     static_cast<void>(starling::sign_policy(starling::Value::Map{}, "", "file"));
+    static_cast<void>(starling::policy_warnings(starling::Value::Map{}));
     static_cast<void>(starling::accept_invitation("line", {}));
     auto invitation = starling::Invitation::open({});
     static_cast<void>(invitation);

@@ -62,7 +62,8 @@ TEST_CASE("frames that cannot be opened change nothing and are counted", "[node]
     const std::size_t before = village.traced(Event::frame_refused);
 
     CHECK(village.inject(0, 1, Bytes{1, 2, 3}) == FrameVerdict::malformed);
-    CHECK(village.inject(0, 1, frame_of({.version = 9, .kind = Kind::ping, .link = link})) ==
+    CHECK(village.inject(0, 1,
+                         frame_of({.version = protocol + 1, .kind = Kind::ping, .link = link})) ==
           FrameVerdict::unknown_version);
     CHECK(village.inject(0, 1, frame_of({.kind = static_cast<Kind>(99), .link = link})) ==
           FrameVerdict::unknown_kind);
