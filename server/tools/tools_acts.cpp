@@ -47,6 +47,11 @@ void tell_record(const Begun& act, const std::optional<Error>& refused) {
             }
         }
         if (refused) return act->refuse(*refused, std::move(shown));
+        if (!page) {  // a null record would say that the key is empty
+            Error error = page.error();
+            error.changed = Changed::yes;
+            return act->refuse(error);
+        }
         shown["handle"] = act->handle;
         if (!unfinished.empty()) {
             shown["unfinished"] = std::move(unfinished);
