@@ -80,10 +80,12 @@ Result<Exit> set(const Invocation& call, Terminal& terminal) {
 Result<Exit> update(const Invocation& call, Terminal& terminal) {
     auto patch = value_of_word(call, call.words[1]);
     if (!patch) return tl::unexpected(patch.error());
-    if (patch->as<Value::Map>() == nullptr) {
+    // A patch that is not an object replaces the value, which FIELD=VALUE is not meant to do.
+    const auto* text = patch->as<std::string>();
+    if (text != nullptr && *text == call.words[1] && text->find('=') != std::string::npos) {
         return failure(ErrorCode::invalid, "invalid",
                        "the patch is not a JSON object: " + shortened(value_line(*patch), 60),
-                       "write it as '{\"a\": 2}', or replace the whole value with starling set");
+                       "write it as '{\"a\": 2}', or store a string with starling set");
     }
     Value::Map step{{"action", "patch"}, {"value", std::move(*patch)}};
     if (call.has("if")) step["if"] = call.text("if");

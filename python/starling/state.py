@@ -46,8 +46,12 @@ def _contents(entry: dict[str, Any]) -> Any:
 def _changed(value: Any, change: Callable[[Any], Any]) -> Any:
     argument = copy.deepcopy(value)
     result = change(argument)
-    in_place = result is None and isinstance(argument, dict | list)
-    return as_stored(argument if in_place else result)
+    if result is None and not is_identical(as_stored(argument), value):
+        raise Invalid(
+            "the function given to update() modified its argument but returned None",
+            "return the modified value; returning None would store null",
+        )
+    return as_stored(result)
 
 
 class State(Session):
@@ -111,7 +115,7 @@ class State(Session):
     ) -> Record:
         """Writes what `change` makes of the value, None if there is none; returns that record.
 
-        `change` may return a new value, or modify a map or list in place and return it or None.
+        `change` may return a new value, or modify its argument in place and return it.
         If the result is identical to the stored value, nothing is written unless `id` or `copies`
         is given; 1, 1.0 and True are different values.
         No change by another agent of this node is lost: `change` is called again with its value.

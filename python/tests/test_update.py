@@ -149,16 +149,19 @@ async def test_concurrent_state_add_tools_return_distinct_sums(dev: DevMesh) -> 
 
 
 @PREFIXES
-async def test_a_function_that_returns_none_keeps_the_record(dev: DevMesh, prefix: str) -> None:
+async def test_a_slip_does_not_replace_the_record(dev: DevMesh, prefix: str) -> None:
     key = prefix + "none"
     async with starling.connect("ann") as mesh:
         await mesh.set(key, {"l": [1]})
-        assert (await mesh.update(key, lambda v: v["l"].append(2))).value == {"l": [1, 2]}
-        assert (await mesh.update(key, lambda v: v["l"].sort())).value == {"l": [1, 2]}
+        with pytest.raises(starling.Invalid, match="returned None"):
+            await mesh.update(key, lambda v: v["l"].append(2))
         refused = dev.run("update", key, "a=2")
         assert refused.returncode == 2
         assert "not a JSON object" in refused.stderr
-        assert (await mesh.get(key)).value == {"l": [1, 2]}
+        assert (await mesh.get(key)).value == {"l": [1]}
+        assert (await mesh.update(key, lambda _: None)).value is None
+        assert dev.run("update", key, "5", "--if", ". == null").returncode == 0
+        assert (await mesh.get(key)).value == 5
 
 
 @PREFIXES
