@@ -356,8 +356,8 @@ const std::vector<Command> task_table{
      .summary = "list dead-lettered tasks and events, newest first",
      .options = {skill_option},
      .examples = {"starling dead ls", "starling dead ls -o name"},
-     .notes = "With --json the events stand under `events`, with their data. starling dead requeue "
-              "GROUP --all tries them again. -o name lists only tasks.",
+     .notes = "With --json, events and their data are listed under `events`. Retry them with "
+              "starling dead requeue GROUP --all. -o name lists only tasks.",
      .run = dead_ls},
     {.name = "dead show",
      .group = "work",

@@ -275,21 +275,22 @@ const std::vector<Command> run_table{
                   "starling run --on log.raw --group parse --out log.parsed -- ./parse.py",
                   "starling run --on-mail --as reviewer -- ./review.sh"},
      .notes =
-         "The program gets the payload as JSON on standard input and prints the result, JSON "
-         "or text, at most 16 MiB. Exit code 0: done, 75: try again later (after the time that "
-         "it prints, such as 30s, else as the offer says), other: given up, with the last line "
-         "on standard error as the reason. It sees STARLING_TASK_ID, STARLING_SKILL, "
-         "STARLING_NODE, STARLING_SOCKET, and STARLING_BEHIND=1 if its node does not have all the "
-         "state yet that the offer rests on. It is killed when the worker stops. While it waits "
-         "for a task that it offers (starling task offer --wait) its slot takes other tasks. When "
-         "its task was cancelled or is somebody else's it gets SIGTERM, and SIGKILL 2 s later. "
-         "SIGTERM lets the worker end its tasks first, a second one ends it at once. When its node "
-         "restarts it waits for it and goes on; a result that it could not report waits in a file. "
-         "With --on the program gets the whole CloudEvent as one line of JSON, with the payload "
-         "under `data`, and sees STARLING_EVENT_ID, STARLING_EVENT_SOURCE, TRACEPARENT and "
-         "STARLING_NODE. With --keep only STARLING_NODE is set, and the program must print exactly "
-         "one line for each line that it reads: a stray line gives later events the wrong results "
-         "until it is detected and the program is restarted. Log to standard error.",
+         "The program receives the payload as JSON on standard input and prints the result as JSON "
+         "or text, at most 16 MiB. Exit code 0 completes the task. Exit code 75 retries it after "
+         "the delay that the program prints, such as 30s, or else after the task's backoff. Any "
+         "other code dead-letters it, with the last line of standard error as the reason. The "
+         "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "
+         "STARLING_BEHIND=1 if the node is still missing state that the task depends on. The "
+         "program is killed when the worker stops. While it waits for a subtask (starling task "
+         "offer --wait), its slot can run other tasks. If its task is cancelled or reassigned, it "
+         "receives SIGTERM, then SIGKILL 2 s later. On SIGTERM the worker finishes its tasks "
+         "first; a second SIGTERM stops it immediately. If the node restarts, the worker "
+         "reconnects. A result that could not be submitted waits in a file. With --on the program "
+         "receives the whole CloudEvent as one line of JSON, with the payload under `data`, and "
+         "sees STARLING_EVENT_ID, STARLING_EVENT_SOURCE, TRACEPARENT and STARLING_NODE. With "
+         "--keep only STARLING_NODE is set, and the program must print exactly one line for each "
+         "line that it reads: a stray line gives later events the wrong results until it is "
+         "detected and the program is restarted. Log to standard error.",
      .run = run},
 };
 

@@ -44,8 +44,9 @@ def _with_fields(record: dict[str, Any] | None, changes: dict[str, Any]) -> dict
 
 
 class Act:
-    """An exclusive section on a strict key: `async with mesh.act("customer/acme", "upsell") as
-    act:`.
+    """An exclusive section on a strict key.
+
+    `async with mesh.act("customer/acme", "upsell") as act:`
 
     `record` is the value at the start of the act. `unfinished` lists earlier acts whose agents
     failed before ending them; their external side effects may have happened. Fields passed to

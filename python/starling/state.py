@@ -113,15 +113,15 @@ class State(Session):
         reason: str | None = None,
         **more: Any,
     ) -> Record:
-        """Writes what `change` makes of the value, None if there is none; returns that record.
+        """Applies `change` to the current value (None if absent) and returns the written record.
 
         `change` may return a new value, or modify its argument in place and return it.
         If the result is identical to the stored value, nothing is written unless `id` or `copies`
         is given; 1, 1.0 and True are different values.
-        No change by another agent of this node is lost: `change` is called again with its value.
+        If another agent on this node writes first, `change` is called again with the new value.
         Two nodes can update a shared key at the same time; then different fields are both kept,
         and of the same field one value wins. For a strict key `change` is called again instead,
-        and an update that lost three times goes first.
+        and an update that lost three times gets priority.
 
         An update with an `id` happens once within an hour. A repetition does not call `change`. It
         returns the record of the first call, or the current one if the history has lost that value.
