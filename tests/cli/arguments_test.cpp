@@ -257,20 +257,21 @@ TEST_CASE("the parser takes every option that a command lists, with a value if i
     }
 }
 
+void check_has_option(const Command& command, std::string_view option) {
+    INFO(option);
+    CHECK(std::ranges::count(command.options, option, &Option::name) +
+              std::ranges::count(common_options(), option, &Option::name) ==
+          1);
+}
+
 TEST_CASE("option rules name only existing commands and options", "[cli][table]") {
     for (const OptionRule& rule : option_rules()) {
         for (const std::string_view name : rule.commands) {
             INFO(name);
             const auto command = std::ranges::find(commands(), name, &Command::name);
             REQUIRE(command != commands().end());
-            for (const auto* options : {&rule.options, &rule.others}) {
-                for (const std::string_view option : *options) {
-                    INFO(option);
-                    CHECK(std::ranges::count(command->options, option, &Option::name) +
-                              std::ranges::count(common_options(), option, &Option::name) ==
-                          1);
-                }
-            }
+            for (const std::string_view option : rule.options) check_has_option(*command, option);
+            for (const std::string_view option : rule.others) check_has_option(*command, option);
         }
     }
 }

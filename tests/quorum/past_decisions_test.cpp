@@ -47,7 +47,7 @@ struct Story : Mesh {
     std::string decide(const std::string& question) {
         REQUIRE(propose(0, question) == Reason::none);
         REQUIRE(vote() == Reason::none);
-        const std::string copy = superseded_name("lunch", end().snapshot.wall_ms);
+        std::string copy = superseded_name("lunch", end().snapshot.wall_ms);
         run(5s);
         return copy;
     }
