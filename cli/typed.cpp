@@ -63,7 +63,7 @@ std::string with_plain_lines(std::string_view text) {
     return plain;
 }
 
-// What a text that is not valid JSON has instead; empty if that is not evident.
+// Names the likely reason why a text is not valid JSON; empty if none is evident.
 std::string_view foreign_syntax(std::string_view text) {
     const std::string_view core = core_of(text);
     if (core.starts_with("```") || core.find("\n```") != std::string_view::npos) {
