@@ -153,8 +153,13 @@ Result<Value::List> all_dead_events(const HttpClient& client) {
 // Tasks, and below them the events that groups rejected.
 std::string listing_text(const Value& listing) {
     const auto& tasks = list_at(listing, "items");
-    const auto& events = list_at(listing, "events");
+    Value::List events = list_at(listing, "events");
     if (events.empty()) return tasks_text(tasks, now_ms());
+    std::ranges::stable_sort(events, std::greater(), [now = now_ms()](const Value& item) {
+        const std::string time = text_at(at(item, "event"), "time");
+        const auto ms = ms_since_1970(time);
+        return ms ? *ms : parse_moment(time, now).value_or(now);
+    });
     std::vector<std::vector<std::string>> rows{
         {"GROUP", "TYPE", "SOURCE", "ID", "SUBJECT", "REASON"}};
     for (const Value& each : events) {
@@ -164,15 +169,6 @@ std::string listing_text(const Value& listing) {
                         printable(text_at(event, "subject")), printable(text_at(each, "reason"))});
     }
     return (tasks.empty() ? "" : tasks_text(tasks, now_ms()) + '\n') + table_text(rows);
-}
-
-// Tasks by the time of their offer, dead events by their `time` attribute.
-void sort_newest_first(Value::List& items) {
-    std::ranges::stable_sort(items, std::greater(), [now = now_ms()](const Value& item) {
-        const std::string time = text_at(item, "offered_at") + text_at(at(item, "event"), "time");
-        const auto ms = ms_since_1970(time);
-        return ms ? *ms : parse_moment(time, now).value_or(now);
-    });
 }
 
 Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string& path) {
@@ -186,7 +182,6 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
         std::erase_if(*items, [&](const Value& task) { return text_at(task, "skill") != skill; });
     }
     if (partial) terminal.note("some custodians did not answer: tasks may be missing");
-    sort_newest_first(*items);
     Value::Map listing{{"items", std::move(*items)}, {"partial", partial}};
     if (path == dead_path && skill.empty()) {
         auto events = all_dead_events(*client);
@@ -200,7 +195,6 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
                             "jsonl, and retry them with dead requeue GROUP --all",
                             events->size()));
         } else if (events && !events->empty()) {
-            sort_newest_first(*events);
             listing["events"] = std::move(*events);
         }
     }

@@ -105,11 +105,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
         return publish_cloud_events(node, request, exchange);
     }
     Fields in = Fields::of_body(request);
-    if (in.has("specversion")) {
-        return exchange.fail({ErrorCode::invalid, "query_malformed",
-                              "the body has specversion, but its media type is not a CloudEvent's",
-                              fmt::format("send Content-Type: {}", cloud_event_type), Changed::no});
-    }
+    const bool is_cloud_event = in.has("specversion");
     Publication event;
     event.type = in.required("type");
     event.data = in.value("data");
@@ -128,7 +124,14 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
     seen.within = in.duration("within_ms", std::chrono::seconds(1));
     if (in.has("within_ms") && !in.has("seen_by"))
         in.fault("within_ms has no effect without seen_by");
-    if (const auto error = in.error()) return exchange.fail(*error);
+    if (auto error = in.error()) {
+        if (is_cloud_event) {
+            error->hint =
+                fmt::format("the body looks like a CloudEvent; send it with the media type {}",
+                            cloud_event_type);
+        }
+        return exchange.fail(*error);
+    }
     if (seen.groups.empty()) {
         return answer_with(node.publish(event, options), exchange, shown_document);
     }

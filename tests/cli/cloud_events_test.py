@@ -188,8 +188,8 @@ class MisplacedInputTest(EventTest):
 
     def test_an_event_sent_as_plain_json_points_to_the_media_type(self):
         answer = self.post(event_of("plain"), {"Content-Type": "application/json"})
-        self.assert_refused(answer, 400, "query_malformed", "media type")
-        self.assertIn(STRUCTURED["Content-Type"], answer.document["hint"])
+        self.assert_refused(answer, 400, "query_malformed", "source")
+        self.assertIn("media type " + STRUCTURED["Content-Type"], answer.document["hint"])
 
     def test_an_agent_in_the_query_points_to_the_attribute(self):
         answer = self.ask("POST", "/v1/events?agent=ann", b"1", {"ce-type": "query"})

@@ -2,6 +2,7 @@
 """Listings are complete at every page size and in every output format."""
 
 import json
+import re
 import unittest
 import urllib.parse
 
@@ -169,7 +170,7 @@ class NamesAndOrder(OnOneNode):
         self.assertEqual(self.lines("event", "tail", "odd", "--from", "start", "--once", "-o",
                                     "name"), ["two\\x0alines"])
 
-    def test_dead_events_are_listed_newest_first(self):
+    def test_dead_events_are_newest_first_in_the_table(self):
         runner = self.place.begin("run", "--on", "bad", "--group", "bad", "--", "false")
         self.addCleanup(finish, runner)
         self.addCleanup(runner.terminate)
@@ -179,7 +180,7 @@ class NamesAndOrder(OnOneNode):
             self.post("/v1/events", {"type": "bad", "id": f"e{index}", "subject": "s",
                                      "attributes": {"time": times[index]}})
         await_true(lambda: len(self.lines("dead", "ls", "-o", "jsonl")) == 3, "the dead events")
-        self.assertEqual([each["event"]["id"] for each in self.place.json("dead", "ls")["events"]],
+        self.assertEqual(re.findall(r"\be\d\b", self.place.run("dead", "ls").stdout),
                          ["e2", "e1", "e0"])
 
 
