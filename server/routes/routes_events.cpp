@@ -105,7 +105,6 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
         return publish_cloud_events(node, request, exchange);
     }
     Fields in = Fields::of_body(request);
-    const bool is_cloud_event = in.has("specversion");
     Publication event;
     event.type = in.required("type");
     event.data = in.value("data");
@@ -125,7 +124,7 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
     if (in.has("within_ms") && !in.has("seen_by"))
         in.fault("within_ms has no effect without seen_by");
     if (auto error = in.error()) {
-        if (is_cloud_event) {
+        if (!text_at(json_value(request.body).value_or(Value()), "specversion").empty()) {
             error->hint =
                 fmt::format("the body looks like a CloudEvent; send it with the media type {}",
                             cloud_event_type);
