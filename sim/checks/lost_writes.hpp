@@ -51,6 +51,9 @@ public:
     // Of a write that was acknowledged with this version.
     [[nodiscard]] bool may_be_gone(const detail::VersionToken& version) const;
 
+    // Whether this host has lost its disk by now, and with it the order of what it wrote before.
+    [[nodiscard]] bool has_lost_disk(std::uint32_t host) const { return lost_ && host == loser_; }
+
 private:
     // Of the host that will lose its disk: boot and last counter of a batch.
     using Batch = std::pair<std::uint64_t, std::uint64_t>;

@@ -152,7 +152,7 @@ void GroupLoad::publish(std::uint64_t number, Duration now, Clients& clients) {
         clients.call(host, node::request_bytes(node::WriteAsk{{WriteStep::publish(event)}}));
     if (!call) return;
     ++counts_.edits;
-    published_[number] = {now, host, ""};
+    published_[number] = {now, setup_.publisher_at(host), ""};
     waiting_.emplace(CallKey{host, *call}, number);
 }
 
@@ -334,7 +334,7 @@ void GroupLoad::check_outputs(std::uint32_t host, const Replica& replica, Durati
     const auto all = expected(replica);
     std::set<std::string> seen;
     std::map<std::uint64_t, std::set<std::uint64_t>> handled;  // since each reset
-    // By reset, subject and publishing host.
+    // By reset, subject and publisher.
     std::map<std::tuple<std::uint64_t, std::string, std::uint32_t>, std::uint64_t> latest;
     for (const CloudEvent& output : replica.outputs) {
         findings_.looked(out_once);
@@ -350,7 +350,7 @@ void GroupLoad::check_outputs(std::uint32_t host, const Replica& replica, Durati
         findings_.looked(same_again);
         if (output.data != output_for(contents)) findings_.violated(same_again, {now, host, what});
         findings_.looked(in_order);
-        std::uint64_t& before = latest[{reset, contents.subject, published_[number].host}];
+        std::uint64_t& before = latest[{reset, contents.subject, published_[number].publisher}];
         if (number < before) {
             findings_.violated(in_order,
                                {now, host, what + " came out behind " + std::to_string(before)});

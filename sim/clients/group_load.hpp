@@ -53,7 +53,7 @@ public:
 private:
     struct Published {
         Duration at{};
-        std::uint32_t host = 0;
+        std::uint32_t publisher = 0;
         std::string version;  // empty: nobody knows whether it is there
     };
 

@@ -117,7 +117,7 @@ void MailLoad::send(std::uint64_t number, Duration now, Clients& clients) {
     const auto call = clients.call(host, node::request_bytes(ask));
     if (!call) return;
     ++counts_.edits;
-    sent_[id] = {now, std::to_string(host) + "/" + agent_name(agent), ""};
+    sent_[id] = {now, std::to_string(setup_.publisher_at(host)) + "/" + agent_name(agent), ""};
     waiting_.emplace(CallKey{host, *call}, id);
 }
 

@@ -51,6 +51,11 @@ struct LoadSetup {
         return !has_dropped_events() && !version.empty() && !may_be_gone(version);
     }
 
+    // Identifies a publisher whose events are ordered.  A host that lost its disk is a new one.
+    [[nodiscard]] std::uint32_t publisher_at(std::uint32_t host) const {
+        return 2 * host + (lost != nullptr && lost->has_lost_disk(host) ? 1 : 0);
+    }
+
     // Of a write that was acknowledged with this version.
     [[nodiscard]] bool may_be_gone(const std::string& version) const {
         const auto written = detail::version_of(version);
