@@ -55,6 +55,34 @@ TEST_CASE("events of a subject go one by one, others beside them", "[node][group
     CHECK(queue.find(key_of(2))->attempts == 1);
 }
 
+// Finishes one event of node 1 and returns the next checkpoint.
+Checkpoint after_finishing(const Checkpoint& before, std::uint64_t boot) {
+    SlotQueue queue;
+    const QueueKey key{HybridTime::of(published_ms, 0), {1, Boot{boot}, 5}};
+    queue.look(event_at(1, key, 0), false);
+    queue.mark(key, State::finished);
+    return queue.after(before, true);
+}
+
+TEST_CASE("a checkpoint does not skip late events of a boot whose disk was lost",
+          "[node][groups]") {
+    Checkpoint checkpoint = after_finishing({}, 3);
+    CHECK(checkpoint.has({1, Boot{3}, 5}, published_ms));
+    CHECK_FALSE(checkpoint.has({1, Boot{2}, 1}, published_ms));
+    checkpoint = after_finishing(checkpoint, 2);
+    CHECK(checkpoint.has({1, Boot{2}, 5}, published_ms));
+    CHECK_FALSE(checkpoint.has({1, Boot{2}, 6}, published_ms));
+    for (std::uint64_t boot = 4; boot < 50; ++boot) checkpoint = after_finishing(checkpoint, boot);
+    CHECK(checkpoint.floors.size() == 8);
+    CHECK(checkpoint.has({1, Boot{2}, 5}, published_ms));
+}
+
+TEST_CASE("a checkpoint of an earlier release still covers all earlier boots", "[node][groups]") {
+    const Checkpoint checkpoint = after_finishing({0, {{1, Boot{9}, 1}}, {}, {}}, 2);
+    CHECK(checkpoint.has({1, Boot{5}, 100}, published_ms));
+    CHECK_FALSE(checkpoint.has({1, Boot{9}, 2}, published_ms));
+}
+
 TEST_CASE("an earlier event waits while its subject is in flight", "[node][groups]") {
     const std::size_t batch = GENERATE(1U, 8U);
     SlotQueue queue;

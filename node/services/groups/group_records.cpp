@@ -19,11 +19,6 @@ const Value* field_of(const Value& contents, std::string_view name) {
     return found == map->end() ? nullptr : &found->second;
 }
 
-const Floor* floor_of(const std::vector<Floor>& floors, std::uint64_t node) {
-    const auto found = std::ranges::lower_bound(floors, node, {}, &Floor::node);
-    return found == floors.end() || found->node != node ? nullptr : &*found;
-}
-
 }  // namespace
 
 bool Checkpoint::is_again(const Floor& place) const {
@@ -33,8 +28,14 @@ bool Checkpoint::is_again(const Floor& place) const {
 bool Checkpoint::has(const Floor& place, std::uint64_t published_ms) const {
     if (is_again(place)) return false;
     if (published_ms < since_ms) return true;
-    const Floor* floor = floor_of(floors, place.node);
-    return (floor != nullptr && place <= *floor) || std::ranges::find(done, place) != done.end();
+    return is_below_floor(place) || std::ranges::find(done, place) != done.end();
+}
+
+bool Checkpoint::is_below_floor(const Floor& place) const {
+    const auto floor = std::ranges::lower_bound(floors, place);
+    if (floor == floors.end() || floor->node != place.node) return false;
+    const bool is_first = floor == floors.begin() || (floor - 1)->node != place.node;
+    return is_first || floor->boot == place.boot;
 }
 
 void SlotRecord::begin_again(std::uint64_t next) {

@@ -32,8 +32,7 @@ namespace starling::node {
 inline constexpr std::uint32_t group_slots = 16;
 inline constexpr std::size_t dead_kept = 128;  // of a slot, the latest
 
-// Everything of this node that came before, over its boots.  Nodes stand here by the beginning of
-// their ids.
+// The events of one boot of a node up to a counter.  A node is named by the beginning of its id.
 struct Floor {
     std::uint64_t node = 0;
     Boot boot;
@@ -51,12 +50,15 @@ struct Floor {
 // Which events are done.
 struct Checkpoint {
     std::uint64_t since_ms = 0;  // those published earlier are
-    std::vector<Floor> floors;   // one of each node, nodes ascending
-    std::vector<Floor> done;     // single ones beyond
-    std::vector<Floor> again;    // single ones that are not, after all
+    // Ascending.  The first floor of a node also covers all its earlier boots.  Recent boots have
+    // floors of their own, because events from before a lost disk can arrive after newer ones.
+    std::vector<Floor> floors;
+    std::vector<Floor> done;   // single ones beyond
+    std::vector<Floor> again;  // single ones that are not, after all
 
     [[nodiscard]] bool has(const Floor& place, std::uint64_t published_ms) const;
     [[nodiscard]] bool is_again(const Floor& place) const;
+    [[nodiscard]] bool is_below_floor(const Floor& place) const;
 
     STARLING_FIELDS(since_ms, floors, done, again)
 };

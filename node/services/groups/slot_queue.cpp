@@ -6,6 +6,44 @@
 #include <set>
 
 namespace starling::node {
+namespace {
+
+// A checkpoint has floors for this many boots of a node, or for one if it has too many floors.
+constexpr std::size_t boots_with_floors = 8;
+constexpr std::size_t floors_crowded = 256;
+
+void raise_floor(std::vector<Floor>& floors, const Floor& to) {
+    auto first = std::ranges::lower_bound(floors, Floor{to.node, {}, 0});
+    if (first == floors.end() || first->node != to.node) {
+        first = floors.insert(first, {to.node, {}, 0});  // it covers no earlier boot
+    }
+    if (to.boot < first->boot) return;
+    const auto own = std::lower_bound(first, floors.end(), Floor{to.node, to.boot, 0});
+    if (own != floors.end() && own->node == to.node && own->boot == to.boot) {
+        *own = std::max(*own, to);
+    } else {
+        floors.insert(own, to);
+    }
+}
+
+// Dropping the first floor of a node makes the next one cover every boot before it, so it stays
+// while one of those boots has an unfinished event.
+std::vector<Floor> without_old_boots(const std::vector<Floor>& floors,
+                                     const std::set<Floor>& unfinished) {
+    const std::size_t most = floors.size() > floors_crowded ? 1 : boots_with_floors;
+    std::vector<Floor> kept;
+    for (std::size_t i = 0; i < floors.size(); ++i) {
+        const std::uint64_t node = floors[i].node;
+        const bool is_old = i + most < floors.size() && floors[i + most].node == node;
+        const auto waiting = unfinished.lower_bound({node, {}, 0});
+        const bool is_needed = is_old && waiting != unfinished.end() && waiting->node == node &&
+                               waiting->boot < floors[i + 1].boot;
+        if (!is_old || is_needed) kept.push_back(floors[i]);
+    }
+    return kept;
+}
+
+}  // namespace
 
 void SlotQueue::look(const QueuedEvent& event, bool is_done) {
     if (event.number < next_) return;
@@ -16,7 +54,7 @@ void SlotQueue::look(const QueuedEvent& event, bool is_done) {
     if (full_at_ && STARLING_MUTANT(230, event.key > *full_at_, true)) return;
     if (!full_at_) next_ = event.number + 1;
     const Floor& place = event.key.place;
-    Floor& seen = seen_.try_emplace(place.node, place).first->second;
+    Floor& seen = seen_.try_emplace({place.node, place.boot}, place).first->second;
     seen = std::max(seen, place);
     if (is_done) return;
     const auto [queued, is_new] = events_.try_emplace(event.key, event);
@@ -84,20 +122,19 @@ void SlotQueue::put_back(const QueueKey& key, BootTime not_before) {
 }
 
 Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass) const {
-    std::map<std::uint64_t, Floor> floors;
-    for (const Floor& floor : before.floors) floors[floor.node] = floor;
+    Checkpoint position{before.since_ms, before.floors, {}, {}};
     if (may_pass) {
-        std::map<std::uint64_t, Floor> reached = seen_;
+        auto reached = seen_;
+        std::set<Floor> unfinished;
         for (const auto& [key, event] : events_) {
             if (event.state == QueuedEvent::State::finished) continue;
             const Floor& place = key.place;  // the one before it
-            Floor& floor = reached[place.node];
+            Floor& floor = reached[{place.node, place.boot}];
             floor = std::min(floor, Floor{place.node, place.boot, place.counter - 1});
+            unfinished.insert({place.node, place.boot, 0});
         }
-        for (const auto& [node, floor] : reached) {
-            Floor& moved = floors.try_emplace(node, floor).first->second;
-            moved = std::max(moved, floor);
-        }
+        for (const auto& [origin, floor] : reached) raise_floor(position.floors, floor);
+        position.floors = without_old_boots(position.floors, unfinished);
     }
     std::set<Floor> done(before.done.begin(), before.done.end());
     std::set<Floor> again(before.again.begin(), before.again.end());
@@ -106,12 +143,9 @@ Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass) const {
         done.insert(key.place);
         again.erase(key.place);
     }
-    Checkpoint position{before.since_ms, {}, {}, {again.begin(), again.end()}};
-    for (const auto& [node, floor] : floors) position.floors.push_back(floor);
-    std::ranges::copy_if(done, std::back_inserter(position.done), [&](const Floor& place) {
-        const auto floor = floors.find(place.node);
-        return floor == floors.end() || place > floor->second;
-    });
+    position.again.assign(again.begin(), again.end());
+    std::ranges::copy_if(done, std::back_inserter(position.done),
+                         [&](const Floor& place) { return !position.is_below_floor(place); });
     return position;
 }
 

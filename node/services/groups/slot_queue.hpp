@@ -106,11 +106,11 @@ private:
     [[nodiscard]] std::set<std::uint64_t> busy_subjects() const;
 
     std::map<QueueKey, QueuedEvent> events_;
-    std::map<std::uint64_t, Floor> seen_;  // the last one of each node
-    std::uint64_t next_ = 0;               // all before it were looked at
-    std::optional<QueueKey> full_at_;      // the last event, while there is no room
-    QueueKey last_taken_{};                // the highest key that was handed out
-    BootTime last_due_{};                  // of all that were put back
+    std::map<std::pair<std::uint64_t, Boot>, Floor> seen_;  // the last one of each node and boot
+    std::uint64_t next_ = 0;                                // all before it were looked at
+    std::optional<QueueKey> full_at_;  // the last event, while there is no room
+    QueueKey last_taken_{};            // the highest key that was handed out
+    BootTime last_due_{};              // of all that were put back
 };
 
 }  // namespace starling::node
