@@ -153,7 +153,7 @@ void MailLoad::on_message(const Member& member, const GroupWork& work, Duration 
     Rng choice(setup_.seed, reader_stream + works_++);
     WorkReport report{.id = work.id};
     const std::uint64_t kind = choice.below(20);
-    if (kind == 0) {
+    if (kind == 0 && now < setup_.healed_at) {  // a disconnect is a fault
         leaving_.insert(member);
         return;
     }
