@@ -36,7 +36,7 @@ std::optional<double> number_of(const Value& value) {
     return std::nullopt;
 }
 
-std::partial_ordering order_of(const Value& a, const Value& b) {
+std::partial_ordering compared(const Value& a, const Value& b) {
     const auto* whole = a.as<std::int64_t>();
     const auto* other = b.as<std::int64_t>();
     if (whole != nullptr && other != nullptr) return *whole <=> *other;
@@ -232,7 +232,7 @@ bool Condition::Term::holds(const Value& value) const {
     const Value* found = field_of(value, path);
     const Value here = found == nullptr ? Value() : *found;
     if (test == Test::is_true) return !here.is_null() && here != Value(false);
-    const std::partial_ordering order = order_of(here, wanted);
+    const std::partial_ordering order = compared(here, wanted);
     switch (test) {
         case Test::equal:
             return order == 0;

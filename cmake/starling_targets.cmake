@@ -24,9 +24,10 @@ if(STARLING_SANITIZE)
   add_link_options(-fsanitize=${STARLING_SANITIZE})
 endif()
 
-# Sources of a target in one file of the unity build (STARLING_UNITY): more save little more, and
-# a change of one of them compiles all of them.
-set(STARLING_UNITY_SOURCES 12)
+# Parsing the headers takes most of the time that a single source needs, so large units make a cold
+# build faster. Small units make it faster to rebuild after a change.
+set(STARLING_UNITY_SOURCES 12 CACHE STRING
+  "Sources per unit when STARLING_UNITY is on; 0 compiles each component as one unit")
 
 # starling_compile(target): language, warnings, and floating point that is the same everywhere.
 function(starling_compile target)

@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration look_every = 500ms;
+constexpr Duration seat_check_period = 500ms;
 constexpr Duration answered_within = 5s;
 constexpr Duration said_for = 10s;           // what was said of late is still so
 constexpr std::size_t settled_at_once = 16;  // I4
@@ -44,7 +44,7 @@ void Seating::on_tick(Moment now, Effects& out) {
     note_away(now.boot_time);
     walk(now, out);
     if ((!is_busy() && to_vacate(now.boot_time) == nullptr) || now.boot_time < next_) return;
-    next_ = now.boot_time + look_every;
+    next_ = now.boot_time + seat_check_period;
     for (const std::string& name : std::exchange(walk_.failed, {})) settle(name, now, out);
     if (looking_ != 0 || changing_ != 0) return;
     if (is_behind_ || wanted(now.boot_time)) {

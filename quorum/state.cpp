@@ -205,10 +205,10 @@ private:
     std::uint64_t forgotten_;
 };
 
-enum class Memory : std::uint8_t { never_seen, remembered, dropped };
+enum class Recollection : std::uint8_t { never_seen, remembered, dropped };
 
 struct Recalled {
-    Memory memory = Memory::never_seen;
+    Recollection memory = Recollection::never_seen;
     Entry entry;
 };
 
@@ -216,8 +216,8 @@ Recalled recall(const State& state, const Aside& aside, const OpId& id) {
     Recalled found;
     for (const auto* entries : {&state.window, &state.leaving, &aside.entries}) {
         for (const Entry& entry : *entries) {
-            if (entry.id == id) return {Memory::remembered, entry};
-            if (is_past(id, entry)) found.memory = Memory::dropped;
+            if (entry.id == id) return {Recollection::remembered, entry};
+            if (is_past(id, entry)) found.memory = Recollection::dropped;
         }
     }
     return found;
@@ -252,12 +252,12 @@ Result settle(State& state, const Settle& request, std::uint64_t round, const As
     const OpId& target = request.target.id;
     const Recalled recalled = recall(state, aside, target);
     const std::uint64_t version = state.snapshot.version;
-    if (recalled.memory == Memory::remembered) return result_of(recalled.entry, version);
+    if (recalled.memory == Recollection::remembered) return result_of(recalled.entry, version);
     const bool is_named = is_client_stream(target.stream);
     const std::uint64_t forgotten = is_named ? state.forgotten.named : state.forgotten.all;
     const std::uint64_t dropped = std::min(aside.dropped, state.aside);  // nothing later left
     const bool may_be_forgotten = std::max(forgotten, dropped) > request.target.after;
-    if (recalled.memory == Memory::dropped || may_be_forgotten) {
+    if (recalled.memory == Recollection::dropped || may_be_forgotten) {
         return {Outcome::unknown, Reason::expired, version, false};
     }
     if (STARLING_MUTANT(13, false, true))
@@ -390,13 +390,13 @@ Result apply(State& state, const Operation& operation, const Stamp& stamp, const
     if (is_repeatable(operation.change)) return change(state, operation, stamp);  // I5
     const Recalled recalled = recall(state, aside, operation.id);                 // I2, I3
     switch (recalled.memory) {
-        case Memory::remembered:
+        case Recollection::remembered:
             if (STARLING_MUTANT(12, false, true)) break;
             return result_of(recalled.entry, state.snapshot.version);
-        case Memory::dropped:
+        case Recollection::dropped:
             STARLING_PROBE(operation_expired);
             return {Outcome::unknown, Reason::expired, state.snapshot.version, false};
-        case Memory::never_seen:
+        case Recollection::never_seen:
             if (STARLING_MUTANT(101, !may_have_come_free(state, operation), true)) break;
             STARLING_PROBE(applied_before_freed);
             return {Outcome::unknown, Reason::expired, state.snapshot.version, false};

@@ -98,7 +98,7 @@ Result<Exit> lease_show(const Invocation& call, Terminal& terminal) {
     return print_named(*client, answer, terminal, lease_text);
 }
 
-constexpr Option as_option{"as", "AGENT", "the agent name to display"};
+constexpr Option holder_option{"as", "AGENT", "the agent name to display"};
 constexpr Option wait_option{"wait", "TIME", "how long to wait for the lease to become available"};
 
 const std::vector<Command> lease_table{
@@ -109,7 +109,7 @@ const std::vector<Command> lease_table{
      .words_max = 1024,
      .options = {{"term", "TIME", "lease duration (TTL) if this machine fails, 100ms to 1h", "15s"},
                  wait_option,
-                 as_option},
+                 holder_option},
      .examples = {"starling lease run nightly -- sh backup.sh",
                   "starling lease run deploy --wait 10m -- make deploy"},
      .notes = "The environment has STARLING_FENCE, a fencing token that increases with each "
@@ -124,7 +124,7 @@ const std::vector<Command> lease_table{
      .usage = "NAME",
      .options = {{"term", "TIME", "lease duration (TTL), 100ms to 1h", "10s"},
                  wait_option,
-                 as_option},
+                 holder_option},
      .examples = {"starling lease acquire printer --term 30s --as press-1",
                   "starling lease acquire printer --wait 1m"},
      .notes = "Each call is a separate holder, so a second call fails with exit code 5 until the "

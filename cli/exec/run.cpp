@@ -49,11 +49,6 @@ Report too_long(const std::string& size) {
                   false);
 }
 
-std::string without_newline(std::string text) {
-    if (text.ends_with('\n')) text.pop_back();
-    return text;
-}
-
 // An event with the program's own last line about it.
 std::string reason_with(const std::string& what, const ProgramEnd& end) {
     return end.last_words.empty() ? what : what + ": " + printable(end.last_words);

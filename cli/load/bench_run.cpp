@@ -20,7 +20,7 @@ using std::chrono::milliseconds;
 
 constexpr auto bench_turn_max = 20ms;
 constexpr auto bench_ask_within = 5s;
-constexpr auto ask_again_after = 50ms;
+constexpr auto victim_poll_period = 50ms;
 constexpr std::size_t few_channels = 2;
 constexpr std::uint64_t client_stream = 0x62656e63ULL << 32U;
 constexpr std::uint64_t bench_kill_stream = 0x6b696c6c;
@@ -181,7 +181,7 @@ void RegisterBench::kill_due(Clock::time_point now, Clock::time_point until) {
     victim_->get("/readyz", [this](const Result<HttpReply>& reply) {
         asking_ = false;
         victim_ready_ = reply && reply->status == http_ok;
-        if (!victim_ready_) ask_at_ = Clock::now() + ask_again_after;
+        if (!victim_ready_) ask_at_ = Clock::now() + victim_poll_period;
     });
 }
 

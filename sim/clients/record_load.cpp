@@ -15,15 +15,15 @@ constexpr const char* versions_rise = "record_versions_rise";
 constexpr std::uint64_t record_pace_stream = 0x72656300ULL << 32U;
 constexpr std::uint64_t record_choice_stream = 0x72656301ULL << 32U;
 constexpr std::uint64_t records = 3;
-const std::string prefix = "starling/sim/";  // strict in every mesh
-const std::string count_key = prefix + "count";
+const std::string record_prefix = "starling/sim/";  // strict in every mesh
+const std::string count_key = record_prefix + "count";
 
 std::string key_of_field(std::uint64_t number) {
-    return prefix + "record-" + std::to_string(number % records);
+    return record_prefix + "record-" + std::to_string(number % records);
 }
 
 std::string removed_key(std::uint64_t number) {
-    return prefix + "gone-" + std::to_string(number);
+    return record_prefix + "gone-" + std::to_string(number);
 }
 
 std::uint64_t version_of(const std::string& text) {
@@ -59,7 +59,7 @@ void RecordLoad::act(Duration now, Clients& clients) {
     if (asked_ || now < setup_.survey_at) return;
     asked_ = true;
     node::ListAsk list;
-    list.prefix = prefix;
+    list.prefix = record_prefix;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         replicas_[host] = {};
         ask(host, list, {Deed::last_look, 0, {}, 0});
@@ -123,7 +123,7 @@ void RecordLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool 
     }
     if (!page->more) return;
     node::ListAsk next;
-    next.prefix = prefix;
+    next.prefix = record_prefix;
     next.after = page->entries.back().key;
     ask(host, next, {Deed::last_look, 0, {}, 0});
 }

@@ -29,8 +29,8 @@ constexpr std::uint64_t cancel_stream = 0x74617371ULL << 32U;
 constexpr std::uint64_t unwanted_stream = 0x74617372ULL << 32U;
 constexpr std::uint64_t progress_stream = 0x74617374ULL << 32U;
 constexpr std::uint64_t keyless_stream = 0x74617375ULL << 32U;
-constexpr const char* skill = "count";
-constexpr std::uint32_t slots = 4;
+constexpr const char* load_skill = "count";
+constexpr std::uint32_t load_slots = 4;
 constexpr Duration service_min = 5ms;
 constexpr Duration service_mean = 60ms;
 constexpr Duration task_round = 200ms;
@@ -48,7 +48,7 @@ constexpr Duration mesh_settles = 10s;  // after the last fault
 constexpr Duration run_limit = 2s;
 constexpr Duration late_by_max = 3s;
 constexpr std::uint32_t attempts_max = 5;
-constexpr std::uint64_t whole = 1'000'000;  // shares are of a million
+constexpr std::uint64_t million = 1'000'000;  // shares are of a million
 
 std::string name_of(const Assignment& assignment) {
     const auto* name = assignment.payload.as<std::string>();
@@ -288,7 +288,7 @@ void TaskLoad::take_task(Duration now, Clients& clients) {
     Task& task = tasks_.emplace_back();
     task.name = name;
     task.has_key = !Rng(setup_.seed, keyless_stream + number).chance(1, keyless);
-    task.poison = nature.below(whole) < workers_.poison && now < healed_at_;
+    task.poison = nature.below(million) < workers_.poison && now < healed_at_;
     ++counts_.tasks;
     offer(number, now, clients);
     Rng choice(setup_.seed, twice_stream + number);
@@ -303,7 +303,7 @@ void TaskLoad::offer(std::size_t task, Duration now, Clients& clients) {
     const auto host = static_cast<std::uint32_t>(choice.below(clients.hosts()));
     ++tasks_[task].offered;
     tasks_[task].over_at.reset();
-    TaskOffer ask{skill};
+    TaskOffer ask{load_skill};
     if (tasks_[task].has_key) ask.key = tasks_[task].name;
     ask.payload = tasks_[task].name;
     ask.estimate = service_mean;
@@ -335,7 +335,7 @@ void TaskLoad::cancel(std::size_t task, Clients& clients) {
 void TaskLoad::serve_everywhere(Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         if (clients.state_of(host) != ProcessState::running || serving_.contains(host)) continue;
-        const node::TaskServeAsk ask{{{skill}, slots, "worker"}};
+        const node::TaskServeAsk ask{{{load_skill}, load_slots, "worker"}};
         if (const auto call = clients.call(host, node::request_bytes(ask))) serving_[host] = *call;
     }
 }
@@ -401,7 +401,7 @@ TaskLoad::Conduct TaskLoad::conduct_of(std::size_t task, std::uint64_t attempt,
     for (const auto& [share, conduct] :
          {std::pair{workers_.fail, Conduct::fails}, std::pair{workers_.silent, Conduct::silent},
           std::pair{workers_.late, Conduct::late}, std::pair{workers_.twice, Conduct::twice}}) {
-        if (rng.below(whole) < share) return conduct;
+        if (rng.below(million) < share) return conduct;
     }
     return Conduct::honest;
 }

@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 constexpr const char* pages_go_on = "pages_go_on";
 constexpr const char* tasks_are_listed = "tasks_are_listed";
 
-constexpr std::uint64_t host_stream = 0x74617373ULL << 32U;
+constexpr std::uint64_t survey_host_stream = 0x74617373ULL << 32U;
 constexpr std::uint32_t pages = 2;      // about so many make a whole list
 constexpr Duration links_settle = 11s;  // what was sent into a dead link is known to be lost
 constexpr Duration news_travel = 2s;
@@ -32,7 +32,7 @@ void TaskSurvey::act(Duration now, Clients& clients) {
     if (!listings_.empty() || now < setup_.survey_at) return;
     clients_ = &clients;
     page_ = static_cast<std::uint32_t>(tasks_.counts().tasks / pages + 1);
-    Rng choice(setup_.seed, host_stream);
+    Rng choice(setup_.seed, survey_host_stream);
     for (const Wanted wanted : {Wanted::all, Wanted::open, Wanted::dead}) {
         const auto host = static_cast<std::uint32_t>(choice.below(clients.hosts()));
         listings_.push_back({.wanted = wanted, .host = host, .call = {}, .last = {}, .tasks = {}});

@@ -94,9 +94,9 @@ const Unit* find_unit(const QuantityRow& row, std::string_view suffix) {
 }
 
 // I2: nothing is rounded.
-tl::expected<std::uint64_t, Misread> scaled(std::optional<std::uint64_t> whole,
-                                            std::uint64_t billionths, std::uint64_t scale,
-                                            std::uint64_t max) {
+tl::expected<std::uint64_t, Misread> in_base_units(std::optional<std::uint64_t> whole,
+                                                   std::uint64_t billionths, std::uint64_t scale,
+                                                   std::uint64_t max) {
     const std::uint64_t common = std::gcd(scale, decimals_scale);
     const std::uint64_t grain = decimals_scale / common;
     if (billionths % grain != 0) return tl::unexpected(Misread::too_fine);
@@ -135,7 +135,7 @@ tl::expected<std::uint64_t, Misread> quantity_from(Quantity quantity, std::strin
         return tl::unexpected(Misread::malformed);
     }
     if (!billionths) return billionths;
-    return scaled(whole_from(digits), *billionths, unit->scale, row.max);
+    return in_base_units(whole_from(digits), *billionths, unit->scale, row.max);
 }
 
 std::string text_of(Quantity quantity, std::uint64_t value) {

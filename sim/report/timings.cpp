@@ -5,7 +5,7 @@
 namespace starling::sim {
 namespace {
 
-void add_sample(std::vector<Duration>& samples, Duration sample) {
+void add_timing(std::vector<Duration>& samples, Duration sample) {
     if (samples.size() < Timings::samples_max) samples.push_back(sample);
 }
 
@@ -32,13 +32,13 @@ void Timings::on_traced(std::uint32_t host, const TraceRecord& record, Duration 
         if (committed_.size() < samples_max) committed_.insert_or_assign(key, now);
     } else if (record.event == Event::batch_applied) {
         const auto batch = committed_.find(key);
-        if (batch != committed_.end()) add_sample(convergence_, now - batch->second);
+        if (batch != committed_.end()) add_timing(convergence_, now - batch->second);
     } else if (record.event == Event::task_recorded) {
         if (recorded_.size() < samples_max) recorded_.try_emplace(record.fields[0], now);
     } else if (record.event == Event::task_awarded) {
         const auto task = recorded_.find(record.fields[0]);
         if (task == recorded_.end()) return;
-        add_sample(awards_, now - task->second);
+        add_timing(awards_, now - task->second);
         recorded_.erase(task);
     } else if (record.event == Event::member_joined) {
         on_met(host, record.fields[0], now);
@@ -92,7 +92,7 @@ void Timings::on_death(std::uint32_t host, const TraceRecord& record, Duration n
     if (outage == outages_.end()) return;
     outage->second.waiting.erase(host);
     if (!outage->second.waiting.empty()) return;
-    add_sample(is_crash(outage->second.kind) ? kills_ : stops_, now - outage->second.began);
+    add_timing(is_crash(outage->second.kind) ? kills_ : stops_, now - outage->second.began);
     outages_.erase(outage);
 }
 
