@@ -65,6 +65,7 @@ void Effects::clear() {
     outgoing_.clear();
     stored_.clear();
     answers_.clear();
+    internal_answers_.clear();
     fetches_.clear();
     links_.clear();
     trace_.clear();

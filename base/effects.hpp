@@ -30,6 +30,7 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace starling {
@@ -60,6 +61,9 @@ struct Stored {
     // go when the disk has time, also after a restart.
     bool trim = false;
 };
+
+// This bit is set in the ids of the calls that the services of a node make to each other.
+inline constexpr std::uint64_t internal_calls = 1ULL << 63U;
 
 // Something for the local program that made a call: a reply, or an item of a stream.
 struct Answer {
@@ -137,14 +141,14 @@ public:
 
     template <Encodable M>
     void answer(CallId call, const M& message) {
-        answers_.push_back({call, Gate::durable, true, encode(message)});
+        answers_for(call).push_back({call, Gate::durable, true, encode(message)});
     }
 
     // An item of a stream that goes on.  It may pass the gate only if it promises nothing, as all
     // items of that stream.
     template <Encodable M>
     void stream(CallId call, const M& message, Gate gate = Gate::durable) {
-        answers_.push_back({call, gate, false, encode(message)});
+        answers_for(call).push_back({call, gate, false, encode(message)});
     }
 
     void fetch(std::uint64_t tag, Table table, ByteView first, ByteView last);
@@ -171,6 +175,11 @@ public:
 
     [[nodiscard]] std::span<const Answer> answers() const { return answers_; }
 
+    // The answers to internal calls stay inside the node, and are not among answers().
+    [[nodiscard]] std::vector<Answer> take_internal_answers() {
+        return std::exchange(internal_answers_, {});
+    }
+
     [[nodiscard]] std::span<const Fetch> fetches() const { return fetches_; }
 
     [[nodiscard]] std::span<const LinkCommand> links() const { return links_; }
@@ -185,6 +194,10 @@ public:
 private:
     static Gate gate_of(Kind kind) {
         return STARLING_MUTANT(62, promises(kind), false) ? Gate::durable : Gate::open;
+    }
+
+    std::vector<Answer>& answers_for(CallId call) {
+        return (call.value & internal_calls) != 0 ? internal_answers_ : answers_;
     }
 
     Span append(ByteView bytes);
@@ -210,6 +223,7 @@ private:
     std::vector<Outgoing> outgoing_;
     std::vector<Stored> stored_;
     std::vector<Answer> answers_;
+    std::vector<Answer> internal_answers_;
     std::vector<Fetch> fetches_;
     std::vector<LinkCommand> links_;
     std::vector<TraceRecord> trace_;

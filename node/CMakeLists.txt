@@ -12,6 +12,7 @@ target_sources(starling_node PRIVATE
   kit/position.cpp
   kit/public_values.cpp
   kit/reserved.cpp
+  kit/service_calls.cpp
   links/envelope.cpp
   links/links.cpp
   links/rollback_marks.cpp

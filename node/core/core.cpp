@@ -88,9 +88,9 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                 .voters = quorum.registers().voter_nodes()},
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
-      services(services_of(
-          Cores{setup, gossip, store, quorum, auctions, rules, hooks, verifier, records, now},
-          static_cast<Services*>(nullptr))),
+      services(services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls,
+                                 verifier, records, now},
+                           static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     // What the table kept over a restart is no change: tell it once.
     for (const gossip::MemberView& view : gossip.members()) {
@@ -424,9 +424,13 @@ void NodeCore::on_call(CallId call, ByteView request, Moment now, Effects& out) 
 
 void NodeCore::on_call_ended(CallId call) {
     parts_->touch();
-    parts_->members.on_call_ended(call);
-    parts_->each_service([&](auto& service) { service.on_call_ended(call); });
-    std::erase_if(parts_->early_offers, [&](const auto& offer) { return offer.first == call; });
+    parts_->end_call(call);
+}
+
+void NodeCore::Parts::end_call(CallId call) {
+    members.on_call_ended(call);
+    each_service([&](auto& service) { service.on_call_ended(call); });
+    std::erase_if(early_offers, [&](const auto& offer) { return offer.first == call; });
 }
 
 void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, Moment now,

@@ -2,6 +2,7 @@
 #include "base/probes.hpp"
 #include "node/core/core.hpp"
 #include "node/core/parts.hpp"
+#include "node/core/requests.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -13,6 +14,7 @@ namespace starling::node {
 namespace {
 
 constexpr Duration services_rest = std::chrono::seconds{10};  // see Parts
+constexpr int call_rounds = 8;  // in one turn; further calls between services wait for the next
 
 }  // namespace
 
@@ -60,13 +62,31 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
     services_touched = false;
     services_looked = now.boot_time;
     look_who_answers();
-    quorum.on_tick(now, out);
     auctions.on_round_trip(gossip.farthest());
-    auctions.on_tick(now, out);
-    each_service([&](auto& service) { service.on_tick(turn(now, out)); });
-    settle_groups(now, out);
+    // A call between services is an input, so every service gets another tick after it.
+    for (int round = 1;; ++round) {
+        quorum.on_tick(now, out);
+        auctions.on_tick(now, out);
+        each_service([&](auto& service) { service.on_tick(turn(now, out)); });
+        settle_groups(now, out);
+        if (round == call_rounds || !settle_calls(now, out)) break;
+    }
     members.tell_ready(facts(now.boot_time), turn(now, out));
     if (members.is_draining()) members.tell_drained(is_busy(), turn(now, out));
+}
+
+bool NodeCore::Parts::settle_calls(Moment now, Effects& out) {
+    calls.collect(out);
+    if (!calls.has_work()) return false;
+    calls.deliver(turn(now, out));
+    for (const ServiceCalls::Step& step : calls.take_steps()) {
+        if (step.ask) {
+            serve(*this, step, turn(now, out));
+        } else {
+            end_call(step.call);
+        }
+    }
+    return true;
 }
 
 bool NodeCore::Parts::is_busy() const {
@@ -126,6 +146,8 @@ std::optional<BootTime> NodeCore::Parts::next_deadline() const {
 void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     const auto input = backlog == Backlog::left ? gossip::Input::left : gossip::Input::drained;
     Parts& parts = *parts_;
+    parts.calls.collect(out);
+    if (parts.calls.has_work()) parts.touch();
     const bool quiet = parts.is_quiet(now.boot_time, out) && parts.gossip.on_beat(now, input, out);
     if (quiet) parts.want_receivers(now, out);
     if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
@@ -156,6 +178,8 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     links.on_tick(now, out);
     settle(now, out);
     if (due || services_touched) services_due = services_deadline();
+    calls.collect(out);
+    if (calls.has_work()) services_due = now.boot_time;
     const auto next = earlier(gossip.next_but_beats(), links.next_deadline());
     others_due = earlier(earlier(next, services_due), marks.next_deadline());
 }

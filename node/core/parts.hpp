@@ -95,6 +95,9 @@ struct NodeCore::Parts final : AddressBook {
     void tick_all(Moment now, gossip::Input input, Effects& out);
     void tick_services(Moment now, Effects& out);
     void settle_groups(Moment now, Effects& out);
+    // Serves the calls between services and delivers their answers. Returns whether there were any.
+    bool settle_calls(Moment now, Effects& out);
+    void end_call(CallId call);
     [[nodiscard]] bool is_busy() const;
     void settle_refusals();
     void tell_even(BootTime now, Effects& out);
@@ -125,6 +128,7 @@ struct NodeCore::Parts final : AddressBook {
     auction::Auctions auctions;
     MemberService members;
     WriteHooks hooks;
+    ServiceCalls calls;
     Services services;
     Quota quota;
     DriverHealth health;

@@ -19,19 +19,19 @@ using Parts = NodeCore::Parts;
 constexpr Duration longest_wait = std::chrono::hours{24};
 
 // One call with everything its handler may need.
-struct Request {
+struct Serving {
     Parts& parts;
     CallId call;
     const Turn& turn;
 };
 
-void refuse(const Request& request, std::string name, std::string message, std::string hint) {
+void refuse(const Serving& request, std::string name, std::string message, std::string hint) {
     request.turn.out.answer(request.call,
                             Failed{Error{ErrorCode::invalid, std::move(name), std::move(message),
                                          std::move(hint), Changed::no}});
 }
 
-void refuse_for_lack_of_room(const Request& request) {
+void refuse_for_lack_of_room(const Serving& request) {
     request.turn.out.answer(
         request.call,
         Failed{Error{ErrorCode::overloaded, "disk_low",
@@ -46,7 +46,7 @@ constexpr bool takes = requires(S& service, CallId call, const Ask& ask, const T
 
 // Most calls go to the service that takes them; those below need something of the whole node.
 template <class Ask>
-void on(const Request& request, const Ask& ask) {
+void on(const Serving& request, const Ask& ask) {
     if constexpr (takes<MemberService, Ask>) {
         request.parts.members.on(request.call, ask, request.turn);
     } else {
@@ -56,35 +56,35 @@ void on(const Request& request, const Ask& ask) {
     }
 }
 
-void on(const Request& request, const StatusAsk&) {
+void on(const Serving& request, const StatusAsk&) {
     const auto& [parts, call, turn] = request;
     turn.out.answer(call, Ok{parts.members.status(parts.facts(turn.now.boot_time), turn)});
 }
 
-void on(const Request& request, const ReadyAsk& ask) {
+void on(const Serving& request, const ReadyAsk& ask) {
     const BootTime now = request.turn.now.boot_time;
     request.parts.members.wait_for_ready(request.call, now + std::min(ask.timeout, longest_wait));
 }
 
-void on(const Request& request, const LeaveAsk& ask) {
+void on(const Serving& request, const LeaveAsk& ask) {
     request.parts.auctions.drain(request.turn.now, request.turn.out);
     request.parts.members.on(request.call, ask, request.turn);
 }
 
-void on(const Request& request, const DrainAsk&) {
+void on(const Serving& request, const DrainAsk&) {
     request.parts.each_service([](auto& service) { service.drain(); });
     request.parts.members.drain(request.call, request.turn);
     request.parts.settle_refusals();
 }
 
-void on(const Request& request, const MetricsAsk&) {
+void on(const Serving& request, const MetricsAsk&) {
     Metrics answer;
     request.parts.fill_metrics(answer);
     request.turn.out.answer(request.call, Ok{std::move(answer)});
 }
 
 // No electors stand for all voters of the mesh.
-void on(const Request& request, const DecideProposeAsk& ask) {
+void on(const Serving& request, const DecideProposeAsk& ask) {
     DecideProposeAsk named = ask;
     if (named.proposal.electors.empty()) {
         for (const Voter& voter : request.parts.setup.genesis.voters) {
@@ -94,7 +94,7 @@ void on(const Request& request, const DecideProposeAsk& ask) {
     request.parts.the<AgreementService>().on(request.call, named, request.turn);
 }
 
-void on(const Request& request, const WriteAsk& ask) {
+void on(const Serving& request, const WriteAsk& ask) {
     const auto& [parts, call, turn] = request;
     if (!is_sourced_event(ask)) return parts.the<StateService>().on(call, ask, turn);
     auto id = sourced_id(ask, parts.store, turn.now);
@@ -105,7 +105,7 @@ void on(const Request& request, const WriteAsk& ask) {
 }
 
 // An output or a reply is stored inside an event, which takes one more level than the value has.
-void on(const Request& request, const GroupReportAsk& ask) {
+void on(const Serving& request, const GroupReportAsk& ask) {
     const auto fault = detail::fault_in(Value::List{ask.report.output.value_or(Value())});
     if (fault && fault->name == "value_too_deep") {
         return refuse(request, fault->name, "the output has more than 14 levels of lists and maps",
@@ -115,7 +115,7 @@ void on(const Request& request, const GroupReportAsk& ask) {
 }
 
 // A register under a strict prefix is the record itself.
-void on(const Request& request, const RegisterCasAsk& ask) {
+void on(const Serving& request, const RegisterCasAsk& ask) {
     if (request.parts.the<StateService>().has_rules(ask.name, request.turn)) {
         return refuse(request, "strict_key",
                       "'" + ask.name + "' is a record that the rules of the mesh guard",
@@ -125,7 +125,7 @@ void on(const Request& request, const RegisterCasAsk& ask) {
 }
 
 // A node that has not met the others would name itself as the only custodian: offers wait for that.
-void on(const Request& request, const TaskOfferAsk& ask) {
+void on(const Serving& request, const TaskOfferAsk& ask) {
     if (request.parts.ready) {
         request.parts.the<TaskService>().on(request.call, ask, request.turn);
     } else if (request.parts.early_offers.size() < limits::list_entries) {
@@ -138,7 +138,7 @@ void on(const Request& request, const TaskOfferAsk& ask) {
     }
 }
 
-void on(const Request& request, const TaskServeAsk& ask) {
+void on(const Serving& request, const TaskServeAsk& ask) {
     TaskService& tasks = request.parts.the<TaskService>();
     tasks.on(request.call, ask, request.turn);
     if (!tasks.is_serving(request.call)) return;  // refused
@@ -147,11 +147,12 @@ void on(const Request& request, const TaskServeAsk& ask) {
 
 struct RequestRow {
     std::uint8_t number = 0;
-    void (*serve)(const Request& request, ByteView bytes) = nullptr;
+    void (*serve)(const Serving& request, ByteView bytes) = nullptr;
+    void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
 };
 
 template <class Ask>
-void decode_and_serve(const Request& request, ByteView bytes) {
+void decode_and_serve(const Serving& request, ByteView bytes) {
     const auto ask = request_from<Ask>(request.parts.decoder, bytes);
     if (!ask) {
         refuse(request, "call_malformed", "the call's bytes do not decode",
@@ -166,9 +167,15 @@ void decode_and_serve(const Request& request, ByteView bytes) {
     on(request, *ask);
 }
 
+template <class Ask>
+void serve_internal(const Serving& request, const void* ask) {
+    on(request, *static_cast<const Ask*>(ask));
+}
+
 template <class... Asks>
 constexpr auto rows_of(const std::tuple<Asks...>*) {
-    return std::array{RequestRow{Asks::call.number, decode_and_serve<Asks>}...};
+    return std::array{
+        RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>}...};
 }
 
 template <class... S>
@@ -189,7 +196,7 @@ static_assert(std::ranges::is_sorted(request_rows, std::ranges::less_equal{}, &R
 }  // namespace
 
 void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
-    const Request request{parts, call, turn};
+    const Serving request{parts, call, turn};
     const std::uint8_t number = bytes.empty() ? std::uint8_t{0} : bytes.front();
     const auto* found = std::ranges::find(request_rows, number, &RequestRow::number);
     if (found == request_rows.end()) {
@@ -198,6 +205,12 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
         return;
     }
     found->serve(request, bytes);
+}
+
+void serve(Parts& parts, const ServiceCalls::Step& step, const Turn& turn) {
+    const auto* found = std::ranges::find(request_rows, step.number, &RequestRow::number);
+    STARLING_ASSERT(found != request_rows.end());
+    found->serve_internal(Serving{parts, step.call, turn}, step.ask.get());
 }
 
 }  // namespace starling::node

@@ -11,4 +11,7 @@ namespace starling::node {
 // Serves one call; a malformed or unknown one is answered with an error.
 void serve(NodeCore::Parts& parts, CallId call, ByteView request, const Turn& turn);
 
+// Serves the call of another service.
+void serve(NodeCore::Parts& parts, const ServiceCalls::Step& step, const Turn& turn);
+
 }  // namespace starling::node

@@ -12,8 +12,8 @@
 // Invariants:
 //   I1  After each input of the node, but for bare heartbeats and tables of members, every service
 //       gets a tick; else when its deadline is due.  A tick may come early, or for nothing.
-//   I2  Services do not know each other.  What one needs of the whole node is in
-//       node/core/requests.cpp.
+//   I2  Services do not know each other. A service uses a lower one through Cores::calls. What one
+//       needs of the whole node is in node/core/requests.cpp.
 //
 // Not thread safe.
 #pragma once
@@ -21,6 +21,7 @@
 #include "base/records.hpp"
 #include "gossip/gossip.hpp"
 #include "node/kit/inputs.hpp"
+#include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include <starling/status.hpp>
 
@@ -55,6 +56,7 @@ struct Cores {
     auction::Auctions& auctions;
     StandingRules& rules;
     WriteHooks& hooks;
+    ServiceCalls& calls;
     const Verifier& verifier;
     const RecordSource& records;
     Moment now;

@@ -32,8 +32,8 @@ public:
           store_(cores.store),
           rules_(cores.rules),
           self_(cores.gossip.id()),
-          holds_(cores.quorum, self_, cores.setup.boot, cores.records, cores.now),
-          lookouts_(cores.quorum, self_) {}
+          holds_(cores),
+          lookouts_(cores.quorum, cores.calls, self_) {}
 
     void on(CallId call, const RegisterGetAsk& ask, const Turn& turn);
     void on(CallId call, const RegisterCasAsk& ask, const Turn& turn);

@@ -14,8 +14,7 @@ using quorum::Outcome;
 using quorum::Reason;
 using quorum::SessionId;
 
-constexpr std::string_view hold_prefix = "h/";    // in Table::fences
-constexpr std::uint64_t own_calls = 1ULL << 63U;  // above those of programs
+constexpr std::string_view hold_prefix = "h/";  // in Table::fences
 constexpr Duration back_within = 5s;
 constexpr Duration answer_within = 4s;
 constexpr Duration try_again_after = 500ms;
@@ -51,11 +50,13 @@ SessionId session_for(const NodeId& node, Boot boot, CallId program) {
 
 }  // namespace
 
-Holds::Holds(quorum::Quorum& quorum, const NodeId& self, Boot boot, const RecordSource& records,
-             Moment now)
-    : quorum_(quorum), self_(self), boot_(boot) {
+Holds::Holds(const Cores& cores)
+    : quorum_(cores.quorum),
+      calls_(cores.calls),
+      self_(cores.gossip.id()),
+      boot_(cores.setup.boot) {
     Decoder decoder;
-    records.scan(Table::fences, [&](ByteView key, ByteView value) {
+    cores.records.scan(Table::fences, [&](ByteView key, ByteView value) {
         constexpr std::size_t name_at = hold_prefix.size() + SessionId::size;
         if (!text_of(key).starts_with(hold_prefix) || key.size() <= name_at) return;
         const auto session =
@@ -64,8 +65,8 @@ Holds::Holds(quorum::Quorum& quorum, const NodeId& self, Boot boot, const Record
         if (!session || !kept) return;
         const Key held{text_of(key.subspan(name_at)), *session};
         holds_[held] = {
-            .stage = Stage::held, .term = kept->term, .until = now.boot_time + back_within};
-        timers_.set(held, now.boot_time);
+            .stage = Stage::held, .term = kept->term, .until = cores.now.boot_time + back_within};
+        timers_.set(held, cores.now.boot_time);
     });
 }
 
@@ -144,7 +145,7 @@ void Holds::step(const Key& key, const Turn& turn) {
         timers_.set(key, std::nullopt);
     }
     if (hold.asked) return;
-    const CallId call{own_calls | ++calls_};
+    const CallId call = calls_.next_id();
     hold.asked = call;
     asked_[call] = key;
     const auto& [name, session] = key;
@@ -162,7 +163,7 @@ void Holds::step(const Key& key, const Turn& turn) {
 
 bool Holds::take(const quorum::CallEnded& ended, const Turn& turn) {
     const auto found = asked_.extract(ended.call);
-    if (!found) return (ended.call.value & own_calls) != 0;
+    if (!found) return false;
     const Key key = found.mapped();
     Hold& hold = holds_.at(key);
     hold.asked.reset();

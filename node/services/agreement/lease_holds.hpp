@@ -18,6 +18,7 @@
 
 #include "base/records.hpp"
 #include "node/calls/agreement.hpp"
+#include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/quorum.hpp"
 #include "quorum/timers.hpp"
@@ -33,8 +34,7 @@ namespace starling::node {
 class Holds {
 public:
     // Reads back what this node held.  `quorum` outlives it, `records` is not kept.
-    Holds(quorum::Quorum& quorum, const NodeId& self, Boot boot, const RecordSource& records,
-          Moment now);
+    explicit Holds(const Cores& cores);
 
     void begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn);
     void on_call_ended(CallId program);
@@ -72,9 +72,9 @@ private:
     void tell_last(Hold& hold, const quorum::CallEnded& ended, const Key& key, const Turn& turn);
 
     quorum::Quorum& quorum_;
+    ServiceCalls& calls_;
     NodeId self_;
     Boot boot_;
-    std::uint64_t calls_ = 0;
     std::map<Key, Hold> holds_;
     std::map<CallId, Key> asked_;
     quorum::Timers<Key> timers_;

@@ -9,7 +9,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::uint64_t lookout_calls = 1ULL << 59U;  // apart from those of programs and of holds
 constexpr Duration look_every = 500ms;
 constexpr Duration read_within = 4s;
 
@@ -34,7 +33,7 @@ void Lookouts::on_call_ended(CallId program) {
 void Lookouts::on_tick(const Turn& turn) {
     while (const auto program = timers_.due(turn.now.boot_time)) {
         const auto& [name, subject] = lookouts_.at(*program).place;
-        const CallId call{lookout_calls | ++calls_};
+        const CallId call = calls_.next_id();
         asked_[call] = *program;
         const quorum::Caller caller{call, name, turn.now.boot_time + read_within};
         if (subject == Subject::lease)
@@ -46,7 +45,7 @@ void Lookouts::on_tick(const Turn& turn) {
 
 bool Lookouts::take(const quorum::CallEnded& ended, const Turn& turn) {
     const auto found = asked_.extract(ended.call);
-    if (!found) return (ended.call.value & lookout_calls) != 0;
+    if (!found) return false;
     const CallId program = found.mapped();
     const bool is_read = ended.outcome == quorum::Outcome::applied && shows_contents(ended);
     if (!is_read && !may_pass(ended.reason)) {  // I2

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "node/calls/agreement.hpp"
+#include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "quorum/quorum.hpp"
 #include "quorum/timers.hpp"
@@ -27,8 +28,9 @@ public:
     enum class Subject : std::uint8_t { plain, lease };
     using Place = std::pair<std::string, Subject>;
 
-    // `quorum` outlives it.
-    Lookouts(quorum::Quorum& quorum, const NodeId& self) : quorum_(quorum), self_(self) {}
+    // `quorum` and `calls` outlive it.
+    Lookouts(quorum::Quorum& quorum, ServiceCalls& calls, const NodeId& self)
+        : quorum_(quorum), calls_(calls), self_(self) {}
 
     void begin(CallId program, const Place& place, const Turn& turn);
     void on_call_ended(CallId program);
@@ -53,8 +55,8 @@ private:
     void tell(CallId program, Lookout& lookout, const quorum::CallEnded& ended, const Turn& turn);
 
     quorum::Quorum& quorum_;
+    ServiceCalls& calls_;
     NodeId self_;
-    std::uint64_t calls_ = 0;
     std::map<CallId, Lookout> lookouts_;  // by program
     std::map<CallId, CallId> asked_;      // the quorum, and for which program
     quorum::Timers<CallId> timers_;

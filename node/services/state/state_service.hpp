@@ -48,7 +48,7 @@ public:
           verifier_(cores.verifier),
           rules_(cores.rules),
           hooks_(cores.hooks),
-          strict_(cores.quorum, cores.store, rules_) {}
+          strict_(cores.quorum, cores.calls, cores.store, rules_) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
     void on(CallId call, const GetAsk& ask, const Turn& turn);

@@ -22,9 +22,8 @@ using namespace std::chrono_literals;
 using quorum::Outcome;
 using quorum::Question;
 
-constexpr std::uint64_t own_calls = 1ULL << 62U;  // apart from those of programs and of holds
-constexpr Duration copy_awaited = 100ms;          // it is on its way here
-constexpr Duration copy_missed = 500ms;           // from then on a voter sees to it
+constexpr Duration copy_awaited = 100ms;  // it is on its way here
+constexpr Duration copy_missed = 500ms;   // from then on a voter sees to it
 constexpr Duration look_within = 4s;
 constexpr std::size_t looks_per_turn = 16;
 constexpr std::size_t act_id_max = 200;
@@ -57,7 +56,7 @@ std::optional<std::uint64_t> version_in(const std::string& text) {
     return version;
 }
 
-Failed refused(std::string name, std::string message, std::string hint) {
+Failed refused_edit(std::string name, std::string message, std::string hint) {
     return {Error{ErrorCode::invalid, std::move(name), std::move(message), std::move(hint),
                   Changed::no}};
 }
@@ -73,22 +72,23 @@ std::optional<Failed> fault_in(const WriteAsk& ask) {
     const bool is_plain = step.action == WriteAction::put || step.action == WriteAction::patch ||
                           step.action == WriteAction::erase;
     if (ask.steps.size() > 1 || (!acts && !is_plain)) {
-        return refused("strict_key",
-                       "'" + step.key +
-                           "' is strict: it holds one value, which is set, patched or removed by "
-                           "itself",
-                       "make one write for each strict key");
+        return refused_edit(
+            "strict_key",
+            "'" + step.key +
+                "' is strict: it holds one value, which is set, patched or removed by "
+                "itself",
+            "make one write for each strict key");
     }
     if (acts && (step.act.empty() || step.act.size() > act_id_max)) {
-        return refused("act_malformed",
-                       "invalid act id: " + std::to_string(step.act.size()) +
-                           " bytes, expected 1 to " + std::to_string(act_id_max),
-                       "pass the same id to begin and end");
+        return refused_edit("act_malformed",
+                            "invalid act id: " + std::to_string(step.act.size()) +
+                                " bytes, expected 1 to " + std::to_string(act_id_max),
+                            "pass the same id to begin and end");
     }
     if (step.if_version && !version_in(*step.if_version)) {
-        return refused("version_malformed",
-                       "'" + *step.if_version + "' is no version of a strict key",
-                       "give the version that get shows");
+        return refused_edit("version_malformed",
+                            "'" + *step.if_version + "' is no version of a strict key",
+                            "give the version that get shows");
     }
     if (!step.condition) return std::nullopt;
     const auto condition = Condition::parse(*step.condition);
@@ -97,13 +97,14 @@ std::optional<Failed> fault_in(const WriteAsk& ask) {
 
 }  // namespace
 
-StrictKeys::StrictKeys(quorum::Quorum& quorum, crdt::Store& store, const StandingRules& rules)
-    : quorum_(quorum), store_(store), rules_(rules) {
+StrictKeys::StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
+                       const StandingRules& rules)
+    : quorum_(quorum), calls_(calls), store_(store), rules_(rules) {
     quorum_.judge_by(rules_);
 }
 
 quorum::Caller StrictKeys::caller(Asked asked, Duration within, BootTime now) {
-    const CallId call{own_calls | ++calls_};
+    const CallId call = calls_.next_id();
     const quorum::Caller caller{call, asked.key, now + within};
     asked_.emplace(call, std::move(asked));
     return caller;

@@ -26,6 +26,7 @@
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/position.hpp"
+#include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/quorum.hpp"
@@ -53,7 +54,8 @@ struct AgreedCopy {
 class StrictKeys {
 public:
     // All outlive it.
-    StrictKeys(quorum::Quorum& quorum, crdt::Store& store, const StandingRules& rules);
+    StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
+               const StandingRules& rules);
 
     void write(CallId program, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId program);
@@ -124,13 +126,13 @@ private:
     [[nodiscard]] Error refusal_by_rules(const Told& told) const;
 
     quorum::Quorum& quorum_;
+    ServiceCalls& calls_;
     crdt::Store& store_;
     const StandingRules& rules_;
     Position position_{store_};
     std::vector<Held> held_;
     std::optional<BootTime> held_due_;
     std::vector<std::pair<CallId, std::string>> readers_;
-    std::uint64_t calls_ = 0;
     std::map<CallId, Asked> asked_;
     std::vector<Told> told_;
     std::vector<AgreedCopy> copies_;
