@@ -30,6 +30,7 @@
 #include <starling/export.hpp>
 #include <starling/member.hpp>
 #include <starling/register.hpp>
+#include <starling/request.hpp>
 #include <starling/state.hpp>
 #include <starling/task.hpp>
 #include <starling/value.hpp>
@@ -39,6 +40,8 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
 namespace starling {
@@ -120,6 +123,19 @@ public:
     [[nodiscard]] Random& random();
     [[nodiscard]] const std::string& node() const;  // 64 hexadecimal digits
 
+    // Makes any call of namespace starling::calls: see request.hpp.
+    template <class T>
+    void ask(calls::Request<T> request, std::type_identity_t<Then<T>> then = {}) {
+        start_call(std::move(request.call), reader(std::move(request.read), std::move(then)));
+    }
+
+    // Gives each answer of the stream to `handler`, until end() is called or an error comes.
+    template <class T>
+    StreamId follow(calls::Stream<T> stream, std::type_identity_t<Then<T>> handler) {
+        return open_stream(std::move(stream.call),
+                           reader(std::move(stream.read), std::move(handler)));
+    }
+
     // ---- state: as in node.hpp
     void write(const std::vector<WriteStep>& steps, const WriteOptions& options = {},
                Then<Written> then = {});
@@ -191,6 +207,18 @@ public:
     void stop();
 
 private:
+    using Reply = Result<std::vector<std::uint8_t>>;
+    using OnReply = std::function<void(const Reply&)>;
+
+    template <class T>
+    OnReply reader(detail::ReadAnswer<T> read, Then<T> then) {
+        return [this, read = std::move(read), then = std::move(then)](const Reply& reply) {
+            if (then) then(reply ? read(*reply, now()) : tl::unexpected<Error>(reply.error()));
+        };
+    }
+
+    void start_call(Result<detail::EncodedCall> call, OnReply on_reply);
+    StreamId open_stream(Result<detail::EncodedCall> call, OnReply on_reply);
     [[nodiscard]] Time since_boot() const;
 
     detail::AgentPlace& place_;

@@ -27,6 +27,7 @@
 #include <starling/options.hpp>
 #include <starling/pending.hpp>
 #include <starling/register.hpp>
+#include <starling/request.hpp>
 #include <starling/session.hpp>
 #include <starling/state.hpp>
 #include <starling/status.hpp>
@@ -37,7 +38,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -86,6 +89,22 @@ public:
     Node(Node&& other) noexcept;
     Node& operator=(Node&& other) noexcept;
     ~Node();  // as close(), ignoring its result
+
+    // Makes any call of namespace starling::calls: see request.hpp.
+    template <class T>
+    [[nodiscard]] Pending<T> ask(calls::Request<T> request) const {
+        return Pending<T>(start_call(std::move(request.call)), std::move(request.read));
+    }
+
+    // Gives each answer of the stream to `handler`, as a Result<T>, until the Watch ends.
+    template <class T, class Handler>
+    [[nodiscard]] Result<Watch> follow(calls::Stream<T> stream, Handler handler) const {
+        return open_stream(std::move(stream.call),
+                           [read = std::move(stream.read), handler = std::move(handler)](
+                               std::span<const std::uint8_t> body) mutable {
+                               handler(read(body, detail::since_boot()));
+                           });
+    }
 
     // Takes no new work, and is answered once what was taken on is done: tasks have their results
     // accepted, events of consumer groups are handled.  The others see this node as draining; calls
@@ -408,6 +427,11 @@ private:
     class Inside;
 
     explicit Node(std::shared_ptr<Inside> inside);
+
+    [[nodiscard]] std::shared_ptr<detail::Call> start_call(Result<detail::EncodedCall> call) const;
+    [[nodiscard]] Result<Watch> open_stream(
+        Result<detail::EncodedCall> call,
+        std::function<void(std::span<const std::uint8_t>)> item) const;
 
     std::shared_ptr<Inside> inside_;
 };

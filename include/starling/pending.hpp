@@ -10,41 +10,80 @@
 
 #include <starling/error.hpp>
 #include <starling/export.hpp>
+#include <starling/request.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
+#include <vector>
 
 namespace starling {
 
 namespace detail {
+
 class Call;
 class Subscription;
+
+// The part of a Pending that does not depend on the type of the answer.
+class STARLING_EXPORT PendingBytes {
+public:
+    using Body = std::vector<std::uint8_t>;
+
+    explicit PendingBytes(std::shared_ptr<Call> call) : call_(std::move(call)) {}
+
+    [[nodiscard]] Result<Body> wait(std::chrono::milliseconds timeout);
+    [[nodiscard]] bool ready() const;
+    void then(std::function<void(Result<Body>)> handler);
+
+private:
+    std::shared_ptr<Call> call_;
+};
+
+[[nodiscard]] STARLING_EXPORT std::chrono::nanoseconds since_boot();
+
 }  // namespace detail
 
 template <class T>
-class STARLING_EXPORT Pending {
+class Pending {
 public:
     using Handler = std::function<void(Result<T>)>;
 
-    explicit Pending(std::shared_ptr<detail::Call> call);
-    Pending(Pending&&) noexcept;
-    Pending& operator=(Pending&&) noexcept;
-    ~Pending();
+    Pending(std::shared_ptr<detail::Call> call, detail::ReadAnswer<T> read)
+        : bytes_(std::move(call)), read_(std::move(read)) {}
+
+    Pending(Pending&&) noexcept = default;
+    Pending& operator=(Pending&&) noexcept = default;
+    ~Pending() = default;
 
     // Waits for the answer.  Errors: timed_out: no answer came yet; wait again, or give up, but a
     // call that changes something MAY still have its effect.  would_deadlock: called inside a
     // handler.
-    [[nodiscard]] Result<T> wait(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+    [[nodiscard]] Result<T> wait(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
+        return decode(read_, bytes_.wait(timeout));
+    }
 
     // True when wait() would return at once.
-    [[nodiscard]] bool ready() const;
+    [[nodiscard]] bool ready() const { return bytes_.ready(); }
 
     // Gives the answer to `handler`, once, inside Node::poll() or Node::run().
-    void then(Handler handler);
+    void then(Handler handler) {
+        bytes_.then([read = read_, handler = std::move(handler)](const Reply& reply) {
+            handler(decode(read, reply));
+        });
+    }
 
 private:
-    std::shared_ptr<detail::Call> call_;
+    using Reply = Result<detail::PendingBytes::Body>;
+
+    static Result<T> decode(const detail::ReadAnswer<T>& read, const Reply& reply) {
+        if (!reply) return tl::unexpected<Error>(reply.error());
+        return read(*reply, detail::since_boot());
+    }
+
+    detail::PendingBytes bytes_;
+    detail::ReadAnswer<T> read_;
 };
 
 // Keeps a subscription going; the subscription ends with this object.  Its items go to the handler

@@ -28,6 +28,7 @@
 #include <starling/pending.hpp>
 #include <starling/policy.hpp>
 #include <starling/register.hpp>
+#include <starling/request.hpp>
 #include <starling/run_agent.hpp>
 #include <starling/session.hpp>
 #include <starling/state.hpp>

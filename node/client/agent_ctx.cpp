@@ -11,31 +11,6 @@
 
 namespace starling {
 namespace detail {
-namespace {
-
-// Asks a question, or tells later why it cannot be asked.
-template <class T>
-void ask_or_tell(AgentPlace& place, Asked<T> asked, Then<T> then) {
-    if (!asked) {
-        if (!then) return;
-        const Error error = asked.error();
-        return place.post([then = std::move(then), error] { then(tl::unexpected<Error>(error)); });
-    }
-    auto read = std::move(asked->read);
-    place.call(std::move(asked->request), [&place, read = std::move(read), then = std::move(then)](
-                                              const Result<Bytes>& body, bool /*last*/) {
-        if (!then) return;
-        then(body ? read(*body, place.clock()) : tl::unexpected<Error>(body.error()));
-    });
-}
-
-// One of node/calls/.
-template <class Ask, class T>
-void ask(AgentPlace& place, const Ask& ask, Then<T> then) {
-    ask_or_tell<T>(place, question_of(ask), std::move(then));
-}
-
-}  // namespace
 
 Error external_unknown(const std::string& name) {
     return {ErrorCode::not_found, "external_unknown", "nothing answers external calls to " + name,
@@ -101,6 +76,27 @@ Ctx::Time Ctx::since_boot() const {
     return place_.clock().time_since_epoch();
 }
 
+void Ctx::start_call(Result<detail::EncodedCall> call, OnReply on_reply) {
+    if (!call) {
+        return place_.post([on_reply = std::move(on_reply), error = call.error()] {
+            on_reply(tl::unexpected<Error>(error));
+        });
+    }
+    place_.call(std::move(call->bytes),
+                [on_reply = std::move(on_reply)](const Reply& reply, bool) { on_reply(reply); });
+}
+
+StreamId Ctx::open_stream(Result<detail::EncodedCall> call, OnReply on_reply) {
+    if (!call) {
+        start_call(std::move(call), std::move(on_reply));
+        return 0;
+    }
+    return place_.open_stream(std::move(call->bytes),
+                              [on_reply = std::move(on_reply)](const Reply& reply, bool) {
+                                  if (!reply || !reply->empty()) on_reply(reply);
+                              });
+}
+
 Random& Ctx::random() {
     return place_.random();
 }
@@ -113,7 +109,7 @@ const std::string& Ctx::node() const {
 
 void Ctx::write(const std::vector<WriteStep>& steps, const WriteOptions& options,
                 Then<Written> then) {
-    detail::ask(place_, node::WriteAsk{steps, options}, std::move(then));
+    ask(detail::request_of(node::WriteAsk{steps, options}), std::move(then));
 }
 
 void Ctx::put(const std::string& key, const Value& value, Then<Written> then) {
@@ -137,12 +133,12 @@ void Ctx::remove(const std::string& key, const Value& element, Then<Written> the
 }
 
 void Ctx::get(const std::string& key, Then<EntryPage> then) {
-    detail::ask(place_, node::GetAsk{key, std::nullopt}, std::move(then));
+    ask(detail::request_of(node::GetAsk{key, std::nullopt}), std::move(then));
 }
 
 void Ctx::list(const std::string& prefix, Then<EntryPage> then, const std::string& after,
                std::uint32_t max) {
-    detail::ask(place_, node::ListAsk{prefix, after, max}, std::move(then));
+    ask(detail::request_of(node::ListAsk{prefix, after, max}), std::move(then));
 }
 
 StreamId Ctx::watch(const std::string& prefix) {
@@ -170,67 +166,66 @@ void Ctx::end(StreamId stream) {
 // ---------------------------------------------------------------- agreement
 
 void Ctx::register_get(const std::string& name, Then<RegisterState> then, Time timeout) {
-    detail::ask(place_, node::RegisterGetAsk{name, timeout}, std::move(then));
+    ask(detail::request_of(node::RegisterGetAsk{name, timeout}), std::move(then));
 }
 
 void Ctx::register_cas(const std::string& name, const std::optional<Value>& value,
                        const CasOptions& options, Then<RegisterState> then) {
-    detail::ask(place_, node::RegisterCasAsk{name, value, options}, std::move(then));
+    ask(detail::request_of(node::RegisterCasAsk{name, value, options}), std::move(then));
 }
 
 void Ctx::register_settle(const std::string& name, const std::string& operation,
                           Then<RegisterState> then, Time timeout) {
-    detail::ask(place_, node::RegisterSettleAsk{name, operation, timeout}, std::move(then));
+    ask(detail::request_of(node::RegisterSettleAsk{name, operation, timeout}), std::move(then));
 }
 
 void Ctx::lease_acquire(const std::string& name, const std::string& holder, Time term,
                         Then<Lease> then, Time timeout) {
-    detail::ask(place_, node::LeaseAcquireAsk{name, holder, term, timeout}, std::move(then));
+    ask(detail::request_of(node::LeaseAcquireAsk{name, holder, term, timeout}), std::move(then));
 }
 
 void Ctx::lease_renew(const std::string& name, std::uint64_t fence, Time term, Then<Lease> then,
                       Time timeout) {
-    detail::ask(place_, node::LeaseRenewAsk{name, fence, term, timeout}, std::move(then));
+    ask(detail::request_of(node::LeaseRenewAsk{name, fence, term, timeout}), std::move(then));
 }
 
 void Ctx::lease_release(const std::string& name, std::uint64_t fence, Then<Lease> then,
                         Time timeout) {
-    detail::ask(place_, node::LeaseReleaseAsk{name, fence, timeout}, std::move(then));
+    ask(detail::request_of(node::LeaseReleaseAsk{name, fence, timeout}), std::move(then));
 }
 
 void Ctx::lease_show(const std::string& name, Then<Lease> then, Time timeout) {
-    detail::ask(place_, node::LeaseShowAsk{name, timeout}, std::move(then));
+    ask(detail::request_of(node::LeaseShowAsk{name, timeout}), std::move(then));
 }
 
 void Ctx::propose(const Proposal& proposal, Then<Decision> then, Time timeout) {
-    detail::ask(place_, node::DecideProposeAsk{proposal, timeout}, std::move(then));
+    ask(detail::request_of(node::DecideProposeAsk{proposal, timeout}), std::move(then));
 }
 
 void Ctx::vote(const std::string& name, const Ballot& ballot, Then<Decision> then, Time timeout) {
-    detail::ask(place_, node::DecideVoteAsk{name, ballot, timeout}, std::move(then));
+    ask(detail::request_of(node::DecideVoteAsk{name, ballot, timeout}), std::move(then));
 }
 
 void Ctx::decision(const std::string& name, Until until, Then<Decision> then, Time timeout) {
-    detail::ask(place_, node::DecideShowAsk{name, until == Until::closed, timeout},
-                std::move(then));
+    ask(detail::request_of(node::DecideShowAsk{name, until == Until::closed, timeout}),
+        std::move(then));
 }
 
 // ---------------------------------------------------------------- work
 
 void Ctx::offer(const TaskOffer& task, Then<TaskInfo> acknowledged, Then<TaskInfo> finished) {
-    const node::TaskOfferAsk ask{task, static_cast<bool>(finished)};
-    auto asked = detail::question_of(ask);
-    if (!asked) {
-        detail::ask(place_, ask, std::move(acknowledged));
-        return detail::ask(place_, ask, std::move(finished));
+    auto request = detail::request_of(node::TaskOfferAsk{task, static_cast<bool>(finished)});
+    if (!request.call) {
+        ask(request, std::move(acknowledged));
+        return ask(request, std::move(finished));
     }
-    if (!finished) return detail::ask(place_, ask, std::move(acknowledged));
+    if (!finished) return ask(std::move(request), std::move(acknowledged));
     // Two answers; an error is the only one, and then both are told.
     auto first = std::make_shared<bool>(true);
-    place_.call(std::move(asked->request),
-                [this, first, read = asked->read, acknowledged = std::move(acknowledged),
+    place_.call(std::move(request.call->bytes),
+                [this, first, read = request.read, acknowledged = std::move(acknowledged),
                  finished = std::move(finished)](const Result<Bytes>& body, bool last) {
-                    const auto info = body ? read(*body, place_.clock())
+                    const auto info = body ? read(*body, now())
                                            : Result<TaskInfo>(tl::unexpected<Error>(body.error()));
                     if (std::exchange(*first, false) && acknowledged) acknowledged(info);
                     if (last) finished(info);
@@ -256,28 +251,28 @@ StreamId Ctx::serve(const ServeOptions& options) {
 }
 
 void Ctx::finish(const Award& award, const Value& result, Then<TaskReport> then) {
-    detail::ask(place_, node::TaskFinishAsk{award, result}, std::move(then));
+    ask(detail::request_of(node::TaskFinishAsk{award, result}), std::move(then));
 }
 
 void Ctx::fail(const Award& award, const std::string& reason, bool retry, Then<TaskReport> then) {
-    detail::ask(place_, node::TaskFailAsk{award, reason, retry}, std::move(then));
+    ask(detail::request_of(node::TaskFailAsk{award, reason, retry}), std::move(then));
 }
 
 void Ctx::fail(const Award& award, const std::string& reason, Time retry_after,
                Then<TaskReport> then) {
-    detail::ask(place_, node::TaskFailAsk{award, reason, true, retry_after}, std::move(then));
+    ask(detail::request_of(node::TaskFailAsk{award, reason, true, retry_after}), std::move(then));
 }
 
 void Ctx::progress(const Award& award, const std::string& note, Then<TaskReport> then) {
-    detail::ask(place_, node::TaskProgressAsk{award, note}, std::move(then));
+    ask(detail::request_of(node::TaskProgressAsk{award, note}), std::move(then));
 }
 
 void Ctx::task(const std::string& id, Then<TaskInfo> then) {
-    detail::ask(place_, node::TaskShowAsk{id}, std::move(then));
+    ask(detail::request_of(node::TaskShowAsk{id}), std::move(then));
 }
 
 void Ctx::cancel(const std::string& id, const std::string& reason, Then<TaskInfo> then) {
-    detail::ask(place_, node::TaskCancelAsk{id, reason}, std::move(then));
+    ask(detail::request_of(node::TaskCancelAsk{id, reason}), std::move(then));
 }
 
 // ---------------------------------------------------------------- time and the world outside

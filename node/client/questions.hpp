@@ -1,7 +1,7 @@
 // Questions of a program to a node, and how answers are read: one way for every call, used by Node
 // and, in a simulated mesh as on a real one, by agents (node/client/agent_place.hpp).
 //
-//   ask (node/calls/) ──question_of──> Question{request bytes, how to read the answer} | error
+//   ask (node/calls/) ──request_of──> Request{request bytes or an error, how to read the answer}
 //
 // Invariants:
 //   I1  What is too long to be read is an error here, and nothing is asked.
@@ -18,27 +18,13 @@
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/public_values.hpp"
+#include <starling/request.hpp>
 
 #include <functional>
 #include <optional>
 #include <utility>
 
 namespace starling::detail {
-
-using node::Effect;
-
-template <class T>
-struct Question {
-    // The answer as it counts for who reads it at this time: a lease runs on meanwhile.
-    using Read = std::function<Result<T>(ByteView body, BootTime now)>;
-
-    Bytes request;
-    Effect effect{};
-    Read read;
-};
-
-template <class T>
-using Asked = Result<Question<T>>;
 
 // How long a value in an ask may be.
 template <class Ask>
@@ -86,30 +72,46 @@ template <class Answer>
         return answer;
 }
 
-// `complete` makes what the API gives of the answer.
-template <class Ask, class Complete>
-[[nodiscard]] auto question_of(const Ask& ask, Complete complete) {
-    using Answer = typename Ask::Answer;
-    using Given = decltype(complete(given(Answer{}, BootTime{})));
+template <class Ask>
+[[nodiscard]] Result<EncodedCall> encoded_call(const Ask& ask) {
     std::optional<Error> fault;
     ask.each([&](const auto& field) {
         if (!fault) fault = fault_of(field, value_max_of<Ask>());
     });
-    if (fault) return Asked<Given>(tl::unexpected<Error>(std::move(*fault)));
-    Bytes request = node::request_bytes(ask);
-    if (auto large = too_large(request.size())) return Asked<Given>(tl::unexpected<Error>(*large));
-    const auto read = [complete](ByteView bytes, BootTime now) -> Result<Given> {
+    if (fault) return tl::unexpected<Error>(std::move(*fault));
+    Bytes bytes = node::request_bytes(ask);
+    if (auto large = too_large(bytes.size())) return tl::unexpected<Error>(std::move(*large));
+    return EncodedCall{std::move(bytes), Ask::call.effect != node::Effect::none};
+}
+
+// `complete` turns the node's answer into the one that the API gives.
+template <class Ask, class Complete>
+[[nodiscard]] auto request_of(const Ask& ask, Complete complete) {
+    using Answer = typename Ask::Answer;
+    using Given = decltype(complete(given(Answer{}, BootTime{})));
+    const auto read = [complete](ByteView bytes, Duration now) -> Result<Given> {
         Decoder decoder;
         auto answer = node::answer_from<Answer>(decoder, bytes);
         if (!answer) return tl::unexpected<Error>(std::move(answer.error()));
-        return complete(given(std::move(*answer), now));
+        return complete(given(std::move(*answer), BootTime(now)));
     };
-    return Asked<Given>(Question<Given>{std::move(request), Ask::call.effect, read});
+    return calls::Request<Given>{encoded_call(ask), read};
 }
 
 template <class Ask>
-[[nodiscard]] auto question_of(const Ask& ask) {
-    return question_of(ask, [](auto answer) { return answer; });
+[[nodiscard]] auto request_of(const Ask& ask) {
+    return request_of(ask, [](auto answer) { return answer; });
+}
+
+// A request that is answered with this error, and never reaches the node.
+template <class T>
+[[nodiscard]] calls::Request<T> refused_request(Error error) {
+    return {tl::unexpected<Error>(std::move(error)), {}};
+}
+
+template <class T>
+[[nodiscard]] calls::Stream<T> as_stream(calls::Request<T> request) {
+    return {std::move(request.call), std::move(request.read)};
 }
 
 // An item of a stream.  No bytes: the reader was too slow.  Nothing: malformed.

@@ -241,6 +241,15 @@ bool Node::healthy() const {
     return !inside_->driver().closed() && inside_->driver().is_turning();
 }
 
+std::shared_ptr<detail::Call> Node::start_call(Result<detail::EncodedCall> call) const {
+    return inside_->start(std::move(call));
+}
+
+Result<Watch> Node::open_stream(Result<detail::EncodedCall> call,
+                                std::function<void(ByteView)> item) const {
+    return inside_->follow(std::move(call), std::move(item));
+}
+
 Pending<Status> Node::status() const {
     return inside_->ask(node::StatusAsk{}, bound_to(bound()));
 }

@@ -45,11 +45,9 @@ template <class Event>
 // A call that failed before it was made.
 template <class T>
 [[nodiscard]] Pending<T> failed_call(const std::shared_ptr<Inbox>& inbox, Error error) {
-    auto call = std::make_shared<CallFor<T>>(inbox, Effect::none, [](ByteView) -> Result<T> {
-        return tl::unexpected<Error>(node_closed());
-    });
+    auto call = std::make_shared<Call>(inbox, false);
     call->fail(std::move(error));
-    return Pending<T>(std::move(call));
+    return Pending<T>(std::move(call), {});
 }
 
 }  // namespace detail
@@ -72,24 +70,21 @@ public:
 
     ~Inside();
 
-    // A call whose answer is read when the program takes it: a lease has run on until then.
-    template <class T>
-    [[nodiscard]] std::shared_ptr<detail::CallFor<T>> call_for(
-        const detail::Question<T>& question) const {
-        return std::make_shared<detail::CallFor<T>>(
-            inbox_, question.effect, [read = question.read](ByteView body) {
-                return read(body, io::read_clocks().boot_time);
-            });
+    // Sends the call, or answers it with the error that it holds.
+    [[nodiscard]] std::shared_ptr<detail::Call> start(Result<detail::EncodedCall> encoded) {
+        auto call = std::make_shared<detail::Call>(inbox_, encoded && encoded->may_change);
+        const auto answer = [call](ByteView body, bool) { call->answer(body); };
+        if (!encoded) {
+            call->fail(std::move(encoded.error()));
+        } else if (driver_->call(std::move(encoded->bytes), answer).value == 0) {
+            call->fail(refused());
+        }
+        return call;
     }
 
     template <class T>
-    Pending<T> ask(detail::Asked<T> asked) {
-        if (!asked) return fail<T>(std::move(asked.error()));
-        auto call = call_for(*asked);
-        const CallId id = driver_->call(std::move(asked->request),
-                                        [call](ByteView body, bool) { call->answer(body); });
-        if (id.value == 0) call->fail(refused());
-        return Pending<T>(std::move(call));
+    Pending<T> ask(calls::Request<T> request) {
+        return Pending<T>(start(std::move(request.call)), std::move(request.read));
     }
 
     // One of node/calls/.  `complete`, if any, makes what the API gives of the answer.
@@ -97,7 +92,7 @@ public:
     requires requires { Ask::call; }
 
     auto ask(const Ask& ask, Complete... complete) {
-        return this->ask(detail::question_of(ask, complete...));
+        return this->ask(detail::request_of(ask, complete...));
     }
 
     template <class T>
@@ -118,17 +113,26 @@ public:
         return Watch(std::move(subscription));
     }
 
-    // A stream whose items are answers: the handler gets each as the call would give it.
-    template <class Ask, class Handler>
-    Result<Watch> follow(const Ask& ask, Handler handler) {
-        auto asked = detail::question_of(ask);
-        if (!asked) return tl::unexpected<Error>(asked.error());
-        auto read = [handler = std::move(handler), read = asked->read](ByteView body) {
-            if (!body.empty() && handler) handler(read(body, io::read_clocks().boot_time));
+    // A stream whose items are answers. `item` runs inside Node::poll().
+    Result<Watch> follow(Result<detail::EncodedCall> encoded, std::function<void(ByteView)> item) {
+        if (!encoded) return tl::unexpected<Error>(encoded.error());
+        auto read = [item = std::move(item)](ByteView body) {
+            if (!body.empty()) item(body);
             return std::optional<NodeEvent>{};  // delivered
         };
         // With a handler, so that items are read in poll(); it has nothing left to do.
-        return subscribe(std::move(asked->request), std::move(read), [](const NodeEvent&) {});
+        return subscribe(std::move(encoded->bytes), std::move(read), [](const NodeEvent&) {});
+    }
+
+    template <class Ask, class Handler>
+    requires requires { Ask::call; }
+
+    Result<Watch> follow(const Ask& ask, Handler handler) {
+        auto request = detail::request_of(ask);
+        return follow(std::move(request.call),
+                      [handler = std::move(handler), read = request.read](ByteView body) {
+                          if (handler) handler(read(body, detail::since_boot()));
+                      });
     }
 
     Result<void> close();

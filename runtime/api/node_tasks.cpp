@@ -14,21 +14,21 @@ AwaitedTask Node::offer_and_wait(const TaskOffer& task) {
 }
 
 AwaitedTask Node::offer_and_wait(const TaskOffer& task, Time wait) {
-    auto asked = detail::question_of(node::TaskOfferAsk{task, true, wait});
+    auto [asked, read] = detail::request_of(node::TaskOfferAsk{task, true, wait});
     if (!asked) {
         return {inside_->fail<TaskInfo>(asked.error()), inside_->fail<TaskInfo>(asked.error())};
     }
-    auto acknowledged = inside_->call_for(*asked);
-    auto finished = inside_->call_for(*asked);
+    auto acknowledged = std::make_shared<detail::Call>(inside_->shared_inbox(), true);
+    auto finished = std::make_shared<detail::Call>(inside_->shared_inbox(), true);
     const auto taken = [acknowledged, finished](ByteView body, bool last) {
         acknowledged->answer(body);  // does nothing the second time
         if (last || body.empty()) finished->answer(body);
     };
-    if (inside_->driver().call(std::move(asked->request), taken).value == 0) {
+    if (inside_->driver().call(std::move(asked->bytes), taken).value == 0) {
         acknowledged->fail(inside_->refused());
         finished->fail(inside_->refused());
     }
-    return {Pending<TaskInfo>(std::move(acknowledged)), Pending<TaskInfo>(std::move(finished))};
+    return {{std::move(acknowledged), read}, {std::move(finished), read}};
 }
 
 Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, ErrorHandler refused,

@@ -1,19 +1,17 @@
 #include "runtime/api/pending.hpp"
 
 #include "runtime/os/clocks.hpp"
-#include <starling/node.hpp>
 
 #include <utility>
 
-namespace starling {
-namespace detail {
+namespace starling::detail {
 namespace {
 
-Error timed_out(std::chrono::milliseconds timeout, Effect effect) {
+Error timed_out(std::chrono::milliseconds timeout, bool may_change) {
     return Error{ErrorCode::unknown, "timed_out",
                  "the node did not answer within " + std::to_string(timeout.count()) + " ms",
                  "wait again: the answer may still come",
-                 effect == Effect::none ? Changed::no : Changed::unknown};
+                 may_change ? Changed::unknown : Changed::no};
 }
 
 Error would_deadlock() {
@@ -58,7 +56,7 @@ Result<Bytes> Call::wait(std::chrono::milliseconds timeout) {
     if (inbox_->is_in_child()) return tl::unexpected<Error>(closed_in_child());
     std::unique_lock held(lock_);
     changed_.wait_until(held, io::deadline_in(timeout), [&] { return reply_.has_value(); });
-    if (!reply_) return tl::unexpected<Error>(timed_out(timeout, effect_));
+    if (!reply_) return tl::unexpected<Error>(timed_out(timeout, may_change_));
     return *reply_;
 }
 
@@ -73,64 +71,20 @@ void Call::post() {
     inbox_->post([handler = std::exchange(handler_, nullptr), reply = *reply_] { handler(reply); });
 }
 
-}  // namespace detail
+Result<Bytes> PendingBytes::wait(std::chrono::milliseconds timeout) {
+    return call_->wait(timeout);
+}
 
-template <class T>
-Pending<T>::Pending(std::shared_ptr<detail::Call> call) : call_(std::move(call)) {}
-
-template <class T>
-Pending<T>::Pending(Pending&&) noexcept = default;
-template <class T>
-Pending<T>& Pending<T>::operator=(Pending&&) noexcept = default;
-template <class T>
-Pending<T>::~Pending() = default;
-
-template <class T>
-bool Pending<T>::ready() const {
+bool PendingBytes::ready() const {
     return call_->answered();
 }
 
-template <class T>
-Result<T> Pending<T>::wait(std::chrono::milliseconds timeout) {
-    const auto reply = call_->wait(timeout);
-    if (!reply) return tl::unexpected<Error>(reply.error());
-    return static_cast<const detail::CallFor<T>&>(*call_).read()(*reply);
+void PendingBytes::then(Call::Handler handler) {
+    call_->then(std::move(handler));
 }
 
-template <class T>
-void Pending<T>::then(Handler handler) {
-    const auto read = static_cast<const detail::CallFor<T>&>(*call_).read();
-    call_->then([read, handler = std::move(handler)](const Result<Bytes>& reply) {
-        if (reply)
-            handler(read(*reply));
-        else
-            handler(tl::unexpected<Error>(reply.error()));
-    });
+std::chrono::nanoseconds since_boot() {
+    return io::read_clocks().boot_time.time_since_epoch();
 }
 
-template class Pending<Status>;
-template class Pending<Metrics>;
-template class Pending<AgentPage>;
-template class Pending<MemberPage>;
-template class Pending<Unit>;
-template class Pending<std::string>;
-template class Pending<Written>;
-template class Pending<EntryPage>;
-template class Pending<HistoryPage>;
-template class Pending<ContestPage>;
-template class Pending<RegisterState>;
-template class Pending<Lease>;
-template class Pending<Decision>;
-template class Pending<NamePage>;
-template class Pending<TaskInfo>;
-template class Pending<TaskPage>;
-template class Pending<TaskReport>;
-template class Pending<Published>;
-template class Pending<EventPage>;
-template class Pending<WorkReported>;
-template class Pending<GroupList>;
-template class Pending<RejectedPage>;
-template class Pending<GroupChanged>;
-template class Pending<GroupsUnseen>;
-
-}  // namespace starling
+}  // namespace starling::detail

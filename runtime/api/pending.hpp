@@ -28,7 +28,8 @@ namespace starling::detail {
 
 class Call {
 public:
-    Call(std::shared_ptr<Inbox> inbox, Effect effect) : inbox_(std::move(inbox)), effect_(effect) {}
+    Call(std::shared_ptr<Inbox> inbox, bool may_change)
+        : inbox_(std::move(inbox)), may_change_(may_change) {}
 
     // The answer's bytes; empty when the node closed.
     void answer(ByteView body);
@@ -49,22 +50,7 @@ private:
     std::optional<Result<Bytes>> reply_;
     Handler handler_;
     std::shared_ptr<Inbox> inbox_;
-    Effect effect_;
-};
-
-// A call whose answer becomes a T.
-template <class T>
-class CallFor : public Call {
-public:
-    using Read = std::function<Result<T>(ByteView)>;
-
-    CallFor(std::shared_ptr<Inbox> inbox, Effect effect, Read read)
-        : Call(std::move(inbox), effect), read_(std::move(read)) {}
-
-    [[nodiscard]] const Read& read() const { return read_; }
-
-private:
-    Read read_;
+    bool may_change_;
 };
 
 }  // namespace starling::detail

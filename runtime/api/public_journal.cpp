@@ -13,9 +13,7 @@ Result<JournalCheck> check_journal(const std::string& data_dir, bool mend) {
 }
 
 Pending<Unit> Node::backup(const std::string& file) const {
-    auto call =
-        std::make_shared<detail::CallFor<Unit>>(inside_->shared_inbox(), node::Effect::none,
-                                                [](ByteView) -> Result<Unit> { return Unit{}; });
+    auto call = std::make_shared<detail::Call>(inside_->shared_inbox(), false);
     inside_->driver().copy_journal(file, [call](const Result<void>& copied) {
         if (copied) {
             call->answer(view_of("copied"));
@@ -23,7 +21,7 @@ Pending<Unit> Node::backup(const std::string& file) const {
             call->fail(copied.error());
         }
     });
-    return Pending<Unit>(std::move(call));
+    return {std::move(call), [](ByteView, Duration) -> Result<Unit> { return Unit{}; }};
 }
 
 }  // namespace starling

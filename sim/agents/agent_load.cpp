@@ -104,11 +104,11 @@ void AgentLoad::ask_tasks(AgentMachine& machine, const std::string& after) {
     TaskQuery query;
     query.after = after;
     query.max = listed_at_once;
-    auto asked = detail::question_of(node::TaskListAsk{query});
+    auto [asked, read_page] = detail::request_of(node::TaskListAsk{query});
     if (!asked) return;
-    machine.call(std::move(asked->request),
-                 [this, &machine, read = asked->read](const Result<Bytes>& body, bool) {
-                     auto page = read(*body, machine.clock());
+    machine.call(std::move(asked->bytes),
+                 [this, &machine, read = read_page](const Result<Bytes>& body, bool) {
+                     auto page = read(*body, machine.clock().time_since_epoch());
                      if (!page) return;
                      for (TaskInfo& task : page->tasks) ground_.witness.on_task(std::move(task));
                      if (page->more && !page->last.empty()) ask_tasks(machine, page->last);

@@ -21,12 +21,8 @@ bool readable(const Inbox& inbox) {
     return ::poll(&polled, 1, 0) == 1;
 }
 
-Result<int> first_byte(ByteView bytes) {
-    return int{bytes.front()};
-}
-
-std::shared_ptr<CallFor<int>> call_on(const std::shared_ptr<Inbox>& inbox) {
-    return std::make_shared<CallFor<int>>(inbox, Effect::some, first_byte);
+std::shared_ptr<Call> call_on(const std::shared_ptr<Inbox>& inbox) {
+    return std::make_shared<Call>(inbox, true);
 }
 
 // A stream without a node: whoever holds it hands out the items.
