@@ -21,20 +21,14 @@ std::string act_name(std::uint64_t number) {
 }  // namespace
 
 ActLoad::ActLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, act_pace_stream) {
+    : PacedLoad(setup, findings, Pace(setup, act_pace_stream)) {
     if (setup.rate == 0) return;
     findings_.expect(broken_are_told);
     findings_.expect(end_in_turn);
 }
 
-std::optional<Duration> ActLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    return std::min(setup_.survey_at, pace_.next().value_or(setup_.survey_at));
-}
-
-void ActLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
-    while (pace_.next() && *pace_.next() <= now) {
+void ActLoad::work(Duration now, Clients& clients) {
+    while (is_due(now)) {
         const std::uint64_t number = pace_.take();
         Rng choice(setup_.seed, act_choice_stream + number);
         const auto host = static_cast<std::uint32_t>(choice.below(clients.hosts()));
@@ -42,8 +36,9 @@ void ActLoad::act(Duration now, Clients& clients) {
         acts_[number] = {key, now};
         write(host, WriteStep::begin(key, act_name(number)), {Deed::begin, number, now});
     }
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+}
+
+void ActLoad::survey(Duration now, Clients& /*clients*/) {
     node::ListAsk list;
     list.prefix = acts_prefix;
     ask(0, list, {Deed::last_look, 0, now});
@@ -120,8 +115,7 @@ void ActLoad::learn(const EntryPage& page, const std::string& own) {
 }
 
 void ActLoad::on_crash(std::uint32_t host) {
-    counts_.lost +=
-        std::erase_if(waiting_, [&](const auto& each) { return each.first.first == host; });
+    counts_.lost += drop_calls(waiting_, host);
 }
 
 void ActLoad::conclude(Duration now) {

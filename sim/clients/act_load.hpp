@@ -12,11 +12,8 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -27,18 +24,14 @@
 
 namespace starling::sim {
 
-class ActLoad final : public Workload {
+class ActLoad final : public PacedLoad {
 public:
     ActLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     enum class Deed : std::uint8_t { begin, look, end, last_look };
@@ -56,7 +49,8 @@ private:
         Duration at{};
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
 
     void write(std::uint32_t host, WriteStep step, Asked asked);
     template <class Ask>
@@ -66,18 +60,11 @@ private:
     void on_ended(std::uint32_t host, const Asked& asked, Duration now);
     void learn(const EntryPage& page, const std::string& own);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    bool asked_ = false;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    Decoder decoder_;
     std::map<std::uint64_t, Act> acts_;
     std::set<std::string> told_;     // ids of acts that somebody read of
     std::set<std::string> crowded_;  // records that had more broken acts than they keep
     std::size_t looks_ = 0;          // of the end
     std::map<CallKey, Asked> waiting_;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -42,29 +42,24 @@ std::map<std::string, std::size_t> tally_of(const starling::Decision& answer) {
 }  // namespace
 
 DecisionLoad::DecisionLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, decision_pace_stream) {
-    for (const char* each : {decisions_are_final, decisions_are_counted, acked_votes_count,
-                             decisions_take_time, decisions_close}) {
-        findings_.expect(each);
-    }
+    : PacedLoad(setup, findings, Pace(setup, decision_pace_stream)) {
+    expect({decisions_are_final, decisions_are_counted, acked_votes_count, decisions_take_time,
+            decisions_close});
 }
 
-std::optional<Duration> DecisionLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    Duration next = setup_.survey_at;
-    if (const auto due = pace_.next()) next = std::min(next, *due);
-    if (!steps_.empty()) next = std::min(next, steps_.begin()->first);
-    return next;
+std::optional<Duration> DecisionLoad::next_timer() const {
+    return first_of(steps_);
 }
 
-void DecisionLoad::act(Duration now, Clients& clients) {
-    while (pace_.next() && *pace_.next() <= now) begin(pace_.take(), now, clients);
+void DecisionLoad::work(Duration now, Clients& clients) {
+    while (is_due(now)) begin(pace_.take(), now, clients);
     while (!steps_.empty() && steps_.begin()->first <= now) {
         const Step step = steps_.extract(steps_.begin()).mapped();
         carry_out(step, now, clients);
     }
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+}
+
+void DecisionLoad::survey(Duration now, Clients& clients) {
     for (std::size_t number = 0; number < decisions_.size(); ++number) {
         if (!decisions_[number].opened) continue;
         for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
@@ -83,8 +78,7 @@ void DecisionLoad::on_answer(std::uint32_t host, CallId call, ByteView body, boo
 }
 
 void DecisionLoad::on_crash(std::uint32_t host) {
-    counts_.lost +=
-        std::erase_if(waiting_, [&](const auto& waiting) { return waiting.first.first == host; });
+    counts_.lost += drop_calls(waiting_, host);
 }
 
 void DecisionLoad::conclude(Duration now) {

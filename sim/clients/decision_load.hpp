@@ -14,11 +14,8 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/agreement.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -30,18 +27,14 @@
 
 namespace starling::sim {
 
-class DecisionLoad final : public Workload {
+class DecisionLoad final : public PacedLoad {
 public:
     DecisionLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     using Votes = std::map<std::string, std::string>;  // agent -> option
@@ -67,7 +60,9 @@ private:
         Duration asked{};
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void begin(std::uint64_t number, Duration now, Clients& clients);
     void carry_out(Step step, Duration now, Clients& clients);
@@ -80,15 +75,9 @@ private:
     void check_end(const Decision& decision, Duration now);
     [[nodiscard]] bool was_cast(const Decision& decision, const starling::Decision& answer) const;
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    Decoder decoder_;
-    bool asked_ = false;
     std::vector<Decision> decisions_;
     std::multimap<Duration, Step> steps_;
     std::map<CallKey, Step> waiting_;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -2,8 +2,6 @@
 
 #include "base/value_codec.hpp"
 
-#include <algorithm>
-
 namespace starling::sim {
 namespace {
 
@@ -43,29 +41,23 @@ std::optional<std::set<std::int64_t>> sums_of(const std::vector<std::int64_t>& a
 }  // namespace
 
 EditLoad::EditLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, edit_pace_stream) {
-    for (const char* each : {counters_add_up, deleted_stays_deleted, inserted_stays, edits_agree}) {
-        findings_.expect(each);
-    }
+    : PacedLoad(setup, findings, Pace(setup, edit_pace_stream)) {
+    expect({counters_add_up, deleted_stays_deleted, inserted_stays, edits_agree});
 }
 
-std::optional<Duration> EditLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    Duration next = setup_.survey_at;
-    if (const auto due = pace_.next()) next = std::min(next, *due);
-    if (!due_.empty()) next = std::min(next, due_.begin()->first);
-    return next;
+std::optional<Duration> EditLoad::next_timer() const {
+    return first_of(due_);
 }
 
-void EditLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
-    while (pace_.next() && *pace_.next() <= now) begin(pace_.take(), now, clients);
+void EditLoad::work(Duration now, Clients& clients) {
+    while (is_due(now)) begin(pace_.take(), now, clients);
     while (!due_.empty() && due_.begin()->first <= now) {
         const std::size_t thing = due_.extract(due_.begin()).mapped();
         if (now < setup_.until) step(thing, now, clients);
     }
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+}
+
+void EditLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) ask(host, {}, clients);
 }
 

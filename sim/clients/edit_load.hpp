@@ -23,11 +23,8 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -39,18 +36,14 @@
 
 namespace starling::sim {
 
-class EditLoad final : public Workload {
+class EditLoad final : public PacedLoad {
 public:
     EditLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     enum class Stage : std::uint8_t { insert, remove, insert_again, done };
@@ -89,7 +82,9 @@ private:
         std::map<std::string, std::pair<std::int64_t, std::set<Bytes>>> entries;
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void begin(std::uint64_t number, Duration now, Clients& clients);
     void add(std::uint64_t number, std::uint32_t host, Clients& clients);
@@ -102,19 +97,12 @@ private:
     void check_things(std::uint32_t host, const Replica& replica, Duration now);
     void check_counters(std::uint32_t host, const Replica& replica, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    bool asked_ = false;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    Decoder decoder_;
     std::vector<Thing> things_;
     std::map<std::string, Counter> counters_;
     std::multimap<Duration, std::size_t> due_;  // the next step of which thing
     std::map<CallKey, Asked> waiting_;
     std::map<std::uint32_t, Replica> replicas_;
     std::uint64_t steps_ = 0;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -17,7 +17,7 @@ constexpr Duration fact_round = 300ms;
 }  // namespace
 
 FactLoad::FactLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, fact_pace_stream), next_round_(setup.from) {
+    : PacedLoad(setup, findings, Pace(setup, fact_pace_stream)), next_round_(setup.from) {
     if (setup.rate > 0) findings_.expect(facts_can_be_read);
 }
 
@@ -30,14 +30,14 @@ std::optional<Duration> FactLoad::next_time() const {
     return next;
 }
 
-void FactLoad::act(Duration now, Clients& clients) {
+void FactLoad::work(Duration now, Clients& clients) {
     given_at_.reset();
     for (const Given& given : std::exchange(given_, {})) look(given, clients);
     if (next_round_ <= now) {
         next_round_ = now + fact_round;
         serve_everywhere(clients);
     }
-    while (pace_.next() && *pace_.next() <= now) {
+    while (is_due(now)) {
         pace_.take();
         tell(clients);
     }
@@ -101,7 +101,7 @@ void FactLoad::on_crash(std::uint32_t host) {
     serving_.erase(host);
     std::erase_if(given_, [&](const Given& each) { return each.host == host; });
     for (auto* calls : {&writes_, &looks_}) {
-        std::erase_if(*calls, [&](const auto& each) { return each.first.first == host; });
+        drop_calls(*calls, host);
     }
 }
 

@@ -9,12 +9,9 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -26,23 +23,18 @@
 
 namespace starling::sim {
 
-class FactLoad final : public Workload {
+class FactLoad final : public PacedLoad {
 public:
     FactLoad(const LoadSetup& setup, Findings& findings);
 
     [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
 
     void conclude(Duration /*now*/) override {}
 
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
-
 private:
-    using CallKey = std::pair<std::uint32_t, CallId>;
-
     // A task that a worker was given.
     struct Given {
         std::uint32_t host = 0;
@@ -51,14 +43,12 @@ private:
         bool behind = false;
     };
 
+    void work(Duration now, Clients& clients) override;
+
     void tell(Clients& clients);
     void serve_everywhere(Clients& clients);
     void look(const Given& given, Clients& clients);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    Decoder decoder_;
     std::uint64_t told_ = 0;
     std::map<CallKey, std::string> writes_;
     std::set<std::string> refused_;            // facts that no node took
@@ -67,7 +57,6 @@ private:
     std::optional<Duration> given_at_;
     std::map<CallKey, std::string> looks_;
     Duration next_round_;  // of looking after workers
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

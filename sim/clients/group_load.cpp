@@ -81,27 +81,21 @@ std::string subject_of(std::uint32_t host, std::uint64_t number, std::uint32_t s
 }  // namespace
 
 GroupLoad::GroupLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, event_pace_stream) {
+    : PacedLoad(setup, findings, Pace(setup, event_pace_stream)) {
     if (setup.rate == 0) return;
     looks_ = setup.from;
-    for (const char* each : {events_kept, out_once, in_order, all_handled, same_again, sets_once}) {
-        findings_.expect(each);
-    }
+    expect({events_kept, out_once, in_order, all_handled, same_again, sets_once});
     Rng choice(setup.seed, reset_stream);
     if (setup.from < setup.healed_at && choice.chance(1, 2)) {
         resets_ = choice.between(setup.from, setup.healed_at);
     }
 }
 
-std::optional<Duration> GroupLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    Duration next = std::min(setup_.survey_at, pace_.next().value_or(setup_.survey_at));
-    for (const auto& due : {looks_, resets_}) next = std::min(next, due.value_or(next));
-    return handled_.empty() ? next : std::min(next, handled_.begin()->first);
+std::optional<Duration> GroupLoad::next_timer() const {
+    return soonest({looks_, resets_, first_of(handled_)});
 }
 
-void GroupLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
+void GroupLoad::work(Duration now, Clients& clients) {
     if (looks_ && now >= *looks_) {
         for (std::uint32_t host = 0; host < std::min(members_most, clients.hosts()); ++host) {
             if (!members_.contains(host)) join(host, clients);
@@ -118,8 +112,9 @@ void GroupLoad::act(Duration now, Clients& clients) {
         const auto& [host, report] = due.mapped();
         static_cast<void>(clients.call(host, node::request_bytes(node::GroupReportAsk{report})));
     }
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+}
+
+void GroupLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         replicas_[host] = {};
         list_tallies(host);
@@ -276,13 +271,12 @@ void GroupLoad::on_page(std::uint32_t host, const EventPage& page) {
 
 void GroupLoad::on_crash(std::uint32_t host) {
     members_.erase(host);
-    counts_.lost +=
-        std::erase_if(waiting_, [&](const auto& each) { return each.first.first == host; });
-    std::erase_if(reading_, [&](const CallKey& each) { return each.first == host; });
+    counts_.lost += drop_calls(waiting_, host);
+    drop_calls(reading_, host);
     std::erase_if(handled_, [&](const auto& each) { return each.second.host == host; });
-    std::erase_if(listing_, [&](const CallKey& each) { return each.first == host; });
-    std::erase_if(tallying_, [&](const auto& each) { return each.first.first == host; });
-    std::erase_if(mourning_, [&](const CallKey& each) { return each.first == host; });
+    drop_calls(listing_, host);
+    drop_calls(tallying_, host);
+    drop_calls(mourning_, host);
     replicas_.erase(host);
 }
 

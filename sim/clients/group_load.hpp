@@ -19,13 +19,10 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/events.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -37,18 +34,14 @@
 
 namespace starling::sim {
 
-class GroupLoad final : public Workload {
+class GroupLoad final : public PacedLoad {
 public:
     GroupLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     struct Published {
@@ -84,7 +77,9 @@ private:
         const std::pair<std::uint64_t, CloudEvent>* event = nullptr;
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void publish(std::uint64_t number, Duration now, Clients& clients);
     void join(std::uint32_t host, Clients& clients);
@@ -101,12 +96,6 @@ private:
     void check_handled(std::uint32_t host, const Replica& replica,
                        const std::set<std::uint64_t>& handled, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    bool asked_ = false;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    Decoder decoder_;
     std::map<std::uint64_t, Published> published_;
     std::map<CallKey, std::uint64_t> waiting_;  // for the answer to the publication of this number
     std::map<std::uint32_t, CallId> members_;
@@ -122,7 +111,6 @@ private:
     std::set<CallKey> mourning_;    // these ask for dead letters
     std::set<std::uint64_t> dead_;  // events
     std::map<std::uint32_t, Replica> replicas_;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

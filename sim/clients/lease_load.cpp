@@ -45,31 +45,23 @@ std::string ms_text(Duration duration) {
 }  // namespace
 
 LeaseLoad::LeaseLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, lease_pace_stream) {
-    for (const char* each : {leases_have_one_holder, fences_rise, leases_count_from_asked,
-                             leases_agree, leases_progress}) {
-        findings_.expect(each);
-    }
+    : PacedLoad(setup, findings, Pace(setup, lease_pace_stream)) {
+    expect({leases_have_one_holder, fences_rise, leases_count_from_asked, leases_agree,
+            leases_progress});
 }
 
-std::optional<Duration> LeaseLoad::next_time() const {
-    if (asked_ || setup_.rate == 0) return std::nullopt;
-    Duration next = setup_.survey_at;
-    if (const auto due = pace_.next()) next = std::min(next, *due);
-    if (!again_.empty()) next = std::min(next, again_.begin()->first);
-    return next;
+std::optional<Duration> LeaseLoad::next_timer() const {
+    return first_of(again_);
 }
 
-void LeaseLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
+void LeaseLoad::work(Duration now, Clients& clients) {
     acted_ = now;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) look_at_clock(host, now, clients);
-    while (pace_.next() && *pace_.next() <= now) operate(pace_.take(), now, clients);
+    while (is_due(now)) operate(pace_.take(), now, clients);
     while (!again_.empty() && again_.begin()->first <= now) {
         const auto [host, name] = again_.extract(again_.begin()).mapped();
         if (now < setup_.until) acquire(host, name, term_min, now, clients);
     }
-    if (!asked_ && now >= setup_.survey_at) ask_everybody(now, clients);
 }
 
 void LeaseLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /*last*/,
@@ -226,8 +218,7 @@ void LeaseLoad::settle(const Asked& asked, const Result<node::LeaseAnswer>& answ
     if (unknown) unsettled = now;
 }
 
-void LeaseLoad::ask_everybody(Duration now, Clients& clients) {
-    asked_ = true;
+void LeaseLoad::survey(Duration now, Clients& clients) {
     for (const auto& [key, asked] : waiting_) leases_[asked.name].unsettled = now;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         for (const auto& [name, lease] : leases_) {

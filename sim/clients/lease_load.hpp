@@ -24,12 +24,9 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/agreement.hpp"
 #include "sim/checks/ballot_check.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -40,21 +37,17 @@
 
 namespace starling::sim {
 
-class LeaseLoad final : public Workload {
+class LeaseLoad final : public PacedLoad {
 public:
     LeaseLoad(const LoadSetup& setup, Findings& findings);
 
     // Who knows when a lease was proposed; before the run.
     void compare_with(const BallotCheck& ballots) { ballots_ = &ballots; }
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     enum class Wish : std::uint8_t { acquire, renew, release, intrude };
@@ -94,7 +87,9 @@ private:
         std::optional<Duration> lagged_at;  // the last time it was found to have stood still
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void operate(std::uint64_t number, Duration now, Clients& clients);
     void acquire(std::uint32_t host, const std::string& name, Duration term, Duration now,
@@ -105,7 +100,6 @@ private:
               Duration now);
     void look_at_clock(std::uint32_t host, Duration now, const Clients& clients);
     void settle(const Asked& asked, const Result<node::LeaseAnswer>& answer, Duration now);
-    void ask_everybody(Duration now, Clients& clients);
     void take(std::uint32_t host, const Asked& asked, const node::LeaseAnswer& answer,
               Duration now);
     void check_fence(std::uint32_t host, const Asked& asked, const node::LeaseAnswer& answer,
@@ -116,14 +110,8 @@ private:
                       Duration now);
     void check_intruder(std::uint32_t host, const Asked& asked, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    Decoder decoder_;
-    bool asked_ = false;
     Duration acted_{};  // the last time
     const BallotCheck* ballots_ = nullptr;
-    Clients* clients_ = nullptr;  // of the world, once it acted
     std::map<std::uint32_t, Clock> clocks_;
     std::map<std::uint32_t, std::uint64_t> lives_;  // of each host's client
     std::map<std::string, Lease> leases_;
@@ -133,7 +121,6 @@ private:
     std::uint64_t acquired_ = 0;                // asked for on a healed mesh
     std::uint64_t granted_ = 0;
     std::uint64_t lurked_ = 0;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

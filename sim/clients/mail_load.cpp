@@ -46,35 +46,30 @@ std::string message_of(const CloudEvent& receipt) {
 }  // namespace
 
 MailLoad::MailLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, mail_pace_stream) {
+    : PacedLoad(setup, findings, Pace(setup, mail_pace_stream)) {
     if (setup.rate == 0) return;
     looks_ = setup.from;
-    for (const char* each : {mail_kept, read_once, read_in_order, mail_read, mail_answered}) {
-        findings_.expect(each);
-    }
+    expect({mail_kept, read_once, read_in_order, mail_read, mail_answered});
 }
 
-std::optional<Duration> MailLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    Duration next = std::min(setup_.survey_at, pace_.next().value_or(setup_.survey_at));
-    if (looks_) next = std::min(next, *looks_);
-    return handled_.empty() ? next : std::min(next, handled_.begin()->first);
+std::optional<Duration> MailLoad::next_timer() const {
+    return soonest({looks_, first_of(handled_)});
 }
 
-void MailLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
+void MailLoad::work(Duration now, Clients& clients) {
     if (looks_ && now >= *looks_) {
         look_for_members(clients);
         looks_ = now + reader_missed;
     }
-    while (pace_.next() && *pace_.next() <= now) send(pace_.take(), now, clients);
+    while (is_due(now)) send(pace_.take(), now, clients);
     while (!handled_.empty() && handled_.begin()->first <= now) {
         const auto due = handled_.extract(handled_.begin());
         const auto& [host, report] = due.mapped();
         static_cast<void>(clients.call(host, node::request_bytes(node::GroupReportAsk{report})));
     }
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+}
+
+void MailLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         replicas_[host] = {};
         read(host, "");
@@ -188,9 +183,8 @@ void MailLoad::on_crash(std::uint32_t host) {
     for (auto& [member, call] : members_) {
         if (member.second == host) call.reset();
     }
-    counts_.lost +=
-        std::erase_if(waiting_, [&](const auto& each) { return each.first.first == host; });
-    std::erase_if(reading_, [&](const CallKey& each) { return each.first == host; });
+    counts_.lost += drop_calls(waiting_, host);
+    drop_calls(reading_, host);
     std::erase_if(handled_, [&](const auto& each) { return each.second.host == host; });
     replicas_.erase(host);
 }

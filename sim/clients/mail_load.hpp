@@ -14,13 +14,10 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/events.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 #include <starling/mail.hpp>
 
 #include <cstdint>
@@ -33,18 +30,14 @@
 
 namespace starling::sim {
 
-class MailLoad final : public Workload {
+class MailLoad final : public PacedLoad {
 public:
     MailLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     struct Sent {
@@ -68,8 +61,11 @@ private:
         std::set<std::string> listed{};                               // ids of messages and replies
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
     using Member = std::pair<std::uint32_t, std::uint32_t>;  // agent and host
+
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void join(const Member& member, Clients& clients);
     void look_for_members(Clients& clients);
@@ -82,12 +78,6 @@ private:
     void check_read(std::uint32_t host, const Replica& replica, const std::set<std::string>& read,
                     Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    bool asked_ = false;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    Decoder decoder_;
     std::map<std::string, Sent> sent_;        // by id
     std::map<CallKey, std::string> waiting_;  // for the answer to this message
     std::map<Member, std::optional<CallId>> members_;
@@ -97,7 +87,6 @@ private:
     std::uint64_t works_ = 0;
     std::set<CallKey> reading_;
     std::map<std::uint32_t, Replica> replicas_;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -40,24 +40,16 @@ std::int64_t number_in(const Value& value) {
 }  // namespace
 
 RecordLoad::RecordLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, record_pace_stream) {
+    : PacedLoad(setup, findings, Pace(setup, record_pace_stream)) {
     if (setup.rate == 0) return;
-    for (const char* each :
-         {changes_are_kept, removed_stay, records_agree, own_are_read, versions_rise}) {
-        findings_.expect(each);
-    }
+    expect({changes_are_kept, removed_stay, records_agree, own_are_read, versions_rise});
 }
 
-std::optional<Duration> RecordLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    return std::min(setup_.survey_at, pace_.next().value_or(setup_.survey_at));
+void RecordLoad::work(Duration now, Clients& clients) {
+    while (is_due(now)) begin(pace_.take(), now, clients);
 }
 
-void RecordLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
-    while (pace_.next() && *pace_.next() <= now) begin(pace_.take(), now, clients);
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+void RecordLoad::survey(Duration /*now*/, Clients& clients) {
     node::ListAsk list;
     list.prefix = record_prefix;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {

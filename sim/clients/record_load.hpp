@@ -17,11 +17,8 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -31,18 +28,14 @@
 
 namespace starling::sim {
 
-class RecordLoad final : public Workload {
+class RecordLoad final : public PacedLoad {
 public:
     RecordLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     enum class Deed : std::uint8_t { field, count, make, remove, read, read_count, last_look };
@@ -61,7 +54,8 @@ private:
         std::map<std::string, std::pair<Value, std::string>> records;  // with their versions
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
 
     void begin(std::uint64_t number, Duration now, Clients& clients);
     void write(std::uint32_t host, WriteStep step, Asked asked);
@@ -73,12 +67,6 @@ private:
     void check_replica(std::uint32_t host, const Replica& replica, Duration now);
     void check_fields(std::uint32_t host, const Replica& replica, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    bool asked_ = false;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    Decoder decoder_;
     std::map<std::uint64_t, Fate> fields_;  // by number of the patch
     std::map<std::uint64_t, Fate> removed_;
     std::uint64_t counted_ = 0;  // sets that were acknowledged
@@ -86,7 +74,6 @@ private:
     std::map<CallKey, Asked> waiting_;
     std::map<std::pair<std::uint32_t, std::string>, std::uint64_t> shown_;  // versions
     std::map<std::uint32_t, Replica> replicas_;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -52,14 +52,10 @@ void note_settled(const RegisterState& answer, Call& call) {
 }  // namespace
 
 RegisterLoad::RegisterLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup),
-      findings_(findings),
-      pace_(with_reads(setup), register_pace_stream),
+    : PacedLoad(setup, findings, Pace(with_reads(setup), register_pace_stream)),
       kept_(Rng(setup.seed, keeper_stream).chance(1, 3)) {
-    for (const char* each : {registers_chain, registers_are_one, registers_progress,
-                             not_applied_stays, calls_are_answered}) {
-        findings_.expect(each);
-    }
+    expect({registers_chain, registers_are_one, registers_progress, not_applied_stays,
+            calls_are_answered});
 }
 
 std::optional<Duration> RegisterLoad::next_time() const {
@@ -69,10 +65,9 @@ std::optional<Duration> RegisterLoad::next_time() const {
     return next ? std::min(*next, again) : again;
 }
 
-void RegisterLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
+void RegisterLoad::work(Duration now, Clients& clients) {
     settle_due(now);
-    while (pace_.next() && *pace_.next() <= now) operate(pace_.take(), now, clients);
+    while (is_due(now)) operate(pace_.take(), now, clients);
 }
 
 void RegisterLoad::on_answer(std::uint32_t host, CallId id, ByteView body, bool /*last*/,
@@ -104,8 +99,7 @@ void RegisterLoad::on_answer(std::uint32_t host, CallId id, ByteView body, bool 
 
 void RegisterLoad::on_crash(std::uint32_t host) {
     // Their outcome stays unknown: the change may live on in the voters.
-    counts_.lost +=
-        std::erase_if(waiting_, [&](const auto& waiting) { return waiting.first.first == host; });
+    counts_.lost += drop_calls(waiting_, host);
 }
 
 void RegisterLoad::conclude(Duration now) {

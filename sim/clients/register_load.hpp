@@ -21,14 +21,11 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "base/rng.hpp"
 #include "node/calls/agreement.hpp"
 #include "sim/checks/ballot_check.hpp"
-#include "sim/checks/check.hpp"
 #include "sim/checks/register_history.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -38,7 +35,7 @@
 
 namespace starling::sim {
 
-class RegisterLoad final : public Workload {
+class RegisterLoad final : public PacedLoad {
 public:
     RegisterLoad(const LoadSetup& setup, Findings& findings);
 
@@ -47,13 +44,10 @@ public:
 
     [[nodiscard]] std::optional<Duration> next_time() const override;
 
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
     [[nodiscard]] const CallHistory& history() const { return history_; }
 
@@ -71,6 +65,8 @@ private:
         std::uint32_t asked = 0;  // how often
     };
 
+    void work(Duration now, Clients& clients) override;
+
     void operate(std::uint64_t number, Duration now, Clients& clients);
     [[nodiscard]] std::uint32_t host_for(std::uint64_t name, std::uint32_t hosts,
                                          Rng& choice) const;
@@ -80,19 +76,13 @@ private:
     void check_final(Duration now);
     static void note(const RegisterState& answer, Call& call);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
     bool kept_;  // registers have keepers
-    Decoder decoder_;
     CallHistory history_;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    std::map<std::pair<std::uint32_t, CallId>, Waiting> waiting_;
+    std::map<CallKey, Waiting> waiting_;
     std::map<std::size_t, Open> open_;            // by place in the history
     std::multimap<Duration, std::size_t> again_;  // when to settle which
     const BallotCheck* ballots_ = nullptr;
     std::map<std::string, std::uint64_t> known_;  // version that clients saw last
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

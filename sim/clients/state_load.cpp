@@ -21,24 +21,22 @@ constexpr Duration copies_within = std::chrono::seconds{2};
 }  // namespace
 
 StateLoad::StateLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), pace_(setup, state_pace_stream) {
-    for (const char* each : {acked_puts_are_kept, copies_are_kept, own_writes_are_read,
-                             replicas_agree, values_were_written, calls_are_answered}) {
-        findings_.expect(each);
-    }
+    : PacedLoad(setup, findings, Pace(setup, state_pace_stream)) {
+    expect({acked_puts_are_kept, copies_are_kept, own_writes_are_read, replicas_agree,
+            values_were_written, calls_are_answered});
 }
 
 std::optional<Duration> StateLoad::next_time() const {
     if (const auto next = pace_.next()) return next;
-    if (asked_) return std::nullopt;
+    if (surveyed_) return std::nullopt;
     return setup_.survey_at;
 }
 
-void StateLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
-    while (pace_.next() && *pace_.next() <= now) put(pace_.take(), now, clients);
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+void StateLoad::work(Duration now, Clients& clients) {
+    while (is_due(now)) put(pace_.take(), now, clients);
+}
+
+void StateLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) ask(host, {}, clients);
 }
 
@@ -66,9 +64,8 @@ void StateLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
 }
 
 void StateLoad::on_crash(std::uint32_t host) {
-    counts_.lost +=
-        std::erase_if(waiting_, [&](const auto& waiting) { return waiting.first.first == host; });
-    std::erase_if(reads_, [&](const auto& read) { return read.first.first == host; });
+    counts_.lost += drop_calls(waiting_, host);
+    drop_calls(reads_, host);
     replicas_.erase(host);
 }
 

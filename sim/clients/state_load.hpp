@@ -20,11 +20,8 @@
 // (sim/checks/lost_writes.hpp), may be on no node in the end.  Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -35,18 +32,15 @@
 
 namespace starling::sim {
 
-class StateLoad final : public Workload {
+class StateLoad final : public PacedLoad {
 public:
     StateLoad(const LoadSetup& setup, Findings& findings);
 
     [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
 private:
     struct Put {
@@ -64,6 +58,9 @@ private:
         std::map<std::string, std::vector<Value>> values;
     };
 
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+
     void put(std::uint64_t number, Duration now, Clients& clients);
     void read_back(std::uint32_t host, std::size_t put);
     void on_read(std::uint32_t host, const Put& put, ByteView body, Duration now);
@@ -72,18 +69,11 @@ private:
     void check_put(const Put& put, std::uint32_t host, const Replica& replica, Duration now);
     void check_replica(std::uint32_t host, const Replica& replica, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Pace pace_;
-    bool asked_ = false;
-    Clients* clients_ = nullptr;  // of the world, once it acted
-    Decoder decoder_;
     std::vector<Put> puts_;
-    std::map<std::pair<std::uint32_t, CallId>, std::size_t> waiting_;  // call -> put
-    std::map<std::pair<std::uint32_t, CallId>, std::size_t> reads_;    // call -> put
-    std::map<std::string, std::vector<Value>> written_;                // key -> values tried
+    std::map<CallKey, std::size_t> waiting_;             // call -> put
+    std::map<CallKey, std::size_t> reads_;               // call -> put
+    std::map<std::string, std::vector<Value>> written_;  // key -> values tried
     std::map<std::uint32_t, Replica> replicas_;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -59,41 +59,30 @@ std::string name_of(const Assignment& assignment) {
 
 TaskLoad::TaskLoad(const LoadSetup& setup, Findings& findings, const Workers& workers,
                    Duration healed_at)
-    : setup_(setup),
-      findings_(findings),
+    : PacedLoad(setup, findings, Pace(setup, task_pace_stream)),
       workers_(workers),
       healed_at_(healed_at),
-      pace_(setup, task_pace_stream),
       next_round_(setup.from) {
-    for (const char* each : {acked_tasks_end, one_result_counts, results_were_made,
-                             tasks_end_one_way, cancelled_is_final, stopped_never_count}) {
-        findings_.expect(each);
-    }
+    expect({acked_tasks_end, one_result_counts, results_were_made, tasks_end_one_way,
+            cancelled_is_final, stopped_never_count});
     if (workers.poison > 0) findings_.expect(poison_is_contained);
     const Duration early = setup.survey_at - done_asked_before;
     if (early >= std::max(healed_at, setup.healed_at) + mesh_settles) asks_done_ = early;
 }
 
-std::optional<Duration> TaskLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    Duration next = std::min(next_round_, asks_done_.value_or(setup_.survey_at));
-    if (const auto due = pace_.next()) next = std::min(next, *due);
-    if (!again_.empty()) next = std::min(next, again_.begin()->first);
-    if (!twice_.empty()) next = std::min(next, twice_.begin()->first);
-    if (!unwanted_.empty()) next = std::min(next, unwanted_.begin()->first);
-    if (!running_.empty()) next = std::min(next, running_.begin()->first);
-    if (!halfway_.empty()) next = std::min(next, halfway_.begin()->first);
-    return next;
+std::optional<Duration> TaskLoad::next_timer() const {
+    return soonest({next_round_, asks_done_, first_of(again_), first_of(twice_),
+                    first_of(unwanted_), first_of(running_), first_of(halfway_)});
 }
 
-void TaskLoad::act(Duration now, Clients& clients) {
+void TaskLoad::work(Duration now, Clients& clients) {
     if (next_round_ <= now) {
         next_round_ = now + task_round;
         serve_everywhere(clients);
     }
     report_progress(now, clients);
     finish_due(now, clients);
-    while (pace_.next() && *pace_.next() <= now) {
+    while (is_due(now)) {
         take_task(now, clients);
     }
     while (!twice_.empty() && twice_.begin()->first <= now) {
@@ -112,7 +101,10 @@ void TaskLoad::act(Duration now, Clients& clients) {
         cancel(task, clients);
     }
     if (asks_done_ && now >= *asks_done_) ask_ledger(clients, true);
-    if (!asked_ && now >= setup_.survey_at) ask_ledger(clients, false);
+}
+
+void TaskLoad::survey(Duration /*now*/, Clients& clients) {
+    ask_ledger(clients, false);
 }
 
 void TaskLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool last, Duration now) {
@@ -178,10 +170,10 @@ void TaskLoad::on_crash(std::uint32_t host) {
         ++counts_.lost;
         offer_again(Duration{0}, task);  // at the next act()
     }
-    std::erase_if(offers_, [&](const auto& offer) { return offer.first.first == host; });
-    std::erase_if(reports_, [&](const auto& report) { return report.first.first == host; });
-    std::erase_if(questions_, [&](const auto& question) { return question.first.first == host; });
-    std::erase_if(cancels_, [&](const auto& asked) { return asked.first.first == host; });
+    drop_calls(offers_, host);
+    drop_calls(reports_, host);
+    drop_calls(questions_, host);
+    drop_calls(cancels_, host);
 }
 
 std::map<TaskId, TaskLoad::End> TaskLoad::ends() const {
@@ -408,7 +400,6 @@ TaskLoad::Conduct TaskLoad::conduct_of(std::size_t task, std::uint64_t attempt,
 
 void TaskLoad::ask_ledger(Clients& clients, bool only_done) {
     asks_done_.reset();
-    asked_ = !only_done;
     for (std::size_t task = 0; task < tasks_.size(); ++task) {
         const bool waits = only_done && tasks_[task].told.empty();
         if (!tasks_[task].id || waits || std::exchange(tasks_[task].is_asked, true)) continue;

@@ -31,13 +31,10 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/work.hpp"
-#include "sim/checks/check.hpp"
 #include "sim/checks/task_check.hpp"
-#include "sim/clients/pace.hpp"
+#include "sim/clients/paced_load.hpp"
 #include "sim/clients/workers.hpp"
-#include "sim/clients/workload.hpp"
 
 #include <cstdint>
 #include <map>
@@ -49,7 +46,7 @@
 
 namespace starling::sim {
 
-class TaskLoad final : public Workload {
+class TaskLoad final : public PacedLoad {
 public:
     // As many as crashed nodes make a task poison.
     static constexpr std::uint32_t nodes_lost_max = 3;
@@ -58,14 +55,10 @@ public:
     TaskLoad(const LoadSetup& setup, Findings& findings, const Workers& workers = {},
              Duration healed_at = {});
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return counts_; }
 
     // Who knows which tasks moved to other custodians.
     void compare_with(const TaskCheck& moves) { moves_ = &moves; }
@@ -124,7 +117,9 @@ private:
         bool in_time = false;  // as its worker saw it
     };
 
-    using CallKey = std::pair<std::uint32_t, CallId>;
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void take_task(Duration now, Clients& clients);
     void offer(std::size_t task, Duration now, Clients& clients);
@@ -148,13 +143,9 @@ private:
                          Duration now);
     void on_assignment(std::uint32_t host, CallId serving, ByteView body, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
     Workers workers_;
     Duration healed_at_;
     const TaskCheck* moves_ = nullptr;
-    Pace pace_;
-    Decoder decoder_;
     std::vector<Task> tasks_;
     std::map<std::string, std::size_t> by_name_;
     std::map<CallKey, std::size_t> offers_;
@@ -169,10 +160,8 @@ private:
     std::map<CallKey, Report> reports_;           // that wait for a word
     Duration next_round_;                         // of looking after workers
     std::optional<Duration> asks_done_;           // the ledger, for tasks whose result a client has
-    bool asked_ = false;
     std::uint64_t executions_made_ = 0;
     std::uint64_t offers_made_ = 0;
-    LoadCounts counts_;
 };
 
 }  // namespace starling::sim

@@ -46,23 +46,22 @@ void change(Picture& picture, StateChange&& change) {
 }  // namespace
 
 WatchLoad::WatchLoad(const LoadSetup& setup, Findings& findings)
-    : setup_(setup), findings_(findings), next_round_(setup.from) {
-    for (const char* each : {watches_miss_nothing, watches_catch_up}) findings_.expect(each);
+    : PacedLoad(setup, findings, Pace(LoadSetup{}, 0)), next_round_(setup.from) {
+    expect({watches_miss_nothing, watches_catch_up});
 }
 
-std::optional<Duration> WatchLoad::next_time() const {
-    if (setup_.rate == 0 || asked_) return std::nullopt;
-    return std::min(next_round_, setup_.survey_at);
+std::optional<Duration> WatchLoad::next_timer() const {
+    return next_round_;
 }
 
-void WatchLoad::act(Duration now, Clients& clients) {
-    clients_ = &clients;
+void WatchLoad::work(Duration now, Clients& clients) {
     if (next_round_ <= now) {
         next_round_ = now + watch_round;
         look_after(clients);
     }
-    if (asked_ || now < setup_.survey_at) return;
-    asked_ = true;
+}
+
+void WatchLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) ask(host, {}, clients);
 }
 

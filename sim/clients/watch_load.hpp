@@ -11,11 +11,8 @@
 // Not thread safe.
 #pragma once
 
-#include "base/codec.hpp"
 #include "node/calls/state.hpp"
-#include "sim/checks/check.hpp"
-#include "sim/clients/pace.hpp"
-#include "sim/clients/workload.hpp"
+#include "sim/clients/paced_load.hpp"
 
 #include <cstdint>
 #include <map>
@@ -26,19 +23,15 @@
 
 namespace starling::sim {
 
-class WatchLoad final : public Workload {
+class WatchLoad final : public PacedLoad {
 public:
     // The rate of the setup says only whether there is anything to see.
     WatchLoad(const LoadSetup& setup, Findings& findings);
 
-    [[nodiscard]] std::optional<Duration> next_time() const override;
-    void act(Duration now, Clients& clients) override;
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool last,
                    Duration now) override;
     void on_crash(std::uint32_t host) override;
     void conclude(Duration now) override;
-
-    [[nodiscard]] LoadCounts counts() const override { return {}; }
 
 private:
     // What one sees of a key: the sum of a counter, the elements of a set, else one value.
@@ -60,17 +53,16 @@ private:
         std::set<std::pair<std::string, KeyType>> later;
     };
 
+    void work(Duration now, Clients& clients) override;
+    void survey(Duration now, Clients& clients) override;
+    [[nodiscard]] std::optional<Duration> next_timer() const override;
+
     void look_after(Clients& clients);
     void ask(std::uint32_t host, std::string after, Clients& clients);
     void take_page(std::uint32_t host, Listing& listing, EntryPage&& page);
     void compare(std::uint32_t host, const Watch& watch, const Listing& listing, Duration now);
 
-    LoadSetup setup_;
-    Findings& findings_;
-    Decoder decoder_;
-    Clients* clients_ = nullptr;  // of the world, once it acted
     Duration next_round_;
-    bool asked_ = false;
     std::map<std::uint32_t, Watch> watches_;
     std::map<std::uint32_t, Listing> listings_;
 };
