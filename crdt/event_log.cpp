@@ -110,7 +110,6 @@ void EventLog::add(const StoredEvent& event, Effects& out) {
     ++end_;
     bytes_ += room_of(record, time);
     has_moved_ = true;
-    types_.insert(event.type);
 }
 
 std::size_t EventLog::place_of(std::uint64_t number) const {

@@ -106,11 +106,6 @@ public:
     // No event that came at this time or later has a lower number.
     [[nodiscard]] std::uint64_t number_at(std::uint64_t ms) const;
 
-    // Types of what was added since the last call.
-    [[nodiscard]] std::set<std::string, std::less<>> take_types() {
-        return std::exchange(types_, {});
-    }
-
     // Volumes from the oldest to the current one.
     [[nodiscard]] std::pair<std::uint64_t, std::uint64_t> volumes() const {
         return {volumes_.front().number, volumes_.back().number};
@@ -136,7 +131,6 @@ private:
     Duration longest_{};
     bool has_moved_ = false;  // since its end was kept
     bool asks_first_ = false;
-    std::set<std::string, std::less<>> types_;
 };
 
 // Records of Table::event_times: of the events of a type in a volume, by their writers' clocks,

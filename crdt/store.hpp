@@ -143,12 +143,6 @@ public:
     // Ends the open batch, if there is one: signs, keeps and sends it.
     void seal(Effects& out);
 
-    // Whether a write under this id is known: repeating it has no effect.
-    [[nodiscard]] bool knows_write(std::string_view id,
-                                   const std::vector<Operation>& operations) const {
-        return !id.empty() && given_ids_.find(IdentifiedWrite::of(id, operations)) != nullptr;
-    }
-
     // The first write under this id, whatever it wrote.
     [[nodiscard]] std::optional<Dot> first_write(std::string_view id,
                                                  const std::vector<Operation>& operations) const {
@@ -243,9 +237,6 @@ public:
 
     // What was published, here and elsewhere, in the order in which it came.
     [[nodiscard]] const EventLog& events() const { return events_; }
-
-    // As in EventLog.
-    [[nodiscard]] auto take_event_types() { return events_.take_types(); }
 
     [[nodiscard]] const EventGaps& event_gaps() const { return event_gaps_; }
 

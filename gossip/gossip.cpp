@@ -156,13 +156,6 @@ void Gossip::set_mode(Mode mode, Moment now, Effects& out) {
     claim_anew(std::move(terms), now, out);
 }
 
-void Gossip::set_attributes(Bytes attributes, Moment now, Effects& out) {
-    if (leaving_ || own_claim().attributes == attributes) return;
-    ClaimTerms terms = own_claim();
-    terms.attributes = std::move(attributes);
-    claim_anew(std::move(terms), now, out);
-}
-
 Verdict Gossip::admit(const Introduction& introduction, Moment now, Effects& out) {
     return apply(commons().introductions.take(introduction), self_, now, out);
 }

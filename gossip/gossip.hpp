@@ -174,8 +174,6 @@ public:
     void leave(Moment now, Effects& out);
     // REQUIRES: not left, mode is not left.  The same mode again changes nothing.
     void set_mode(Mode mode, Moment now, Effects& out);
-    // Replaces what the claim says for programs.  REQUIRES: at most Claim::attributes_bytes.
-    void set_attributes(Bytes attributes, Moment now, Effects& out);
     // Publishes a certificate.  Only `taken` and `nothing_new` mean that it is known now.
     Verdict admit(const Introduction& introduction, Moment now, Effects& out);
 

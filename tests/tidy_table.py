@@ -114,8 +114,9 @@ BANS = [
         r"|(?<![\w>])::(?:open|openat|creat|read|write|pread|pwrite|fsync|fdatasync|unlink|rename"
         r"|stat|fstat|statvfs|mkdir|rmdir|close|mmap|ftruncate)\s*\(|"
         + includes("fstream>", "iostream>", "cstdio>", "stdio\\.h>", "filesystem>", "fcntl\\.h>",
-                   "unistd\\.h>", "sys/stat", "sys/mman", "dirent\\.h>"),
-        "bytes come in and effects go out", SIM_MAIN | {"base/assert.cpp"}),
+                   "unistd\\.h>", "sys/stat", "sys/mman", "dirent\\.h>", "base/descriptor"),
+        "bytes come in and effects go out",
+        SIM_MAIN | {"base/assert.cpp", "base/descriptor.hpp"}),
     Ban("socket", DETERMINISTIC | {"journal"},
         r"(?<![\w>])::(?:socket|bind|connect|listen|accept4?|send|recv|sendto|recvfrom|poll)\s*\("
         r"|\bepoll_\w+\s*\(|\beventfd\s*\(|\bgetaddrinfo\b|\bstd::net\b|"

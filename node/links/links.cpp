@@ -197,19 +197,9 @@ bool Links::introduce(const NodeId& from, Boot boot, LinkId link) {
     inlets_.insert(from, {});  // unless it is there
     Inlet& inlet = *inlets_.find(from);
     if (std::pair(boot, link) < std::pair(inlet.boot, inlet.link)) return false;
-    if (boot != inlet.boot || link != inlet.link) inlet = {boot, link, std::nullopt};
+    inlet = {boot, link};
     if (Outlet* outlet = outlets_.find(from)) outlet->met = true;
     return true;
-}
-
-Duration Links::queueing_age(const NodeId& from, std::uint32_t sent_ms, BootTime arrived) {
-    Inlet* inlet = inlets_.find(from);
-    if (inlet == nullptr) return Duration{0};
-    const auto arrived_ms = static_cast<std::uint32_t>(count_ms(arrived.time_since_epoch()));
-    const auto travelled = static_cast<std::int32_t>(arrived_ms - sent_ms);
-    auto& least = inlet->least_ms;
-    if (!least || travelled < *least) least = travelled;
-    return std::chrono::milliseconds{std::int64_t{travelled} - *least};
 }
 
 Links::Outlet& Links::make(const NodeId& peer) {

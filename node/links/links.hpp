@@ -119,10 +119,6 @@ public:
     // HELLO: true when this link is now the sender's newest, false when an older one came late.
     bool introduce(const NodeId& from, Boot boot, LinkId link);
 
-    // How long a frame queued, above the least seen on this link.
-    [[nodiscard]] Duration queueing_age(const NodeId& from, std::uint32_t sent_ms,
-                                        BootTime arrived);
-
 private:
     enum class State : std::uint8_t { idle, dialling, up, probing, waiting };
 
@@ -140,7 +136,6 @@ private:
     struct Inlet {
         Boot boot;
         LinkId link;
-        std::optional<std::int32_t> least_ms;  // least (arrival - sent), modulo 2^32
     };
 
     // References to outlets end with the next make() or remove().

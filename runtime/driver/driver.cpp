@@ -26,7 +26,7 @@ void check_resources() {
     std::vector<Descriptor> room;
     for (int i = 0; i < descriptors_needed; ++i) {
         room.emplace_back(eventfd(0, EFD_CLOEXEC));
-        if (!room.back().valid()) throw std::system_error(errno, std::generic_category());
+        if (!room.back().is_open()) throw std::system_error(errno, std::generic_category());
     }
     start_thread("starling", [] {}).join();
 }

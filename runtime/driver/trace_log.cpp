@@ -147,7 +147,7 @@ Result<std::unique_ptr<TraceLog>> TraceLog::open(const LogOptions& options) {
         file = Descriptor(
             ::open(options.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
         fd = file.get();
-        if (!file.valid()) {
+        if (!file.is_open()) {
             return failure(ErrorCode::failed, "log_unwritable",
                            "cannot write the log " + options.file + ": " +
                                std::system_category().message(errno),

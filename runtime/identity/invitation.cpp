@@ -29,7 +29,7 @@ tl::unexpected<Error> no_door_at(const std::string& address, int error) {
         "choose a free port and an address of this machine with --bind HOST:PORT");
 }
 
-Result<io::Descriptor> open_door(const InvitationOptions& options, const io::Address& first) {
+Result<Descriptor> open_door(const InvitationOptions& options, const io::Address& first) {
     auto at =
         options.bind.empty() ? io::door_of(std::span(&first, 1)) : io::parse_address(options.bind);
     if (!at) return tl::unexpected<Error>(std::move(at.error()));
@@ -51,12 +51,12 @@ Error used_by(const Newcomer& guest) {
 struct Invitation::Inside {
     // Connected, and has not asked yet.
     struct Visitor {
-        io::Descriptor socket;
+        Descriptor socket;
         io::SizedInput input;
         BootTime until;
     };
 
-    io::Descriptor door;
+    Descriptor door;
     io::CurvePair keys;
     io::InvitationLine line;
     std::string printed;
@@ -96,9 +96,8 @@ bool Invitation::Inside::sleep(int stop) {
 // I3: of too many the oldest goes.  So few come in at a time that each is heard before.
 void Invitation::Inside::let_in() {
     for (std::size_t count = 0; count < visitors_max / 2; ++count) {
-        io::Descriptor socket(
-            ::accept4(door.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-        if (!socket.valid()) return;
+        Descriptor socket(::accept4(door.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+        if (!socket.is_open()) return;
         if (visitors.size() == visitors_max) visitors.erase(visitors.begin());
         visitors.push_back({std::move(socket),
                             io::SizedInput(io::guest_message_bytes_max + io::sealed_more),

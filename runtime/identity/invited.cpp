@@ -58,7 +58,7 @@ Error nobody_at(const std::string& address, const std::string& what, Changed cha
 }
 
 struct Way {
-    io::Descriptor socket;
+    Descriptor socket;
     std::string address;  // at its other end
 };
 
@@ -67,7 +67,7 @@ Result<Way> way_to(const std::vector<std::string>& addresses, Duration within) {
     std::optional<Error> failed;
     for (const std::string& address : addresses) {
         const auto endpoints = io::lookup_all(*io::parse_address(address), io::Names::ask);
-        tl::expected<io::Descriptor, int> socket = tl::unexpected(EADDRNOTAVAIL);
+        tl::expected<Descriptor, int> socket = tl::unexpected(EADDRNOTAVAIL);
         for (const io::Endpoint& each : endpoints) {
             socket = io::dial(each, io::read_clocks().boot_time + within);
             if (socket) break;

@@ -47,7 +47,7 @@ bool write_all(int fd, std::string_view text) {
 
 bool sync_directory(const std::string& path) {
     const Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    return directory.valid() && ::fsync(directory.get()) == 0;
+    return directory.is_open() && ::fsync(directory.get()) == 0;
 }
 
 // Puts the finished temporary file in place; 0 or errno.
@@ -97,7 +97,7 @@ Result<void> write_file(const std::string& path, std::string_view text, Secrecy 
                         Existing existing) {
     std::string temporary = path + "." + std::string(6, 'X');
     const Descriptor file(::mkostemp(temporary.data(), O_CLOEXEC));  // mode 0600
-    if (!file.valid()) return unwritable(path, errno);
+    if (!file.is_open()) return unwritable(path, errno);
     const mode_t mode = secrecy == Secrecy::secret ? 0600 : 0644;
     int error = 0;
     if (!write_all(file.get(), text) || ::fchmod(file.get(), mode) != 0 ||
@@ -114,7 +114,7 @@ Result<void> write_file(const std::string& path, std::string_view text, Secrecy 
 
 Result<std::string> read_file(const std::string& path, std::size_t bytes_max) {
     const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    if (!file.valid()) {
+    if (!file.is_open()) {
         const int error = errno;
         const bool missing = error == ENOENT;
         return failure(missing ? ErrorCode::not_found : ErrorCode::failed,

@@ -135,7 +135,7 @@ std::optional<Endpoint> lookup(const Address& address, Names names) {
 std::optional<std::string> source_host_towards(const Endpoint& to) {
     // Connecting a datagram socket sends nothing; it only makes the system choose a route.
     const Descriptor socket(::socket(to.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
-    if (!socket.valid() || ::connect(socket.get(), to.get(), to.size()) != 0) return std::nullopt;
+    if (!socket.is_open() || ::connect(socket.get(), to.get(), to.size()) != 0) return std::nullopt;
     sockaddr_storage own{};
     socklen_t size = sizeof own;
     auto* address = reinterpret_cast<sockaddr*>(&own);

@@ -10,12 +10,8 @@
 
 namespace starling::io {
 
-Descriptor::~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-}
-
 Wake::Wake() : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
-    if (!fd_.valid()) throw std::system_error(errno, std::generic_category(), "eventfd");
+    if (!fd_.is_open()) throw std::system_error(errno, std::generic_category(), "eventfd");
 }
 
 void Wake::ring() const {

@@ -24,7 +24,7 @@ int wait_ms(std::optional<Duration> timeout) {
 }  // namespace
 
 Poller::Poller() : epoll_(epoll_create1(EPOLL_CLOEXEC)) {
-    if (!epoll_.valid()) throw std::system_error(errno, std::generic_category(), "epoll_create1");
+    if (!epoll_.is_open()) throw std::system_error(errno, std::generic_category(), "epoll_create1");
 }
 
 void Poller::add(int fd, Interest interest, Watcher& watcher) {

@@ -31,7 +31,7 @@ bool send_all(const Descriptor& socket, ByteView bytes, BootTime deadline) {
 
 tl::expected<Descriptor, int> listener_at(const Endpoint& at, int callers_waiting) {
     Descriptor socket(::socket(at.family(), stream_flags, 0));
-    if (!socket.valid()) return tl::unexpected(errno);
+    if (!socket.is_open()) return tl::unexpected(errno);
     const int yes = 1;
     const int no = 0;
     ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
@@ -55,7 +55,7 @@ tl::expected<Descriptor, int> listen_on(const Endpoint& at, int callers_waiting)
 
 tl::expected<Descriptor, int> dial(const Endpoint& to, BootTime deadline) {
     Descriptor socket(::socket(to.family(), stream_flags, 0));
-    if (!socket.valid()) return tl::unexpected(errno);
+    if (!socket.is_open()) return tl::unexpected(errno);
     if (::connect(socket.get(), to.get(), to.size()) == 0) return socket;
     if (errno != EINPROGRESS) return tl::unexpected(errno);
     if (!wait_for(socket, POLLOUT, deadline)) return tl::unexpected(ETIMEDOUT);

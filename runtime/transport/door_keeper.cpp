@@ -37,7 +37,7 @@ Descriptor new_reserve() {
 // Takes callers and ends their connections until nobody waits, or no descriptor is left for it.
 std::size_t end_waiting(int listener) {
     std::size_t count = 0;
-    while (Descriptor(::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC)).valid()) ++count;
+    while (Descriptor(::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC)).is_open()) ++count;
     return count;
 }
 
@@ -66,7 +66,7 @@ bool is_shortage(int error) {
 bool DoorKeeper::watch(const Socket& socket, int listener) {
     reserve_ = new_reserve();
     const std::string address = next_address();
-    if (!reserve_.valid() || !has_room()) return false;
+    if (!reserve_.is_open() || !has_room()) return false;
     if (zmq_socket_monitor(socket.get(), address.c_str(), ZMQ_EVENT_ACCEPT_FAILED) != 0) {
         return false;
     }
@@ -123,11 +123,11 @@ std::optional<int> DoorKeeper::next_failure() {
 }
 
 bool DoorKeeper::has_room() {
-    if (!reserve_.valid()) reserve_ = new_reserve();
+    if (!reserve_.is_open()) reserve_ = new_reserve();
     std::array<Descriptor, room_needed> some;
     for (Descriptor& each : some) {
         each = Descriptor(::fcntl(reserve_.get(), F_DUPFD_CLOEXEC, 0));
-        if (!each.valid()) return false;
+        if (!each.is_open()) return false;
     }
     return true;
 }

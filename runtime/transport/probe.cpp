@@ -29,7 +29,7 @@ Probe::Probe(Poller& poller, const Endpoint& to, BootTime deadline)
 }
 
 int Probe::start(const Endpoint& to) const {
-    if (!socket_.valid()) return errno;  // of the member initializer just before
+    if (!socket_.is_open()) return errno;  // of the member initializer just before
     return ::connect(socket_.get(), to.get(), to.size()) == 0 ? 0 : errno;
 }
 

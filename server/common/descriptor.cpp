@@ -158,10 +158,6 @@ std::optional<std::uint32_t> owner_in(const char* path, const std::string& local
 
 }  // namespace
 
-Descriptor::~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-}
-
 std::optional<FileMark> mark_of(const std::string& path) {
     struct stat found {};
 

@@ -1,8 +1,9 @@
-// A file descriptor with one owner, and sockets made of them: Unix ones, and loopback TCP.
+// Pipes, Unix sockets and loopback TCP sockets, each owned by a Descriptor.
 //
 // Not thread safe.
 #pragma once
 
+#include "base/descriptor.hpp"
 #include <starling/error.hpp>
 
 #include <cstdint>
@@ -11,29 +12,6 @@
 #include <utility>
 
 namespace starling::cli {
-
-class Descriptor {
-public:
-    Descriptor() = default;
-
-    explicit Descriptor(int fd) : fd_(fd) {}
-
-    Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-
-    Descriptor& operator=(Descriptor&& other) noexcept {
-        std::swap(fd_, other.fd_);
-        return *this;
-    }
-
-    ~Descriptor();
-
-    [[nodiscard]] int get() const { return fd_; }
-
-    [[nodiscard]] bool is_open() const { return fd_ >= 0; }
-
-private:
-    int fd_ = -1;
-};
 
 // Tells a file from another one that has its path.
 struct FileMark {

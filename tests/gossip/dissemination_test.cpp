@@ -11,7 +11,7 @@ TEST_CASE("in a calm mesh news reach everybody, each member from three others",
     world.run(10s);
     const auto before = world.frames(Kind::cells);
     world.with(ann, [](Gossip& core, Moment now, Effects& out) {
-        core.set_attributes({1, 2, 3}, now, out);
+        core.set_mode(Mode::draining, now, out);
     });
     REQUIRE(world.run_until(200ms, [&] { return world.tables_are_equal(); }));
     world.run(2s);

@@ -277,14 +277,5 @@ TEST_CASE("a restarted sender may count its links from one again", "[node][links
     CHECK(world.links.check(ann, LinkId{1}) == Incoming::newest);
 }
 
-TEST_CASE("a frame's queueing age is what it took longer than the fastest", "[node][links]") {
-    World world;
-    CHECK(world.links.introduce(ann, Boot{5}, LinkId{1}));
-    const BootTime arrived{1000s};
-    CHECK(world.links.queueing_age(ann, 5000, arrived) == 0ms);
-    CHECK(world.links.queueing_age(ann, 5000, arrived + 30ms) == 30ms);
-    CHECK(world.links.queueing_age(ann, 5100, arrived + 40ms) == 0ms);
-}
-
 }  // namespace
 }  // namespace starling::node::links_test
