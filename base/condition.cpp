@@ -74,8 +74,11 @@ public:
     Result<Condition> parse() {
         Condition condition;
         do {
+            const std::string_view left = rest();
             auto term = take_term();
             if (!term || condition.terms_.size() == terms_max) return wrong();
+            term->text = left.substr(0, left.size() - (text_.size() - at_));
+            term->text.erase(term->text.find_last_not_of(' ') + 1);
             condition.terms_.push_back(std::move(*term));
         } while (take_word("and"));
         if (!rest().empty()) return wrong();
@@ -118,6 +121,7 @@ private:
             term.path.push_back(std::move(*name));
         }
         if (text_[at_ - 1] == '.' && !term.path.empty()) return std::nullopt;  // "a." and ".."
+        if (take_word("in")) return take_choices(std::move(term));
         constexpr std::pair<std::string_view, Test> signs[] = {
             {"==", Test::equal},    {"!=", Test::unequal}, {"<=", Test::at_most},
             {">=", Test::at_least}, {"<", Test::less},     {">", Test::more}};
@@ -128,6 +132,20 @@ private:
         auto wanted = take_scalar();
         if (!wanted) return std::nullopt;
         term.wanted = std::move(*wanted);
+        return term;
+    }
+
+    std::optional<Term> take_choices(Term term) {
+        if (!take("[")) return std::nullopt;
+        Value::List choices;
+        do {
+            auto choice = take_scalar();
+            if (!choice) return std::nullopt;
+            choices.push_back(std::move(*choice));
+        } while (take(","));
+        if (!take("]")) return std::nullopt;
+        term.test = Test::in;
+        term.wanted = std::move(choices);
         return term;
     }
 
@@ -228,6 +246,15 @@ bool Condition::holds(const Value& value) const {
     return std::ranges::all_of(terms_, [&](const Term& term) { return term.holds(value); });
 }
 
+std::optional<std::string> Condition::unmet_term(const Value& value,
+                                                 std::optional<std::string_view> skipped) const {
+    for (const Term& term : terms_) {
+        if (skipped && !term.path.empty() && term.path.front() == *skipped) continue;
+        if (field_of(value, term.path) == nullptr || !term.holds(value)) return term.text;
+    }
+    return std::nullopt;
+}
+
 bool Condition::Term::holds(const Value& value) const {
     const Value* found = field_of(value, path);
     const Value here = found == nullptr ? Value() : *found;
@@ -246,6 +273,10 @@ bool Condition::Term::holds(const Value& value) const {
             return order > 0;
         case Test::at_least:
             return order >= 0;
+        case Test::in:
+            return std::ranges::any_of(*wanted.as<Value::List>(), [&](const Value& choice) {
+                return compared(here, choice) == 0;
+            });
         case Test::is_true:
             break;
     }

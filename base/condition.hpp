@@ -3,7 +3,8 @@
 //   .reorder                        the field is there, and neither null nor false
 //   .left < 10 and .plan.price == "keep"
 //
-//   condition = term ("and" term)*      term = path [("==" | "!=" | "<" | "<=" | ">" | ">=") JSON]
+//   condition = term ("and" term)*
+//   term = path [("==" | "!=" | "<" | "<=" | ">" | ">=") JSON | "in" "[" JSON ("," JSON)* "]"]
 //   path = "." | ("." name)+            name: letters, digits, _ and -, or a JSON string
 //
 // Numbers compare with numbers and texts with texts, byte by byte; other pairs are unequal and in
@@ -16,6 +17,7 @@
 #include <starling/value.hpp>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,13 +31,19 @@ public:
 
     [[nodiscard]] bool holds(const Value& value) const;
 
+    // Returns the text of the first term that is false or names a missing field. Terms about the
+    // top-level field `skipped` are not tested.
+    [[nodiscard]] std::optional<std::string> unmet_term(
+        const Value& value, std::optional<std::string_view> skipped = {}) const;
+
 private:
-    enum class Test : std::uint8_t { is_true, equal, unequal, less, at_most, more, at_least };
+    enum class Test : std::uint8_t { is_true, equal, unequal, less, at_most, more, at_least, in };
 
     struct Term {
         std::vector<std::string> path;
         Test test{};
-        Value wanted{};
+        Value wanted{};  // a list for Test::in
+        std::string text{};
 
         [[nodiscard]] bool holds(const Value& value) const;
     };

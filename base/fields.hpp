@@ -185,6 +185,8 @@ void write_field(Writer& out, const T& value) {
         out.duration(value);
     else if constexpr (std::same_as<T, Value>)
         out.bytes(value_bytes(value));
+    else if constexpr (std::same_as<T, double>)
+        out.real(value);
     else if constexpr (Closed<T>)
         out.uint(static_cast<std::uint64_t>(value));
     else if constexpr (std::signed_integral<T>)
@@ -258,6 +260,8 @@ void read_field(Reader& in, T& value) {
         value = in.duration();
     else if constexpr (std::same_as<T, Value>)
         read_value(in, value);
+    else if constexpr (std::same_as<T, double>)
+        value = in.real();
     else if constexpr (Closed<T>) {
         value = static_cast<T>(in.uint(static_cast<std::uint64_t>(last_of(T{}))));
     } else if constexpr (std::signed_integral<T>)

@@ -78,6 +78,10 @@ enum class Kind : std::uint8_t {
     names_asked = 66,  // which names are there?
     names_told = 67,
 
+    // auction, again
+    quote_wanted = 68,  // what do your workers bid for this task?
+    quotes = 69,
+
     // agents of other nodes
     agents_asked = 70,
     agents_told = 71,
@@ -111,7 +115,7 @@ enum class Kind : std::uint8_t {
         // auction: bids, and what a runner says under an epoch that others granted
         Kind::cfp, Kind::propose, Kind::refuse, Kind::accept_proposal, Kind::reject_proposal,
         Kind::agree, Kind::failure, Kind::renew, Kind::renewed, Kind::query, Kind::digest,
-        Kind::record, Kind::grant, Kind::store_result,
+        Kind::record, Kind::grant, Kind::store_result, Kind::quote_wanted, Kind::quotes,
         // pieces of results: their hashes tell whether they are right
         Kind::piece_wanted, Kind::piece,
         // agents: what is so now

@@ -194,6 +194,17 @@ inline constexpr std::uint8_t task_failures = 32;
 inline constexpr std::uint32_t task_rounds = 1U << 31U;
 inline constexpr Duration task_duration_max = 30 * 24h;
 
+// Bids
+inline constexpr std::size_t labels = 16;          // of a worker
+inline constexpr std::size_t labels_bytes = 1024;  // all of them, encoded
+inline constexpr std::size_t description_bytes = 1024;
+inline constexpr std::size_t require_bytes = 1024;
+inline constexpr Duration bid_within_default = 1s;
+inline constexpr Duration bid_within_max = 30s;
+inline constexpr std::size_t bid_table_bytes = 2048;  // stored with a task
+inline constexpr std::size_t quotes_per_node = 256;   // the best ones are sent
+inline constexpr std::size_t quote_rounds = 1024;     // that a node answers at a time
+
 // Local calls
 inline constexpr std::size_t page_items = 1000;        // of a listing
 inline constexpr std::size_t page_bytes = 160 * 1024;  // a page ends here even when it is not full

@@ -102,6 +102,8 @@
     STARLING_EVENT(event_rejected, "node.event_rejected", warn, "group_hash slot attempts")       \
     STARLING_EVENT(unreached, "gossip.unreached", warn, "links")                                  \
     STARLING_EVENT(descriptors_out, "node.descriptors_out", error, "limit turned_away")           \
-    STARLING_EVENT(policy_has_warnings, "node.policy_has_warnings", warn, "version warnings")
+    STARLING_EVENT(policy_has_warnings, "node.policy_has_warnings", warn, "version warnings")   \
+    STARLING_EVENT(task_quoted, "auction.task_quoted", debug, "task epoch asked")                 \
+    STARLING_EVENT(breaker_opened, "auction.breaker_opened", warn, "skill_hash agent_hash pause_ms")
 // NOLINTEND
 // clang-format on

@@ -4,6 +4,7 @@ target_sources(starling_node PRIVATE
   client/cassette_bytes.cpp
   client/public_types.cpp
   client/questions.cpp
+  client/task_calls.cpp
   core/core.cpp
   core/core_tick.cpp
   core/frames.cpp

@@ -50,6 +50,9 @@ SIM_DISK = {"sim/disk/platter_vfs.hpp", "sim/disk/platter_vfs.cpp"}   # SQLite o
 VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp", "base/codec.cpp",
                "base/value_codec.hpp", "base/value_codec.cpp", "base/condition.cpp",
                "base/json_numbers.cpp"}
+# Programs give and read bids as doubles. One file converts them to and from the cores' integers.
+BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/fields.hpp",
+             "node/policy/millionths.hpp", "node/policy/millionths.cpp"}
 
 
 @dataclass
@@ -133,7 +136,7 @@ BANS = [
         r"\b(?:float|double)\b|(?<![\w.'])\d[\d']*\.\d*(?:[eE][-+]?\d+)?[fFlL]?(?![\w.])"
         r"|" + includes("cmath>", "math\\.h>", "complex>", "numbers>"),
         "integers and fixed point only; only a Value carries a double",
-        SIM_MAIN | VALUE_FILES),
+        SIM_MAIN | VALUE_FILES | BID_FILES),
     Ban("logging", DETERMINISTIC | {"journal"},
         r"\bspdlog::|\bSPDLOG_\w+|\bsyslog\s*\(|" + includes("spdlog/", "syslog\\.h"),
         "cores write trace records; sinks in runtime make text of them", SIM_MAIN),

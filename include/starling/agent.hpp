@@ -75,6 +75,7 @@ struct Assignment {
     std::chrono::nanoseconds deadline_left{};  // when this attempt began; zero: none
     // This node cannot read everything that the offering node could: see Task::behind.
     bool behind = false;
+    std::optional<Bid> bid{};  // with which this worker won; empty: the worker does not bid
 };
 
 // Names a stream or a timer of one agent.

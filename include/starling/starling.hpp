@@ -10,6 +10,7 @@
 #pragma once
 
 #include <starling/agent.hpp>
+#include <starling/bid.hpp>
 #include <starling/cassette.hpp>
 #include <starling/claim.hpp>
 #include <starling/decision.hpp>

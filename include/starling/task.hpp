@@ -3,12 +3,15 @@
 //   offer ──> acknowledged (kept by a majority of its custodians) ──> done | dead | cancelled
 //   serve ──> Task handed to a handler ──progress..──> finish | fail     (in any thread, later)
 //
-// A payload has at most 64 KiB, a result 16 MiB.  Times are nanoseconds.
+// A payload has at most 64 KiB, a result 16 MiB. Times are nanoseconds. Every call that takes the
+// id of a task also takes the key that the task was offered with. For bids, see bid.hpp.
 #pragma once
 
+#include <starling/bid.hpp>
 #include <starling/error.hpp>
 #include <starling/export.hpp>
 #include <starling/pending.hpp>
+#include <starling/request.hpp>
 #include <starling/task_state.hpp>
 #include <starling/value.hpp>
 
@@ -43,6 +46,15 @@ struct TaskOffer {
     // one, at its own node, its slot takes other tasks: so tasks of one skill never wait for each
     // other for ever.
     std::string within{};
+    // A condition on the worker's labels, .agent, .node and .bid, of at most 1,024 bytes, such as
+    // `.region in ["eu", "ch"] and .bid.cost <= 5`. A worker that lacks a named field never
+    // matches. Error: condition_malformed.
+    std::string require{};
+    // "cheapest", "fastest", "confident", "reliable", or weights of cost, seconds, confidence and
+    // reliability, such as {"cost": 1, "confidence": -5}: the lowest sum wins. Null: the skill's
+    // `prefer` in the policy, else "cheapest". Error: prefer_malformed.
+    Value prefer{};
+    std::chrono::nanoseconds bid_within{};  // for bid functions; zero: 1 s; at most 30 s
 };
 
 struct TaskAttempt {
@@ -53,6 +65,7 @@ struct TaskAttempt {
     bool executed = false;         // it agreed to run the task, or showed a result
     std::uint64_t awarded_ms = 0;  // milliseconds since 1970, by the node that tells
     std::chrono::nanoseconds took{};
+    std::string worker{};  // the agent that ran it
 };
 
 // Everything that the custodians know about a task.
@@ -81,6 +94,12 @@ struct STARLING_EXPORT TaskInfo {
     // Of a task that was waited for: the worker's node had seen state that this one does not have
     // yet.  It waited a second for that.
     bool behind = false;
+    std::string worker{};  // the agent that runs the task, or finished it; empty: none
+    std::string note{};    // the latest progress note of a running task
+    // The latest round of bids, best first. Empty in listings, in the answer to an offer, and if
+    // the task needed no round: it has no `require` or `prefer`, and no worker bids.
+    std::vector<BidEntry> bids{};
+    std::uint32_t bids_omitted = 0;  // a stored table has 2 KiB, which is about 25 workers
 };
 
 struct TaskQuery {
@@ -106,7 +125,16 @@ struct ServeOptions {
     std::vector<std::string> skills;  // 1 to 64 of 1 to 256 bytes
     std::uint32_t slots = 1;          // tasks at a time, 1 to 256
     std::string agent{};
-    std::string session{};  // of the agent, if it is attached: see Node::attach
+    std::string session{};      // of the agent, if it is attached: see Node::attach
+    std::string description{};  // what the skills do, for people and models; at most 1,024 bytes
+    // For TaskOffer::require: at most 16, and 1,024 bytes together. The names agent, node and bid
+    // are reserved.
+    Value::Map labels{};
+    // A worker has at most one of the next three. Both functions run where the task handler runs.
+    std::optional<Bid> bid{};  // the same bid for every task
+    Bidder bidder{};
+    // For a bid that takes time: answer later with calls::answer_bid or calls::fail_bid.
+    std::function<void(const BidRequest& request)> on_bid_request{};
 };
 
 // One award of a task, as text that can be handed to another thread or process.
@@ -144,6 +172,9 @@ public:
     // Time that was left until the deadline when this attempt began; zero: none.
     [[nodiscard]] std::chrono::nanoseconds deadline_left() const;
 
+    // The bid with which this worker won. Empty if the worker does not bid.
+    [[nodiscard]] const std::optional<Bid>& bid() const;
+
     // True when this node does not have the state yet that the offering node had seen.  A node
     // waits for that before it hands the task over, but for a second at most.
     [[nodiscard]] bool behind() const;
@@ -169,6 +200,10 @@ public:
     // worker or another; zero: as its offer says.  This costs none of its attempts.
     Pending<TaskReport> fail(const std::string& reason, std::chrono::nanoseconds retry_after);
 
+    // End the task at no cost to its attempts: see calls::decline_task and calls::hand_back.
+    Pending<TaskReport> decline(const std::string& reason);
+    Pending<TaskReport> hand_back();
+
     // Returns the award.  From then on the program must end the task with it (Node::finish,
     // Node::fail): dropping this object ends nothing any more.
     Award release();
@@ -180,4 +215,45 @@ private:
     std::unique_ptr<detail::Assigned> assigned_;
 };
 
+namespace calls {
+
+// Collects the bids for `task` without creating it. The worker that would get it has the outcome
+// "won". Uses skill, payload, require, prefer, bid_within, agent and trace. Errors: those of an
+// offer, overloaded.
+[[nodiscard]] STARLING_EXPORT Request<BidTable> bids(const TaskOffer& task);
+
+// Answers a BidRequest. `counts` is false if the answer is late. Error bid_malformed: a number is
+// NaN or out of range, and the table shows the bid as failed.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> answer_bid(const std::string& request,
+                                                             const Bid& bid);
+
+// Reports that the bid function failed. The table shows `reason`.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> fail_bid(const std::string& request,
+                                                           const std::string& reason);
+
+// Ends a task that this worker does not want. It costs no attempt, and the task does not return to
+// this worker for a minute.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> decline_task(const Award& award,
+                                                               const std::string& reason);
+
+// Ends a task because its worker stops cleanly. Another worker gets it at once, and it costs no
+// attempt. The stopping worker gets no further tasks.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> hand_back(const Award& award);
+
+// Begins the clean stop of all workers at this node that have this ServeOptions::session. They get
+// no further tasks, and may finish the running ones. Tasks that they still hold when they
+// disconnect are handed back. `counts` is false if the session has no worker.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> drain_workers(const std::string& session);
+
+// Waits until a task is done, dead or cancelled, and returns it as Node::task does. A `wait` of
+// zero has no limit. Errors: task_not_found, result_gone, timed_out.
+[[nodiscard]] STARLING_EXPORT Request<TaskInfo> task_result(const std::string& id,
+                                                            std::chrono::nanoseconds wait = {});
+
+// Gives the task as it is, and again whenever its state, reason, worker, note or attempts have
+// changed. Changes within 250 ms may be merged. The last item is done, dead or cancelled.
+// Error: task_not_found.
+[[nodiscard]] STARLING_EXPORT Stream<TaskInfo> watch_task(const std::string& id);
+
+}  // namespace calls
 }  // namespace starling

@@ -44,7 +44,10 @@ STARLING_DESCRIBE(Member, id, name, state, mode, addresses, boot, incarnation, a
 STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 
-STARLING_DESCRIBE(AttachedAgent, agent, node, skills, session)
+STARLING_DESCRIBE(Bid, cost, seconds, confidence, reason, declined)
+STARLING_DESCRIBE(WorkerInfo, skill, description, labels, bid, has_bidder, slots, running,
+                  reliability, breaker, contract, result_contract)
+STARLING_DESCRIBE(AttachedAgent, agent, node, skills, session, workers)
 STARLING_DESCRIBE(AgentPage, agents, last, more, partial)
 
 STARLING_DESCRIBE(Status, id, name, mesh, mesh_name, bound, addresses, boot, mode, ready, voter,

@@ -8,6 +8,7 @@
 
 #include "base/limits.hpp"
 #include "node/calls/call.hpp"
+#include "node/calls/members.hpp"
 #include <starling/agent.hpp>
 #include <starling/task.hpp>
 
@@ -24,19 +25,22 @@ constexpr TaskStop last_of(TaskStop) {
 }
 
 STARLING_DESCRIBE(TaskOffer, skill, payload, key, estimate, priority, deadline, run_limit, attempts,
-                  agent, trace, backoff_min, backoff_max, within)
-STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took)
+                  agent, trace, backoff_min, backoff_max, within, require, prefer, bid_within)
+STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
+STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within)
+STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
+                  outcome)
+STARLING_DESCRIBE(BidTable, bids, omitted)
 STARLING_DESCRIBE(TaskInfo, id, skill, key, state, why, announcer, custodians, generation, epoch,
                   winner, attempts, executions, stale_refused, offered_ms, result, partial, agent,
-                  trace, deadline_left, offer, behind)
+                  trace, deadline_left, offer, behind, worker, note, bids, bids_omitted)
 STARLING_DESCRIBE(TaskQuery, after, max, state)
 STARLING_DESCRIBE(TaskPage, tasks, last, more, partial)
 
-STARLING_DESCRIBE(ServeOptions, skills, slots, agent, session)
 STARLING_DESCRIBE(Award, task, epoch)
 STARLING_DESCRIBE(TaskReport, counts)
 STARLING_DESCRIBE(Assignment, award, skill, payload, key, trace, attempt, deadline, run_limit,
-                  agent, deadline_left, behind)
+                  agent, deadline_left, behind, bid)
 
 }  // namespace starling
 
@@ -91,8 +95,43 @@ struct TaskCancelAsk {
 struct AssignmentNews {
     Assignment assignment;
     TaskStop stop{};
+    std::optional<BidRequest> bid_request{};  // if set, the other fields are empty
 
-    STARLING_FIELDS(assignment, stop)
+    STARLING_FIELDS(assignment, stop, bid_request)
+};
+
+// ServeOptions without its functions, which stay in the program.
+struct WorkerOptions {
+    WorkerOptions() = default;
+
+    // NOLINTNEXTLINE(google-explicit-constructor)
+    WorkerOptions(const ServeOptions& options)
+        : skills(options.skills),
+          slots(options.slots),
+          agent(options.agent),
+          session(options.session),
+          description(options.description),
+          labels(options.labels),
+          bid(options.bid),
+          bidders((options.bidder ? 1U : 0U) + (options.on_bid_request ? 1U : 0U)) {}
+
+    WorkerOptions(std::vector<std::string> served, std::uint32_t count, std::string name = {},
+                  std::string of_session = {})
+        : skills(std::move(served)),
+          slots(count),
+          agent(std::move(name)),
+          session(std::move(of_session)) {}
+
+    std::vector<std::string> skills;
+    std::uint32_t slots = 1;
+    std::string agent{};
+    std::string session{};
+    std::string description{};
+    Value labels{};
+    std::optional<Bid> bid{};
+    std::uint32_t bidders = 0;  // bid functions
+
+    STARLING_FIELDS(skills, slots, agent, session, description, labels, bid, bidders)
 };
 
 // Makes this program a worker: up to `slots` assignments at a time come as a stream of
@@ -101,7 +140,7 @@ struct TaskServeAsk {
     static constexpr Call call{174, Effect::none};
     using Answer = AssignmentNews;
 
-    ServeOptions options;
+    WorkerOptions options;
 
     STARLING_FIELDS(options)
 };
@@ -179,6 +218,66 @@ struct DeadLetterDropAsk {
     std::string task;
 
     STARLING_FIELDS(task)
+};
+
+struct BidsAsk {
+    static constexpr Call call{182, Effect::none};
+    using Answer = BidTable;
+
+    TaskOffer task;
+
+    STARLING_FIELDS(task)
+};
+
+struct BidAnswerAsk {
+    static constexpr Call call{183, Effect::none};
+    using Answer = TaskReport;
+
+    std::string request;
+    Bid bid;
+    bool failed = false;  // the reason of `bid` says why
+
+    STARLING_FIELDS(request, bid, failed)
+};
+
+struct TaskDeclineAsk {
+    static constexpr Call call{184, Effect::some};
+    using Answer = TaskReport;
+
+    Award award;
+    std::string reason;
+
+    STARLING_FIELDS(award, reason)
+};
+
+struct TaskHandBackAsk {
+    static constexpr Call call{185, Effect::some};
+    using Answer = TaskReport;
+
+    Award award;
+
+    STARLING_FIELDS(award)
+};
+
+struct WorkersDrainAsk {
+    static constexpr Call call{186, Effect::some};
+    using Answer = TaskReport;
+
+    std::string session;
+
+    STARLING_FIELDS(session)
+};
+
+// Answered when the task has ended. With `changes`, each change before that is streamed too.
+struct TaskWatchAsk {
+    static constexpr Call call{187, Effect::none};
+    using Answer = TaskInfo;
+
+    std::string task;
+    bool changes = false;
+    Duration wait_for{};  // zero: no limit
+
+    STARLING_FIELDS(task, changes, wait_for)
 };
 
 // Every call of this file: what a node serves.

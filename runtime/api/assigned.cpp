@@ -20,7 +20,7 @@ StopMarks::Mark new_mark() {
 void StopMarks::hear(ByteView item) {
     Decoder decoder;
     const auto told = node::answer_from<node::AssignmentNews>(decoder, item);
-    if (!told) return;
+    if (!told || told->bid_request) return;
     const std::string name = name_of(told->assignment.award);
     const std::scoped_lock held(lock_);
     if (told->stop == TaskStop::none) {

@@ -46,7 +46,8 @@ private:
     std::map<std::string, Entry> entries_;  // by task and epoch
 };
 
-using ReportAsk = std::variant<node::TaskFinishAsk, node::TaskFailAsk, node::TaskProgressAsk>;
+using ReportAsk = std::variant<node::TaskFinishAsk, node::TaskFailAsk, node::TaskProgressAsk,
+                               node::TaskDeclineAsk, node::TaskHandBackAsk, node::BidAnswerAsk>;
 
 struct Assigned {
     Assignment assignment;

@@ -77,6 +77,10 @@ const std::string& Task::agent() const {
     return assigned_->assignment.agent;
 }
 
+const std::optional<Bid>& Task::bid() const {
+    return assigned_->assignment.bid;
+}
+
 bool Task::behind() const {
     return assigned_->assignment.behind;
 }
@@ -102,6 +106,14 @@ Pending<TaskReport> Task::fail(const std::string& reason, bool retry) {
 
 Pending<TaskReport> Task::fail(const std::string& reason, std::chrono::nanoseconds retry_after) {
     return end(*assigned_, node::TaskFailAsk{award(), reason, true, retry_after});
+}
+
+Pending<TaskReport> Task::decline(const std::string& reason) {
+    return end(*assigned_, node::TaskDeclineAsk{award(), reason});
+}
+
+Pending<TaskReport> Task::hand_back() {
+    return end(*assigned_, node::TaskHandBackAsk{award()});
 }
 
 Award Task::release() {

@@ -45,7 +45,8 @@ template <class T>
         return list;
     } else if constexpr (std::same_as<T, std::string>) {
         return is_null_when_empty(name) ? text_or_null(field) : Value(field);
-    } else if constexpr (std::same_as<T, Value> || std::same_as<T, bool>) {
+    } else if constexpr (std::same_as<T, Value> || std::same_as<T, bool> ||
+                         std::same_as<T, double>) {
         return Value(field);
     } else if constexpr (std::same_as<T, std::chrono::nanoseconds>) {
         return ms_value(field);

@@ -90,8 +90,10 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
 void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     ServeOptions options;
-    read_into(in, options,
-              {{.field = "skills", .called = "skill"}, {.field = "slots", .min = 1, .max = 256}});
+    options.skills = in.texts("skill");
+    options.slots = static_cast<std::uint32_t>(in.number("slots", 1, {1, 256}));
+    options.agent = in.text("agent");
+    options.session = in.text("session");
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
     const auto assigned = [exchange](Task task) {

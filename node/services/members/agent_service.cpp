@@ -29,7 +29,7 @@ void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) 
     attached_[call] = {ask.agent, ask.session, {}};
 }
 
-void AgentService::on_serving(CallId call, const ServeOptions& options) {
+void AgentService::on_serving(CallId call, const WorkerOptions& options) {
     attached_[call] = {options.agent, options.session, options.skills};
 }
 

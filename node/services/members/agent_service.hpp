@@ -16,8 +16,8 @@
 #include "base/limits.hpp"
 #include "gossip/gossip.hpp"
 #include "node/calls/members.hpp"
+#include "node/calls/work.hpp"
 #include "node/kit/service.hpp"
-#include <starling/task.hpp>
 
 #include <cstdint>
 #include <map>
@@ -66,7 +66,7 @@ public:
 
     void on(CallId call, const AgentAttachAsk& ask, const Turn& turn);
     void on(CallId call, const AgentsAsk& ask, const Turn& turn);
-    void on_serving(CallId call, const ServeOptions& options);
+    void on_serving(CallId call, const WorkerOptions& options);
     void on_call_ended(CallId call);
 
     void on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const;
