@@ -49,6 +49,7 @@ endif()
 if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
   starling_component(server server      runtime)
   starling_component(cli    cli         server sim)
+  starling_optimize_less(starling_cli starling_sim)
 endif()
 
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)

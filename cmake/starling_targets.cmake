@@ -26,8 +26,28 @@ endif()
 
 # Parsing the headers takes most of the time that a single source needs, so large units make a cold
 # build faster. Small units make it faster to rebuild after a change.
-set(STARLING_UNITY_SOURCES 12 CACHE STRING
+set(STARLING_UNITY_SOURCES 0 CACHE STRING
   "Sources per unit when STARLING_UNITY is on; 0 compiles each component as one unit")
+set(starling_test_unit_sources 24)
+
+if(STARLING_UNITY AND PROJECT_IS_TOP_LEVEL)
+  # The compiler needs up to 3 GiB for a large unit, so memory limits how many Ninja runs at once.
+  cmake_host_system_information(RESULT starling_memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+  math(EXPR starling_compilers "${starling_memory_mib} / 3072")
+  if(starling_compilers EQUAL 0)
+    set(starling_compilers 1)
+  endif()
+  set_property(GLOBAL APPEND PROPERTY JOB_POOLS starling_compilers=${starling_compilers})
+  set(CMAKE_JOB_POOL_COMPILE starling_compilers)
+endif()
+
+# starling_optimize_less(target...): for code that no request passes through. -O1 compiles in two
+# thirds of the time of -O2.
+function(starling_optimize_less)
+  foreach(target IN LISTS ARGN)
+    target_compile_options(${target} PRIVATE $<$<CONFIG:Release,RelWithDebInfo>:-O1>)
+  endforeach()
+endfunction()
 
 # starling_compile(target): language, warnings, and floating point that is the same everywhere.
 function(starling_compile target)
@@ -149,6 +169,7 @@ function(starling_test name)
   starling_objects(components ${test_COMPONENTS})
   add_executable(${name} ${test_SOURCES})
   starling_compile(${name})
+  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${starling_test_unit_sources})
   # What is tested is optimized; the test itself need only compile soon.
   if(STARLING_SANITIZE OR CMAKE_BUILD_TYPE MATCHES "^Rel")
     target_compile_options(${name} PRIVATE -O0)
