@@ -1,10 +1,14 @@
 target_sources(starling_node PRIVATE
   calls/call.cpp
   client/agent_ctx.cpp
+  client/agreement_calls.cpp
   client/cassette_bytes.cpp
+  client/member_calls.cpp
   client/public_types.cpp
   client/questions.cpp
+  client/state_calls.cpp
   client/task_calls.cpp
+  client/work_calls.cpp
   core/core.cpp
   core/core_tick.cpp
   core/frames.cpp

@@ -25,6 +25,7 @@
 // Not thread safe: agent and Ctx belong to the one thread that runs them.
 #pragma once
 
+#include <starling/calls.hpp>
 #include <starling/decision.hpp>
 #include <starling/error.hpp>
 #include <starling/export.hpp>
@@ -130,7 +131,8 @@ public:
         start_call(std::move(request.call), reader(std::move(request.read), std::move(then)));
     }
 
-    // Gives each answer of the stream to `handler`, until end() is called or an error comes.
+    // Gives each answer of the stream to `handler`, until end() is called or an error comes. A
+    // stream lags as in Node::follow.
     template <class T>
     StreamId follow(calls::Stream<T> stream, std::type_identity_t<Then<T>> handler) {
         return open_stream(std::move(stream.call),

@@ -17,6 +17,7 @@
 // next_event().
 #pragma once
 
+#include <starling/calls.hpp>
 #include <starling/decision.hpp>
 #include <starling/error.hpp>
 #include <starling/event.hpp>
@@ -56,9 +57,6 @@ struct NodeEvent {
     std::variant<MemberEvent, StateChange> what;
 };
 
-// The answer of a call that only succeeds or fails.
-struct STARLING_EXPORT Unit {};
-
 // A disturbed link from this node to another, to try a partition on one machine.
 struct Disturbance {
     bool cut = false;                  // nothing passes
@@ -97,6 +95,8 @@ public:
     }
 
     // Gives each answer of the stream to `handler`, as a Result<T>, until the Watch ends.
+    // Error lagged: 10,000 items were waiting, which ends the stream. Watches of keys and members
+    // get an item with Phase::lagged instead, and start again.
     template <class T, class Handler>
     [[nodiscard]] Result<Watch> follow(calls::Stream<T> stream, Handler handler) const {
         return open_stream(std::move(stream.call),

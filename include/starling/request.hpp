@@ -10,6 +10,7 @@
 #pragma once
 
 #include <starling/error.hpp>
+#include <starling/export.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -18,6 +19,9 @@
 #include <vector>
 
 namespace starling {
+
+// The answer of a call that only succeeds or fails.
+struct STARLING_EXPORT Unit {};
 
 namespace detail {
 

@@ -11,6 +11,7 @@
 
 #include <starling/agent.hpp>
 #include <starling/bid.hpp>
+#include <starling/calls.hpp>
 #include <starling/cassette.hpp>
 #include <starling/claim.hpp>
 #include <starling/decision.hpp>

@@ -1,9 +1,10 @@
 #include "base/rng.hpp"
-#include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/client/agent_place.hpp"
+#include "node/client/bidder.hpp"
 #include "node/client/questions.hpp"
 #include "node/kit/public_values.hpp"
+#include <starling/calls.hpp>
 
 #include <exception>
 #include <memory>
@@ -91,10 +92,9 @@ StreamId Ctx::open_stream(Result<detail::EncodedCall> call, OnReply on_reply) {
         start_call(std::move(call), std::move(on_reply));
         return 0;
     }
-    return place_.open_stream(std::move(call->bytes),
-                              [on_reply = std::move(on_reply)](const Reply& reply, bool) {
-                                  if (!reply || !reply->empty()) on_reply(reply);
-                              });
+    return place_.open_stream(
+        std::move(call->bytes),
+        [on_reply = std::move(on_reply)](const Reply& reply, bool) { on_reply(reply); });
 }
 
 Random& Ctx::random() {
@@ -109,54 +109,50 @@ const std::string& Ctx::node() const {
 
 void Ctx::write(const std::vector<WriteStep>& steps, const WriteOptions& options,
                 Then<Written> then) {
-    ask(detail::request_of(node::WriteAsk{steps, options}), std::move(then));
+    ask(calls::write(steps, options), std::move(then));
 }
 
 void Ctx::put(const std::string& key, const Value& value, Then<Written> then) {
-    write({WriteStep::set(key, value)}, {}, std::move(then));
+    ask(calls::set(key, value), std::move(then));
 }
 
 void Ctx::del(const std::string& key, Then<Written> then) {
-    write({WriteStep::del(key)}, {}, std::move(then));
+    ask(calls::del(key), std::move(then));
 }
 
 void Ctx::add(const std::string& key, std::int64_t amount, Then<Written> then) {
-    write({WriteStep::add(key, amount)}, {}, std::move(then));
+    ask(calls::add(key, amount), std::move(then));
 }
 
 void Ctx::insert(const std::string& key, const Value& element, Then<Written> then) {
-    write({WriteStep::insert(key, element)}, {}, std::move(then));
+    ask(calls::insert(key, element), std::move(then));
 }
 
 void Ctx::remove(const std::string& key, const Value& element, Then<Written> then) {
-    write({WriteStep::remove(key, element)}, {}, std::move(then));
+    ask(calls::remove(key, element), std::move(then));
 }
 
 void Ctx::get(const std::string& key, Then<EntryPage> then) {
-    ask(detail::request_of(node::GetAsk{key, std::nullopt}), std::move(then));
+    ask(calls::get(key), std::move(then));
 }
 
 void Ctx::list(const std::string& prefix, Then<EntryPage> then, const std::string& after,
                std::uint32_t max) {
-    ask(detail::request_of(node::ListAsk{prefix, after, max}), std::move(then));
+    ask(calls::list(prefix, after, max), std::move(then));
 }
 
 StreamId Ctx::watch(const std::string& prefix) {
-    return place_.open_stream(node::request_bytes(node::WatchAsk{prefix}),
-                              [this](const Result<Bytes>& body, bool) {
-                                  if (!body) return agent_.on_error(*this, body.error());
-                                  const auto change = detail::item_of<StateChange>(*body);
-                                  if (change) agent_.on_change(*this, *change);
-                              });
+    return follow(calls::watch(prefix), [this](const Result<StateChange>& change) {
+        if (!change) return agent_.on_error(*this, change.error());
+        agent_.on_change(*this, *change);
+    });
 }
 
 StreamId Ctx::watch_members() {
-    return place_.open_stream(node::request_bytes(node::MemberEventsAsk{}),
-                              [this](const Result<Bytes>& body, bool) {
-                                  if (!body) return agent_.on_error(*this, body.error());
-                                  const auto event = detail::item_of<MemberEvent>(*body);
-                                  if (event) agent_.on_member(*this, *event);
-                              });
+    return follow(calls::watch_members(), [this](const Result<MemberEvent>& event) {
+        if (!event) return agent_.on_error(*this, event.error());
+        agent_.on_member(*this, *event);
+    });
 }
 
 void Ctx::end(StreamId stream) {
@@ -166,60 +162,60 @@ void Ctx::end(StreamId stream) {
 // ---------------------------------------------------------------- agreement
 
 void Ctx::register_get(const std::string& name, Then<RegisterState> then, Time timeout) {
-    ask(detail::request_of(node::RegisterGetAsk{name, timeout}), std::move(then));
+    ask(calls::register_get(name, timeout), std::move(then));
 }
 
 void Ctx::register_cas(const std::string& name, const std::optional<Value>& value,
                        const CasOptions& options, Then<RegisterState> then) {
-    ask(detail::request_of(node::RegisterCasAsk{name, value, options}), std::move(then));
+    ask(calls::register_cas(name, value, options), std::move(then));
 }
 
 void Ctx::register_settle(const std::string& name, const std::string& operation,
                           Then<RegisterState> then, Time timeout) {
-    ask(detail::request_of(node::RegisterSettleAsk{name, operation, timeout}), std::move(then));
+    ask(calls::register_settle(name, operation, timeout), std::move(then));
 }
 
 void Ctx::lease_acquire(const std::string& name, const std::string& holder, Time term,
                         Then<Lease> then, Time timeout) {
-    ask(detail::request_of(node::LeaseAcquireAsk{name, holder, term, timeout}), std::move(then));
+    ask(calls::lease_acquire(name, holder, term, timeout), std::move(then));
 }
 
 void Ctx::lease_renew(const std::string& name, std::uint64_t fence, Time term, Then<Lease> then,
                       Time timeout) {
-    ask(detail::request_of(node::LeaseRenewAsk{name, fence, term, timeout}), std::move(then));
+    ask(calls::lease_renew(name, fence, term, timeout), std::move(then));
 }
 
 void Ctx::lease_release(const std::string& name, std::uint64_t fence, Then<Lease> then,
                         Time timeout) {
-    ask(detail::request_of(node::LeaseReleaseAsk{name, fence, timeout}), std::move(then));
+    ask(calls::lease_release(name, fence, timeout), std::move(then));
 }
 
 void Ctx::lease_show(const std::string& name, Then<Lease> then, Time timeout) {
-    ask(detail::request_of(node::LeaseShowAsk{name, timeout}), std::move(then));
+    ask(calls::lease_show(name, timeout), std::move(then));
 }
 
 void Ctx::propose(const Proposal& proposal, Then<Decision> then, Time timeout) {
-    ask(detail::request_of(node::DecideProposeAsk{proposal, timeout}), std::move(then));
+    ask(calls::propose(proposal, timeout), std::move(then));
 }
 
 void Ctx::vote(const std::string& name, const Ballot& ballot, Then<Decision> then, Time timeout) {
-    ask(detail::request_of(node::DecideVoteAsk{name, ballot, timeout}), std::move(then));
+    ask(calls::vote(name, ballot, timeout), std::move(then));
 }
 
 void Ctx::decision(const std::string& name, Until until, Then<Decision> then, Time timeout) {
-    ask(detail::request_of(node::DecideShowAsk{name, until == Until::closed, timeout}),
-        std::move(then));
+    ask(calls::decision(name, timeout, until), std::move(then));
 }
 
 // ---------------------------------------------------------------- work
 
 void Ctx::offer(const TaskOffer& task, Then<TaskInfo> acknowledged, Then<TaskInfo> finished) {
-    auto request = detail::request_of(node::TaskOfferAsk{task, static_cast<bool>(finished)});
+    if (!finished) return ask(calls::offer(task), std::move(acknowledged));
+    auto request = calls::offer_and_wait(task);
     if (!request.call) {
-        ask(request, std::move(acknowledged));
-        return ask(request, std::move(finished));
+        follow(request, std::move(acknowledged));
+        follow(request, std::move(finished));
+        return;
     }
-    if (!finished) return ask(std::move(request), std::move(acknowledged));
     // Two answers; an error is the only one, and then both are told.
     auto first = std::make_shared<bool>(true);
     place_.call(std::move(request.call->bytes),
@@ -239,40 +235,45 @@ StreamId Ctx::serve(const ServeOptions& options) {
         return 0;
     }
     return place_.open_stream(
-        node::request_bytes(*request), [this](const Result<Bytes>& body, bool) {
+        node::request_bytes(*request), [this, options](const Result<Bytes>& body, bool) {
             if (!body) return agent_.on_error(*this, body.error());
             if (body->empty()) return;  // offered again to others, or to this agent
             Decoder decoder;
             const auto told = node::answer_from<node::AssignmentNews>(decoder, *body);
             if (!told) return agent_.on_error(*this, told.error());
+            if (told->bid_request) {
+                const auto answer = detail::run_bidder(options, *told->bid_request);
+                if (answer) ask(detail::request_of(*answer));
+                return;
+            }
             if (told->stop == TaskStop::none) return agent_.on_task(*this, told->assignment);
             agent_.on_stop(*this, told->assignment.award, told->stop);
         });
 }
 
 void Ctx::finish(const Award& award, const Value& result, Then<TaskReport> then) {
-    ask(detail::request_of(node::TaskFinishAsk{award, result}), std::move(then));
+    ask(calls::finish(award, result), std::move(then));
 }
 
 void Ctx::fail(const Award& award, const std::string& reason, bool retry, Then<TaskReport> then) {
-    ask(detail::request_of(node::TaskFailAsk{award, reason, retry}), std::move(then));
+    ask(calls::fail(award, reason, retry), std::move(then));
 }
 
 void Ctx::fail(const Award& award, const std::string& reason, Time retry_after,
                Then<TaskReport> then) {
-    ask(detail::request_of(node::TaskFailAsk{award, reason, true, retry_after}), std::move(then));
+    ask(calls::fail(award, reason, retry_after), std::move(then));
 }
 
 void Ctx::progress(const Award& award, const std::string& note, Then<TaskReport> then) {
-    ask(detail::request_of(node::TaskProgressAsk{award, note}), std::move(then));
+    ask(calls::progress(award, note), std::move(then));
 }
 
 void Ctx::task(const std::string& id, Then<TaskInfo> then) {
-    ask(detail::request_of(node::TaskShowAsk{id}), std::move(then));
+    ask(calls::task(id), std::move(then));
 }
 
 void Ctx::cancel(const std::string& id, const std::string& reason, Then<TaskInfo> then) {
-    ask(detail::request_of(node::TaskCancelAsk{id, reason}), std::move(then));
+    ask(calls::cancel(id, reason), std::move(then));
 }
 
 // ---------------------------------------------------------------- time and the world outside

@@ -41,6 +41,19 @@ std::optional<Error> too_large(std::size_t bytes) {
                  "split it: 128 KiB are written together", Changed::no};
 }
 
+Error stream_lagged() {
+    return Error{ErrorCode::overloaded, "lagged",
+                 "the stream ended because " + std::to_string(limits::events_undelivered) +
+                     " of its items were waiting to be read",
+                 "call poll() or run() more often, and open the stream again", Changed::no};
+}
+
+bool restarts_after_lag(ByteView request) {
+    return node::is_call<node::WatchAsk>(request) ||
+           node::is_call<node::MemberEventsAsk>(request) ||
+           node::is_call<node::TaskServeAsk>(request);
+}
+
 Error node_closed() {
     return Error{ErrorCode::failed, "node_closed", "the node is closed", "open it again",
                  Changed::unknown};

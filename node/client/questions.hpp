@@ -84,14 +84,38 @@ template <class Ask>
     return EncodedCall{std::move(bytes), Ask::call.effect != node::Effect::none};
 }
 
+// The error that ends a stream whose reader fell limits::events_undelivered items behind.
+[[nodiscard]] Error stream_lagged();
+
+// Whether this stream starts again after its reader fell behind, instead of ending with that error.
+[[nodiscard]] bool restarts_after_lag(ByteView request);
+
+// An empty body says that the reader of a stream fell behind.
+template <class Answer>
+[[nodiscard]] Result<Answer> decoded_answer(ByteView body) {
+    if (!body.empty()) {
+        Decoder decoder;
+        return node::answer_from<Answer>(decoder, body);
+    }
+    if constexpr (std::same_as<Answer, StateChange> || std::same_as<Answer, MemberEvent>) {
+        Answer lagged{};
+        lagged.phase = Phase::lagged;
+        return lagged;
+    } else {
+        return tl::unexpected<Error>(stream_lagged());
+    }
+}
+
+// The `complete` of a call that only succeeds or fails.
+inline constexpr auto unit = [](const auto& /*answer*/) { return Unit{}; };
+
 // `complete` turns the node's answer into the one that the API gives.
 template <class Ask, class Complete>
 [[nodiscard]] auto request_of(const Ask& ask, Complete complete) {
     using Answer = typename Ask::Answer;
     using Given = decltype(complete(given(Answer{}, BootTime{})));
     const auto read = [complete](ByteView bytes, Duration now) -> Result<Given> {
-        Decoder decoder;
-        auto answer = node::answer_from<Answer>(decoder, bytes);
+        auto answer = decoded_answer<Answer>(bytes);
         if (!answer) return tl::unexpected<Error>(std::move(answer.error()));
         return complete(given(std::move(*answer), BootTime(now)));
     };
@@ -112,18 +136,6 @@ template <class T>
 template <class T>
 [[nodiscard]] calls::Stream<T> as_stream(calls::Request<T> request) {
     return {std::move(request.call), std::move(request.read)};
-}
-
-// An item of a stream.  No bytes: the reader was too slow.  Nothing: malformed.
-template <class Item>
-[[nodiscard]] std::optional<Item> item_of(ByteView body) {
-    Item lagged{};
-    lagged.phase = Phase::lagged;
-    if (body.empty()) return lagged;
-    Decoder decoder;
-    auto item = node::answer_from<Item>(decoder, body);
-    if (!item) return std::nullopt;
-    return std::move(*item);
 }
 
 [[nodiscard]] Error node_closed();

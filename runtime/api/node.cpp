@@ -132,10 +132,6 @@ auto bound_to(const std::string& address) {
     };
 }
 
-Unit done(const node::Done&) {
-    return {};
-}
-
 tl::unexpected<Error> too_little(const std::string& cause) {
     return failure(ErrorCode::failed, "system_failed",
                    "the system gives this process too little to run a node: " + cause,
@@ -148,7 +144,7 @@ Result<void> Node::Inside::close() {
     if (closing_.exchange(true)) return {};
     finish_work();
     const BootTime begun = io::read_clocks().boot_time;
-    auto left = ask(node::LeaveAsk{}, done)
+    auto left = ask(calls::leave())
                     .wait(std::chrono::duration_cast<std::chrono::milliseconds>(leave_within));
     const Duration used = std::min(io::read_clocks().boot_time - begun, leave_within);
     auto closed = driver_->close(limits::close_within - used);
@@ -162,7 +158,7 @@ Result<void> Node::Inside::close() {
 void Node::Inside::finish_work() {
     if (drain_within_ <= Duration{0} || detail::inside_handler() || driver_->closed()) return;
     const auto is_done = std::make_shared<bool>(false);
-    ask(node::DrainAsk{}, done).then([is_done](const Result<Unit>&) { *is_done = true; });
+    ask(calls::drain()).then([is_done](const Result<Unit>&) { *is_done = true; });
     const auto until =
         io::deadline_in(std::chrono::ceil<std::chrono::milliseconds>(bounded(drain_within_)));
     while (!*is_done && std::chrono::steady_clock::now() < until && !inbox_->is_closed()) {
@@ -267,38 +263,32 @@ Pending<Metrics> Node::metrics() const {
 }
 
 Pending<MemberPage> Node::members(const std::string& after, std::uint32_t max) const {
-    return inside_->ask(node::MembersAsk{after, max});
+    return ask(calls::members(after, max));
 }
 
 Result<Watch> Node::watch_members(MemberHandler handler) {
-    return inside_->subscribe(node::request_bytes(node::MemberEventsAsk{}),
-                              detail::event_of<MemberEvent>,
-                              detail::deliver_to<MemberEvent>(std::move(handler)));
+    return inside_->watch(calls::watch_members(), std::move(handler));
 }
 
 Result<Watch> Node::attach(const std::string& agent, const std::string& session) {
-    return inside_->subscribe(
-        node::request_bytes(node::AgentAttachAsk{agent, session}),
-        [](ByteView) { return std::optional<NodeEvent>{}; }, [](const NodeEvent&) {});
+    return follow(calls::attach(agent, session), [](const Result<Unit>&) {});
 }
 
 Pending<AgentPage> Node::agents(const std::string& after) const {
-    return inside_->ask(node::AgentsAsk{after});
+    return ask(calls::agents(after));
 }
 
 Pending<Unit> Node::drain() {
-    return inside_->ask(node::DrainAsk{}, done);
+    return ask(calls::drain());
 }
 
 Pending<Unit> Node::leave() {
-    return inside_->ask(node::LeaveAsk{}, done);
+    return ask(calls::leave());
 }
 
 Pending<Unit> Node::admit(const std::string& certificate,
                           const std::vector<std::string>& addresses) {
-    // Text that is no hexadecimal goes on empty: the node refuses it by name.
-    return inside_->ask(node::AdmitAsk{from_hex(certificate).value_or(Bytes{}), addresses},
-                        [](const node::AdmitAnswer&) { return Unit{}; });
+    return ask(calls::admit(certificate, addresses));
 }
 
 Pending<std::string> Node::mesh_file() const {

@@ -86,7 +86,7 @@ Pending<Published> Node::publish(const Publication& event, const WriteOptions& o
 }
 
 Pending<EventPage> Node::events(const EventQuery& query) const {
-    return inside_->ask(node::EventsAsk{query});
+    return ask(calls::events(query));
 }
 
 Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
@@ -95,7 +95,7 @@ Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
     const std::weak_ptr<Inside> weak = inside_;
     const auto read = [weak, inbox](const EventQuery& asked) {
         const auto inside = weak.lock();
-        if (inside) return inside->ask(node::EventsAsk{asked});
+        if (inside) return inside->ask(calls::events(asked));
         return detail::failed_call<EventPage>(inbox, detail::node_closed());
     };
     const auto tail = std::make_shared<EventTail>(query, read, inbox, std::move(handler));

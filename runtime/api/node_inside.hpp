@@ -12,6 +12,7 @@
 #include "runtime/api/subscription.hpp"
 #include "runtime/driver/driver.hpp"
 #include "runtime/os/clocks.hpp"
+#include <starling/calls.hpp>
 #include <starling/node.hpp>
 
 #include <atomic>
@@ -24,23 +25,6 @@
 namespace starling {
 
 namespace detail {
-
-// Hands events of one kind to a handler of the program; empty when there is none.
-template <class Event>
-[[nodiscard]] Subscription::Handler deliver_to(std::function<void(const Event&)> handler) {
-    if (!handler) return {};
-    return [handler = std::move(handler)](const NodeEvent& event) {
-        handler(std::get<Event>(event.what));
-    };
-}
-
-// An item of a stream as an event of the program.
-template <class Event>
-[[nodiscard]] std::optional<NodeEvent> event_of(ByteView bytes) {
-    auto event = item_of<Event>(bytes);
-    if (!event) return std::nullopt;
-    return NodeEvent{0, std::move(*event)};
-}
 
 // A call that failed before it was made.
 template <class T>
@@ -69,6 +53,11 @@ public:
     Inside& operator=(const Inside&) = delete;
 
     ~Inside();
+
+    // Sends an encoded request. A zero id means that it was not sent; refused() says why.
+    [[nodiscard]] CallId call(Bytes request, io::AnswerSink sink) {
+        return driver_->call(std::move(request), std::move(sink));
+    }
 
     // Sends the call, or answers it with the error that it holds.
     [[nodiscard]] std::shared_ptr<detail::Call> start(Result<detail::EncodedCall> encoded) {
@@ -117,22 +106,45 @@ public:
     Result<Watch> follow(Result<detail::EncodedCall> encoded, std::function<void(ByteView)> item) {
         if (!encoded) return tl::unexpected<Error>(encoded.error());
         auto read = [item = std::move(item)](ByteView body) {
-            if (!body.empty()) item(body);
+            item(body);
             return std::optional<NodeEvent>{};  // delivered
         };
         // With a handler, so that items are read in poll(); it has nothing left to do.
         return subscribe(std::move(encoded->bytes), std::move(read), [](const NodeEvent&) {});
     }
 
+    // The handler may be empty.
+    template <class T, class Handler>
+    Result<Watch> follow(calls::Stream<T> stream, Handler handler) {
+        return follow(std::move(stream.call),
+                      [handler = std::move(handler), read = stream.read](ByteView body) {
+                          if (handler) handler(read(body, detail::since_boot()));
+                      });
+    }
+
     template <class Ask, class Handler>
     requires requires { Ask::call; }
 
     Result<Watch> follow(const Ask& ask, Handler handler) {
-        auto request = detail::request_of(ask);
-        return follow(std::move(request.call),
-                      [handler = std::move(handler), read = request.read](ByteView body) {
-                          if (handler) handler(read(body, detail::since_boot()));
-                      });
+        return follow(detail::as_stream(detail::request_of(ask)), std::move(handler));
+    }
+
+    // A stream whose items can come out of Node::next_event(), which has no way to return an error.
+    template <class Event>
+    Result<Watch> watch(calls::Stream<Event> stream, std::function<void(const Event&)> handler) {
+        if (!stream.call) return tl::unexpected<Error>(stream.call.error());
+        auto read = [read = std::move(stream.read)](ByteView body) -> std::optional<NodeEvent> {
+            auto event = read(body, Duration{});
+            if (!event) return std::nullopt;
+            return NodeEvent{0, std::move(*event)};
+        };
+        detail::Subscription::Handler deliver;
+        if (handler) {
+            deliver = [handler = std::move(handler)](const NodeEvent& event) {
+                handler(std::get<Event>(event.what));
+            };
+        }
+        return subscribe(std::move(stream.call->bytes), std::move(read), std::move(deliver));
     }
 
     Result<void> close();
@@ -153,6 +165,7 @@ private:
 
     // Weak, so that a subscription does not keep the node open.
     detail::Line line_of(Bytes request, Hear hear) {
+        const bool restarts = detail::restarts_after_lag(request);
         return {[self = weak_from_this(), request = std::move(request),
                  hear = std::move(hear)](detail::Line::Sink sink) {
                     const auto inside = self.lock();
@@ -170,7 +183,8 @@ private:
                 [self = weak_from_this()] {
                     const auto inside = self.lock();
                     return !inside || inside->driver_->closed();
-                }};
+                },
+                restarts};
     }
 
     std::unique_ptr<io::Driver> driver_;

@@ -1,4 +1,5 @@
 #include "node/calls/work.hpp"
+#include "node/client/bidder.hpp"
 #include "runtime/api/assigned.hpp"
 #include "runtime/api/node_inside.hpp"
 #include "runtime/api/task_handling.hpp"
@@ -6,7 +7,7 @@
 namespace starling {
 
 Pending<TaskInfo> Node::offer(const TaskOffer& task) {
-    return inside_->ask(node::TaskOfferAsk{task, false});
+    return ask(calls::offer(task));
 }
 
 AwaitedTask Node::offer_and_wait(const TaskOffer& task) {
@@ -14,7 +15,7 @@ AwaitedTask Node::offer_and_wait(const TaskOffer& task) {
 }
 
 AwaitedTask Node::offer_and_wait(const TaskOffer& task, Time wait) {
-    auto [asked, read] = detail::request_of(node::TaskOfferAsk{task, true, wait});
+    auto [asked, read] = calls::offer_and_wait(task, wait);
     if (!asked) {
         return {inside_->fail<TaskInfo>(asked.error()), inside_->fail<TaskInfo>(asked.error())};
     }
@@ -24,7 +25,7 @@ AwaitedTask Node::offer_and_wait(const TaskOffer& task, Time wait) {
         acknowledged->answer(body);  // does nothing the second time
         if (last || body.empty()) finished->answer(body);
     };
-    if (inside_->driver().call(std::move(asked->bytes), taken).value == 0) {
+    if (inside_->call(std::move(asked->bytes), taken).value == 0) {
         acknowledged->fail(inside_->refused());
         finished->fail(inside_->refused());
     }
@@ -43,13 +44,18 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
     };
     const auto marks = std::make_shared<detail::StopMarks>();
     auto read = [handler = std::move(handler), refused = std::move(refused),
-                 stopped = std::move(stopped), report, marks,
+                 stopped = std::move(stopped), report, marks, options,
                  inbox = inside_->shared_inbox()](ByteView bytes) -> std::optional<NodeEvent> {
         if (bytes.empty()) marks->clear();
         Decoder decoder;
         auto told = node::answer_from<node::AssignmentNews>(decoder, bytes);
         if (!told) {
             if (refused) refused(told.error());
+            return std::nullopt;
+        }
+        if (told->bid_request) {
+            const auto answer = detail::run_bidder(options, *told->bid_request);
+            if (answer) static_cast<void>(report(*answer));
             return std::nullopt;
         }
         if (told->stop != TaskStop::none) {
@@ -69,47 +75,47 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
 }
 
 Pending<TaskReport> Node::finish(const Award& award, const Value& result) {
-    return inside_->ask(node::TaskFinishAsk{award, result});
+    return ask(calls::finish(award, result));
 }
 
 Pending<TaskReport> Node::fail(const Award& award, const std::string& reason, bool retry) {
-    return inside_->ask(node::TaskFailAsk{award, reason, retry});
+    return ask(calls::fail(award, reason, retry));
 }
 
 Pending<TaskReport> Node::fail(const Award& award, const std::string& reason, Time retry_after) {
-    return inside_->ask(node::TaskFailAsk{award, reason, true, retry_after});
+    return ask(calls::fail(award, reason, retry_after));
 }
 
 Pending<TaskReport> Node::progress(const Award& award, const std::string& note) {
-    return inside_->ask(node::TaskProgressAsk{award, note});
+    return ask(calls::progress(award, note));
 }
 
 Pending<TaskInfo> Node::task(const std::string& id) const {
-    return inside_->ask(node::TaskShowAsk{id});
+    return ask(calls::task(id));
 }
 
 Pending<TaskPage> Node::tasks(const TaskQuery& query) const {
-    return inside_->ask(node::TaskListAsk{query});
+    return ask(calls::tasks(query));
 }
 
 Pending<TaskPage> Node::dead_letters(const std::string& after, std::uint32_t max) const {
-    return inside_->ask(node::DeadLetterListAsk{after, max});
+    return ask(calls::dead_letters(after, max));
 }
 
 Pending<TaskInfo> Node::dead_letter(const std::string& id) const {
-    return inside_->ask(node::DeadLetterShowAsk{id});
+    return ask(calls::dead_letter(id));
 }
 
 Pending<TaskInfo> Node::requeue_dead_letter(const std::string& id) {
-    return inside_->ask(node::DeadLetterRequeueAsk{id});
+    return ask(calls::requeue_dead_letter(id));
 }
 
 Pending<TaskInfo> Node::drop_dead_letter(const std::string& id) {
-    return inside_->ask(node::DeadLetterDropAsk{id});
+    return ask(calls::drop_dead_letter(id));
 }
 
 Pending<TaskInfo> Node::cancel(const std::string& id, const std::string& reason) {
-    return inside_->ask(node::TaskCancelAsk{id, reason});
+    return ask(calls::cancel(id, reason));
 }
 
 }  // namespace starling

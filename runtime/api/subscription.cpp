@@ -90,7 +90,7 @@ std::optional<NodeEvent> Subscription::arrive(std::uint64_t round, const Bytes& 
 }
 
 std::optional<NodeEvent> Subscription::lag() {
-    reopen();
+    if (line_.restarts) reopen();
     auto event = read_({});
     if (event) event->watch = number_;
     return event;

@@ -31,6 +31,7 @@ struct Line {
     std::function<CallId(Sink sink)> open;  // zero when that failed
     std::function<void(CallId call)> end;
     std::function<bool()> closed = [] { return false; };  // open() will never succeed again
+    bool restarts = true;  // after a lag; otherwise the lag is the last thing delivered
 };
 
 class Subscription : public std::enable_shared_from_this<Subscription> {

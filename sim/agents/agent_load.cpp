@@ -85,7 +85,7 @@ void AgentLoad::watch_state(AgentMachine& machine) {
     const std::uint32_t host = machine.host();
     machine.call(node::request_bytes(node::WatchAsk{}),
                  [this, host](const Result<Bytes>& body, bool) {
-                     const auto change = detail::item_of<StateChange>(*body);
+                     const auto change = detail::decoded_answer<StateChange>(*body);
                      if (change) ground_.witness.on_change(host, *change);
                  });
 }

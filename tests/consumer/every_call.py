@@ -40,7 +40,7 @@ def main():
     missing = [f"{header}: {name}" for name, header in declared().items() if name not in used]
     print("\n".join(missing))
     if missing:
-        sys.exit("use these in tests/consumer/main.cpp")
+        sys.exit("use these in a file of tests/consumer/calls")
 
 
 if __name__ == "__main__":

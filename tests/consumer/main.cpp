@@ -1,20 +1,14 @@
 // Includes the one header, names the calls of the library that released/ does not use, and links;
-// it needs no mesh to run.
+// it needs no mesh to run. Each file of calls/ does the same for one more feature.
 #include <starling/starling.hpp>
+
+#include "calls/use.hpp"
 
 #include <iostream>
 #include <string_view>
 #include <vector>
 
 namespace consumer {
-
-using namespace std::chrono_literals;
-
-template <class T>
-void use(starling::Pending<T> pending) {
-    if (pending.ready()) static_cast<void>(pending.wait());
-    pending.then([](const starling::Result<T>&) {});
-}
 
 void use_all_events(starling::Node& node) {
     use(node.publish({.type = "type"}));

@@ -22,6 +22,7 @@ starling_test(node_test
     marks_test.cpp
     position_test.cpp
     reach_test.cpp
+    service_calls_test.cpp
     services_test.cpp
     slot_queue_test.cpp
     strict_keys_test.cpp

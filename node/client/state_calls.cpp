@@ -1,0 +1,67 @@
+// The requests for state, policy and events.
+#include "node/calls/events.hpp"
+#include "node/calls/policy.hpp"
+#include "node/calls/state.hpp"
+#include "node/client/questions.hpp"
+#include <starling/calls.hpp>
+
+namespace starling::calls {
+
+Request<Written> write(const std::vector<WriteStep>& steps, const WriteOptions& options) {
+    return detail::request_of(node::WriteAsk{steps, options});
+}
+
+Request<Written> set(const std::string& key, const Value& value, const WriteOptions& options) {
+    return write({WriteStep::set(key, value)}, options);
+}
+
+Request<Written> del(const std::string& key, const WriteOptions& options) {
+    return write({WriteStep::del(key)}, options);
+}
+
+Request<Written> add(const std::string& key, std::int64_t amount, const WriteOptions& options) {
+    return write({WriteStep::add(key, amount)}, options);
+}
+
+Request<Written> insert(const std::string& key, const Value& element, const WriteOptions& options) {
+    return write({WriteStep::insert(key, element)}, options);
+}
+
+Request<Written> remove(const std::string& key, const Value& element, const WriteOptions& options) {
+    return write({WriteStep::remove(key, element)}, options);
+}
+
+Request<Unit> check_policy(const Value& policy, const WriteOptions& options) {
+    return detail::request_of(node::PolicyCheckAsk{policy, options}, detail::unit);
+}
+
+Request<EntryPage> get(const std::string& key, std::optional<KeyType> type) {
+    return detail::request_of(node::GetAsk{key, type});
+}
+
+Request<EntryPage> latest(const std::string& key, std::chrono::nanoseconds timeout) {
+    return detail::request_of(node::LatestAsk{key, timeout});
+}
+
+Request<EntryPage> list(const std::string& prefix, const std::string& after, std::uint32_t max) {
+    return detail::request_of(node::ListAsk{prefix, after, max});
+}
+
+Request<ContestPage> contests(const std::string& prefix, const std::string& after,
+                              std::uint32_t max) {
+    return detail::request_of(node::ContestsAsk{prefix, after, max});
+}
+
+Request<HistoryPage> history(const std::string& key, const std::string& after, std::uint32_t max) {
+    return detail::request_of(node::HistoryAsk{key, after, max});
+}
+
+Stream<StateChange> watch(const std::string& prefix, WatchFrom from) {
+    return detail::as_stream(detail::request_of(node::WatchAsk{prefix, from == WatchFrom::now}));
+}
+
+Request<EventPage> events(const EventQuery& query) {
+    return detail::request_of(node::EventsAsk{query});
+}
+
+}  // namespace starling::calls
