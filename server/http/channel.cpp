@@ -155,7 +155,7 @@ void EventStream::open() {
     reader_ = std::make_unique<ResponseReader>();
     const auto connected = wire_.connect(path_);
     if (!connected) return fail(connected.error());
-    wire_.put(http_request_text("GET", target_, {}));
+    wire_.put(http_request_text(body_.empty() ? "GET" : "POST", target_, body_));
     static_cast<void>(wire_.flush());  // what became of it is read
 }
 

@@ -141,6 +141,9 @@ public:
           take_(std::move(take)),
           ended_(std::move(ended)) {}
 
+    // With a JSON body the request is a POST instead of a GET.
+    void set_body(std::string body) { body_ = std::move(body); }
+
     // `ended` may be called before this returns.
     void open();
 
@@ -162,6 +165,7 @@ private:
 
     std::string path_;
     std::string target_;
+    std::string body_;
     Take take_;
     Ended ended_;
     Wire wire_;

@@ -60,7 +60,8 @@ Result<unsigned> HttpClient::probe(std::string_view target) const {
     return answer->status;
 }
 
-Result<void> HttpClient::stream(std::string_view target, const Take& take, int stop) const {
+Result<void> HttpClient::stream(std::string_view target, const Take& take, int stop,
+                                const Value& body) const {
     Result<void> end;
     LastingStream stream(path_, std::string(target), timeout_, LastingStream::Lasts::once,
                          {.take =
@@ -69,6 +70,7 @@ Result<void> HttpClient::stream(std::string_view target, const Take& take, int s
                               },
                           .ended = [&](const Error& why) { end = tl::unexpected(why); }});
     Polled stopped(stop, POLLIN, [&] { stream.close(); });
+    if (!body.is_null()) stream.set_body(json_text(body));
     stream.open();
     while (!stream.is_closed()) poll_streams({&stream}, {&stopped});
     return end;

@@ -34,9 +34,10 @@ public:
 
     // Hands every event of a stream to `take`, its name and text, until it returns false or the
     // descriptor `stop` is readable; an error when the stream ends.  No deadline once it began.
+    // With a `body` the request is a POST.
     using Take = std::function<bool(std::string_view event, const Value& document)>;
-    [[nodiscard]] Result<void> stream(std::string_view target, const Take& take,
-                                      int stop = -1) const;
+    [[nodiscard]] Result<void> stream(std::string_view target, const Take& take, int stop = -1,
+                                      const Value& body = {}) const;
 
     [[nodiscard]] const std::string& path() const { return path_; }
 

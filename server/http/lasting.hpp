@@ -59,6 +59,8 @@ public:
     LastingStream(const LastingStream&) = delete;
     LastingStream& operator=(const LastingStream&) = delete;
 
+    void set_body(std::string body) { stream_.set_body(std::move(body)); }
+
     void open();
     void close();  // without a call of `ended`
 
