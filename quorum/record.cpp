@@ -59,6 +59,7 @@ std::optional<Record> record_behind(Value value, Reader& in) {
         while (acts.remaining() > 0) record.acts.push_back(decode_act(acts.list()));
     }
     if (in.remaining() > 0) record.position = copy_of(in.bytes(limits::position_bytes));
+    if (in.remaining() > 0) record.value_version = in.uint();
     if (!in.ok()) return std::nullopt;
     return record;
 }
@@ -174,11 +175,12 @@ std::string_view name_of(ActStep step) {
 }
 
 Bytes Record::bytes() const {
-    const bool is_long = rules != 0 || step != ActStep::none || !acts.empty() || !position.empty();
+    const bool is_long = rules != 0 || step != ActStep::none || !acts.empty() ||
+                         !position.empty() || value_version.has_value();
     Bytes bytes;
     Writer out(bytes);
     const std::size_t short_fields = id.empty() ? 4 : 5;
-    const std::size_t long_fields = position.empty() ? 8 : 9;
+    const std::size_t long_fields = value_version ? 10 : position.empty() ? 8 : 9;
     out.list(is_long ? long_fields : short_fields);
     encode_value(out, value);
     out.text(agent);
@@ -190,9 +192,9 @@ Bytes Record::bytes() const {
     out.uint(static_cast<std::uint64_t>(step));
     out.list(acts.size());
     for (const RecordedAct& act : acts) encode_act(out, act);
-    if (position.empty()) return bytes;
-    out.bytes(position);
-    if (bytes.size() <= limits::encoded_value_bytes) return bytes;
+    if (!position.empty() || value_version) out.bytes(position);
+    if (value_version) out.uint(*value_version);
+    if (position.empty() || bytes.size() <= limits::encoded_value_bytes) return bytes;
     Record bare = *this;  // a position takes no room from a value
     bare.position.clear();
     return bare.bytes();
@@ -212,8 +214,13 @@ std::optional<Record> Record::without_value(ByteView bytes) {
     return record_behind({}, in);
 }
 
-// It is the last element of a short list, whose first byte counts them.
+// It is usually the last element of a short list, whose first byte counts the elements.
 void Record::cut_position(Bytes& bytes) const {
+    if (auto whole = value_version ? from(bytes) : std::nullopt) {
+        whole->position.clear();
+        bytes = whole->bytes();
+        return;
+    }
     Bytes last;
     Writer(last).bytes(position);
     constexpr std::uint8_t list_of_nine = 0x99;
@@ -253,7 +260,14 @@ std::optional<std::string> overwritten_field(const Record& record, const Edit& e
     return std::nullopt;
 }
 
-EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
+bool is_unchanged_since(ByteView record, std::uint64_t version, std::uint64_t expected) {
+    const auto notes = Record::without_value(record);
+    if (!notes || !notes->value_version) return false;
+    if (*notes->value_version == 0) return expected == 0;
+    return *notes->value_version <= expected && expected <= version;
+}
+
+EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit, std::uint64_t version) {
     auto stands = contents ? Record::from(*contents) : std::nullopt;
     if (contents && !stands) return EditVerdict::malformed;
     const Record before = stands ? std::move(*stands) : Record();
@@ -270,6 +284,12 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
     next.value = value_after(before.value, edit);
     next.acts = acts_after(before.acts, edit);
     next.step = edit.step;
+    next.value_version.reset();
+    if (!edit.next) {
+        next.value_version = 0;
+    } else if (edit.step != ActStep::none && is_identical(next.value, before.value)) {
+        next.value_version = stands ? before.value_version.value_or(version) : 0;
+    }
     if (edit.rules != nullptr) {
         const EditVerdict verdict = judged(edit, before.value, next.value);
         if (verdict != EditVerdict::changed) return verdict;
@@ -286,6 +306,7 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit) {
     if (may_skip && stands && next.acts == before.acts && is_identical(next.value, before.value)) {
         return EditVerdict::same;
     }
+    if (!edit.next && before.is_hidden()) return EditVerdict::same;
     const bool removes = !edit.next || edit.step != ActStep::none;
     if (removes && next.value.is_null() && next.acts.empty()) {
         if (!contents) return EditVerdict::same;

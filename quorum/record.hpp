@@ -32,6 +32,9 @@ namespace starling::quorum {
 // Under this strict key stand the mesh's rules.
 inline constexpr std::string_view rules_key = "starling/policy";
 
+// The prefix of the write ids with which a node begins an act for a client.
+inline constexpr std::string_view node_act_prefix = "starling/act/";
+
 enum class ActStep : std::uint8_t { none, begin, end, fail };
 
 [[nodiscard]] std::string_view name_of(ActStep step);
@@ -68,8 +71,17 @@ struct Record {
     ActStep step{};                   // of the write
     std::vector<RecordedAct> acts{};  // the oldest first
     Bytes position{};  // how far its writer's node had seen the shared state; opaque here
+    // Set while only acts have changed the record: the version that wrote its value, or 0 if it has
+    // no value.
+    std::optional<std::uint64_t> value_version{};
 
     friend bool operator==(const Record&, const Record&) = default;
+
+    // Whether readers see no key. A client that begins an act with a write of its own reads the
+    // key next, to learn of unfinished acts, so that write leaves the key visible, with value null.
+    [[nodiscard]] bool is_hidden() const {
+        return value_version == 0U && (step != ActStep::begin || id.starts_with(node_act_prefix));
+    }
 
     [[nodiscard]] Bytes bytes() const;
     // Nothing: no such record.
@@ -143,7 +155,12 @@ struct Edit {
 // stands for the whole value.
 [[nodiscard]] std::optional<std::string> overwritten_field(const Record& record, const Edit& edit);
 
-// Makes the edit of what stands, if anything does; nothing remains of what was removed.
-[[nodiscard]] EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit);
+// Whether the record, which has this version, has had the same value since version `expected`.
+[[nodiscard]] bool is_unchanged_since(ByteView record, std::uint64_t version,
+                                      std::uint64_t expected);
+
+// Applies the edit to the contents, which have this version. A removed record leaves no contents.
+[[nodiscard]] EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit,
+                                     std::uint64_t version = 1);
 
 }  // namespace starling::quorum

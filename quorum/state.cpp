@@ -51,12 +51,13 @@ public:
     Changed operator()(const Edit& edit) {
         const auto* stands = as<Bytes>();
         if (!absent() && stands == nullptr) return refused(Reason::wrong_content);
-        if (STARLING_MUTANT(152, edit.expected && !is_at(*edit.expected), false)) {
-            return refused(Reason::version_mismatch);
-        }
+        const bool is_expected =
+            !edit.expected || is_at(*edit.expected) ||
+            (stands != nullptr && is_unchanged_since(*stands, snapshot_.version, *edit.expected));
+        if (STARLING_MUTANT(152, !is_expected, false)) return refused(Reason::version_mismatch);
         std::optional<Bytes> next;
         if (stands != nullptr) next = *stands;
-        switch (apply_edit(next, edit)) {
+        switch (apply_edit(next, edit, snapshot_.version)) {
             case EditVerdict::changed:
                 snapshot_.contents = next ? Contents(std::move(*next)) : Contents();
                 return changed;
@@ -285,7 +286,7 @@ bool removes(const Snapshot& snapshot, const Change& change) {
     if (edit == nullptr || stands == nullptr) return false;
     if (edit->next && edit->step == ActStep::none) return false;
     std::optional<Bytes> next = *stands;
-    return apply_edit(next, *edit) == EditVerdict::changed && !next;
+    return apply_edit(next, *edit, snapshot.version) == EditVerdict::changed && !next;
 }
 
 // I8

@@ -63,6 +63,12 @@ struct STARLING_EXPORT WriteStep {
 
     std::string act{};  // begin, end, fail: the id of the act, at most 200 bytes
 
+    // put: the value was computed from the stored one, so a retry under the same WriteOptions::id
+    // may carry another value.
+    bool derived = false;
+
+    bool replace = false;  // begin, end: each change replaces its field instead of merging into it
+
     [[nodiscard]] static WriteStep set(std::string key, Value value,
                                        KeyType type = KeyType::last_writer);
     [[nodiscard]] static WriteStep del(std::string key);

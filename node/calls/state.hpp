@@ -17,7 +17,8 @@ constexpr WriteAction last_of(WriteAction) {
     return WriteAction::publish;
 }
 
-STARLING_DESCRIBE(WriteStep, key, action, value, type, amount, if_version, condition, act)
+STARLING_DESCRIBE(WriteStep, key, action, value, type, amount, if_version, condition, act, derived,
+                  replace)
 STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature)
 STARLING_DESCRIBE(Written, version, copies)
 
@@ -62,8 +63,9 @@ struct GetAsk {
 
     std::string key;
     std::optional<KeyType> type;  // nothing: every type under this name
+    bool with_acts = false;       // also a strict key that has acts but no value
 
-    STARLING_FIELDS(key, type)
+    STARLING_FIELDS(key, type, with_acts)
 };
 
 // The same of a strict key, once this node has what a majority says.

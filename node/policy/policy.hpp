@@ -88,6 +88,13 @@ public:
 
     [[nodiscard]] bool has_owners(std::string_view key) const;
 
+    // The owner of each field that has one. An empty name stands for the whole record.
+    [[nodiscard]] Value::Map owners_of(std::string_view key) const {
+        const Records* records = records_of(key);
+        if (records == nullptr) return {};
+        return {records->owners.begin(), records->owners.end()};
+    }
+
     // What values of this name must look like, such as "customer/2"; null: anything goes.
     [[nodiscard]] const std::string* contract_of(Governed what, std::string_view name) const;
 

@@ -50,29 +50,28 @@ void take_conditions(Fields& in, WriteStep& step) {
     if (in.has("if")) step.condition = in.text("if");
 }
 
-// WriteStep has no member for this flag: the node reads it from `amount`.
-WriteStep with_flag(WriteStep step, Fields& in, const char* name) {
-    step.amount = in.flag(name, false) ? 1 : 0;
+WriteStep set_step(Fields& in, const std::string& key, const Value& value, KeyType type) {
+    WriteStep step = WriteStep::set(key, value, type);
+    step.derived = in.flag("derived");
     return step;
 }
 
 WriteStep step_for(Fields& in, const std::string& key, const std::string& action) {
     if (action.empty() || action == "set") {
-        return with_flag(WriteStep::set(key, in.required_value("value"), type_in(in)), in,
-                         "derived");
+        const Value value = in.required_value("value");
+        return set_step(in, key, value, type_in(in));
     }
     if (action == "del") return WriteStep::del(key);
     if (action == "add") return WriteStep::add(key, in.amount("amount"));
     if (action == "insert") return WriteStep::insert(key, in.required_value("value"));
     if (action == "remove") return WriteStep::remove(key, in.required_value("value"));
     if (action == "patch") return WriteStep::patch(key, in.required_value("value"));
-    if (action == "begin") {
-        WriteStep step = WriteStep::begin(key, in.required("act"));
+    if (action == "begin" || action == "end") {
+        const std::string act = in.required("act");
+        WriteStep step = action == "end" ? WriteStep::end(key, act) : WriteStep::begin(key, act);
         step.value = in.value("value");
-        return with_flag(std::move(step), in, "replace");
-    }
-    if (action == "end") {
-        return with_flag(WriteStep::end(key, in.required("act"), in.value("value")), in, "replace");
+        step.replace = in.flag("replace");
+        return step;
     }
     if (action == "fail") return WriteStep::fail(key, in.required("act"));
     in.fault("action must be set, patch, del, add, insert, remove, begin, end or fail");
@@ -134,8 +133,7 @@ void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     const Value value = in.required_value("value");
     const KeyType type = type_in(in);
     const WriteOptions options = options_in(in);
-    WriteStep step =
-        with_flag(WriteStep::set(path_rest(request, state_path), value, type), in, "derived");
+    WriteStep step = set_step(in, path_rest(request, state_path), value, type);
     step.if_version = version_in(in);
     if (const auto error = in.error()) return exchange.fail(*error);
     write_entry(node, step, options, exchange);

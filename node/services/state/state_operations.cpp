@@ -45,23 +45,14 @@ crdt::Operation operation_of(const WriteStep& step) {
     return crdt::Operation::clear(step.key);
 }
 
-bool is_derived(const WriteStep& step) {
-    return step.action == WriteAction::put && step.amount == 1;
-}
-
-bool replaces_fields(const WriteStep& step) {
-    const bool has_changes = step.action == WriteAction::begin || step.action == WriteAction::end;
-    return has_changes && step.amount == 1;
-}
-
 std::string stamped_id(const std::string& id, std::span<const WriteStep> steps) {
     if (id.empty()) return id;
     Hasher request("starling/v1/write-request");
     for (const WriteStep& step : steps) {
         request.add(static_cast<std::uint64_t>(step.action))
-            .add(static_cast<std::uint64_t>(step.amount))
+            .add(static_cast<std::uint64_t>(step.derived || step.replace ? 1 : step.amount))
             .add(std::string_view(step.act))
-            .add(value_bytes(is_derived(step) ? Value() : step.value));
+            .add(value_bytes(step.derived ? Value() : step.value));
     }
     return crdt::stamped(id, request.finish());
 }

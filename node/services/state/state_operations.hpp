@@ -20,13 +20,6 @@ namespace starling::node {
 // The step by itself, whatever its key holds.
 [[nodiscard]] crdt::Operation operation_of(const WriteStep& step);
 
-// WriteStep::amount is 1 on a put whose value was derived from the stored one. The value of such
-// a put is not compared when its id is repeated.
-[[nodiscard]] bool is_derived(const WriteStep& step);
-
-// WriteStep::amount is 1 on a step of an act whose changes replace fields instead of merging.
-[[nodiscard]] bool replaces_fields(const WriteStep& step);
-
 // The id with a digest of the steps (crdt/stamped_id.hpp). Preconditions are not part of it.
 [[nodiscard]] std::string stamped_id(const std::string& id, std::span<const WriteStep> steps);
 

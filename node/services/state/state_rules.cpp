@@ -3,6 +3,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/state/state_service.hpp"
+#include "node/services/state/state_values.hpp"
 #include <starling/policy.hpp>
 
 #include <algorithm>
@@ -45,6 +46,13 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteOpt
         return Error{ErrorCode::invalid, "invalid",
                      "if_version and condition do not apply to the event '" + step.key + "'",
                      "set them on a step that writes a key", Changed::no};
+    }
+    const bool has_changes = step.action == WriteAction::begin || step.action == WriteAction::end;
+    if ((step.derived && step.action != WriteAction::put) || (step.replace && !has_changes)) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "derived or replace has no effect on this step for '" + step.key + "'",
+                     "derived belongs to set, and replace to the begin and end of an act",
+                     Changed::no};
     }
     if (step.action == WriteAction::put && step.type == KeyType::multi_value &&
         rules.is_strict(step.key)) {
@@ -126,7 +134,12 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
                      Changed::no};
     }
     for (const std::string& prefix : policy(turn).changed_kinds(*next)) {
-        for (const crdt::View& view : store_.list(prefix, {}, 1, turn.out)) {
+        for (std::string after;;) {
+            const auto next_keys = store_.list(prefix, after, 1, turn.out);
+            if (next_keys.empty()) break;
+            const crdt::View& view = next_keys.front();
+            after = view.key;
+            if (has_only_acts(view)) continue;
             return Error{ErrorCode::conflict, "prefix_in_use",
                          "'" + view.key + "' has a value: '" + prefix +
                              "' cannot change between strict and shared",

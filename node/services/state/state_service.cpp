@@ -115,7 +115,7 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     // Events and the writes of 6ab1d7b have ids without a stamp.
     const auto unstamped = store_.first_write(options.id, plain);
     const bool is_relative = std::ranges::any_of(ask.steps, [](const WriteStep& step) {
-        return step.action == WriteAction::patch || is_derived(step);
+        return step.action == WriteAction::patch || step.derived;
     });
     if (unstamped && is_relative) {  // it made another value of what was there then
         return turn.out.answer(call, Ok{Written{version_text(*unstamped), 1}});
@@ -232,6 +232,7 @@ void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
     std::size_t bytes = 0;
     for (const crdt::View& view : read(ask.key, turn)) {
         if (ask.type && type_of(*ask.type) != view.type) continue;
+        if (!ask.with_acts && has_only_acts(view)) continue;
         answer.entries.push_back(entry(view, turn));
         bytes += size_of(view);
     }
@@ -267,6 +268,7 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
         const auto views = settled(store_.list(ask.prefix, after, max + 1, turn.out), rules);
         for (const crdt::View& view : views) {
             if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) continue;
+            if (has_only_acts(view)) continue;
             const bool new_key = !page.entries.empty() && page.last != view.key;
             bytes += size_of(view);
             page.more = new_key && (page.entries.size() >= max || bytes > limits::page_bytes);
@@ -387,7 +389,7 @@ void StateService::measure(Metrics& metrics) const {
 
 void StateService::tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
                                const Turn& turn) {
-    if (watchers_.empty() || !is_shown(policy(turn), change)) return;
+    if (watchers_.empty() || !is_shown(policy(turn), change) || has_only_acts(change)) return;
     std::optional<StateChange> record;
     for (const auto& [call, watcher] : watchers_) {
         const bool passed = watcher.caught_up || change.key <= watcher.passed;  // I1
@@ -411,6 +413,7 @@ void StateService::tell_current(const Turn& turn) {
             settled(store_.list(watcher.prefix, watcher.passed, current_per_turn, turn.out), rules);
         for (const crdt::View& view : views) {
             if (!is_shown(rules, view) || is_hidden(view.key, watcher.prefix)) continue;
+            if (has_only_acts(view)) continue;
             StateChange record;
             record.phase = Phase::current;
             record.entry = entry(view, turn);

@@ -42,15 +42,27 @@ void each_value(const crdt::View& view, const Visit& visit) {
     }
 }
 
-std::vector<Act> acts_in(const Bytes& record) {
-    std::vector<Act> acts;
-    for (const auto& each : quorum::Record::without_value(record).value_or(quorum::Record()).acts) {
-        acts.push_back({each.id, each.agent, each.what, each.began_ms, each.runs});
-    }
-    return acts;
+quorum::Record notes_in(const Bytes& record) {
+    return quorum::Record::without_value(record).value_or(quorum::Record());
+}
+
+// An act that changes no value keeps the version that readers see.
+void show_value_version(Entry& entry, const quorum::Record& record) {
+    if (record.value_version.value_or(0) == 0) return;
+    entry.version = std::to_string(*record.value_version);
 }
 
 }  // namespace
+
+bool has_only_acts(const crdt::View& view) {
+    return view.type == crdt::Type::agreed && notes_in(view.value).is_hidden();
+}
+
+bool has_only_acts(const crdt::Change& change) {
+    if (change.type != crdt::Type::agreed || (!change.before && !change.after)) return false;
+    return (!change.before || notes_in(*change.before).is_hidden()) &&
+           (!change.after || notes_in(*change.after).is_hidden());
+}
 
 KeyType key_type_of(crdt::Type type) {
     switch (type) {
@@ -105,7 +117,13 @@ Entry entry_of(const crdt::View& view, WallTime now) {
     entry.key = view.key;
     entry.type = key_type_of(view.type);
     entry.conflicted = view.conflicted;
-    if (view.type == crdt::Type::agreed) entry.acts = acts_in(view.value);
+    if (view.type == crdt::Type::agreed) {
+        const quorum::Record record = notes_in(view.value);
+        show_value_version(entry, record);
+        for (const auto& each : record.acts) {
+            entry.acts.push_back({each.id, each.agent, each.what, each.began_ms, each.runs});
+        }
+    }
     if (view.type == crdt::Type::counter) entry.sum = sum_in(view.value);
     each_value(view, [&](const Bytes& value) { entry.values.push_back(detail::unpacked(value)); });
     return entry;
@@ -146,7 +164,12 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     told.entry.type = key_type_of(change.type);
     told.entry.conflicted = change.conflicted;
     told.lost = detail::unpacked(change.lost);
-    const auto& value = change.after ? change.after : change.before;
+    if (change.type == crdt::Type::agreed && change.after) {
+        const quorum::Record record = notes_in(*change.after);
+        show_value_version(told.entry, record);
+        told.removed = record.is_hidden();
+    }
+    const auto& value = told.removed ? change.before : change.after;
     if (change.type == crdt::Type::counter) {
         told.entry.sum = change.after ? sum_in(*change.after) : 0;
     } else if (change.contest) {

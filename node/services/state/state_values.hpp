@@ -32,6 +32,11 @@ template <class Shown>
 // By this node's clock; never negative.
 [[nodiscard]] Duration age_of(HybridTime time, WallTime now);
 
+// Whether a strict key has acts but no value. Readers see such a key as absent.
+[[nodiscard]] bool has_only_acts(const crdt::View& view);
+// Whether the key is absent for readers both before and after the change.
+[[nodiscard]] bool has_only_acts(const crdt::Change& change);
+
 [[nodiscard]] Entry entry_of(const crdt::View& view, WallTime now);
 [[nodiscard]] Contest contest_of(const crdt::View& view);
 

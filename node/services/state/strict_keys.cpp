@@ -125,7 +125,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
         store_.first_write(options.id, {crdt::Operation::agree(step.key, 0, Bytes())});
     if (!unstamped) options.id = stamped_id(options.id, ask.steps);
     quorum::Edit edit{.condition = step.condition.value_or(""),
-                      .merges = merges && !replaces_fields(step),
+                      .merges = merges && !step.replace,
                       .step = act,
                       .act = step.act,
                       .began_ms = wall_ms(turn.now.wall),
@@ -139,7 +139,7 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
         edit.next = {step.value, options.agent, options.reason, options.trace, options.id};
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
     const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());
-    const auto first = merges || is_derived(step) ? unstamped : std::nullopt;
+    const auto first = merges || step.derived ? unstamped : std::nullopt;
     const auto known = first ? first : store_.known_write({copy}, info, turn.now);
     if (!known) return turn.out.answer(program, Failed{known.error()});
     const std::uint64_t here = store_.agreed_version(step.key, turn.out);
