@@ -89,6 +89,9 @@ enum class Kind : std::uint8_t {
     // events that a node missed
     events_wanted = 80,
     events_given = 81,
+
+    // consumer groups
+    consumers_cut_off = 85,  // the sender cannot reach a quorum: take its partitions
 };
 
 // Most frames: a node asks whether another one is there, and is answered.
@@ -120,8 +123,8 @@ enum class Kind : std::uint8_t {
         Kind::piece_wanted, Kind::piece,
         // agents: what is so now
         Kind::agents_asked, Kind::agents_told,
-        // events: a question
-        Kind::events_wanted};
+        // events: a question, and a state that lasts a moment
+        Kind::events_wanted, Kind::consumers_cut_off};
     for (const Kind each : open) {
         if (each == kind) return false;
     }

@@ -3,6 +3,7 @@ target_sources(starling_node PRIVATE
   client/agent_ctx.cpp
   client/agreement_calls.cpp
   client/cassette_bytes.cpp
+  client/group_calls.cpp
   client/member_calls.cpp
   client/public_types.cpp
   client/questions.cpp

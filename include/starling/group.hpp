@@ -1,15 +1,17 @@
-// Consumer groups: programs that share the events of a type, so that each event is handled once.
+// Consumer groups: consumers that share the events of a type, so that each event is handled once.
 //
-//   event ──its subject──> one member ──handler──> output ──a majority agrees──> told to everybody
-//                             └─ dies before that ──> another member handles it
+//   event ──subject──> one consumer ──handler──> output ──a quorum commits──> published
+//                          ├─ fails or times out ──> retried with backoff, then dead-lettered
+//                          └─ dies ──> redelivered to another consumer
 //
-// What a handler gives out and how far its group is count together or not at all: an event that is
-// handled twice has one output.  Events of one subject are handled in order, others beside them.
+// Handlers run at least once. Their output is published exactly once, because it is committed
+// together with the group's checkpoint. Events of one subject are handled in order.
 // Values, not thread safe; const ones are.
 #pragma once
 
 #include <starling/event.hpp>
 #include <starling/export.hpp>
+#include <starling/request.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
@@ -23,68 +25,99 @@ namespace starling {
 
 struct GroupOptions {
     std::string group;    // its name: 1 to 200 bytes without slashes
-    std::string type;     // of its events, or the beginning of several: log.*
-    std::string agent{};  // who handles them
-    std::string out{};    // the type of the events that handlers give out; empty: none
+    std::string type;     // an event type, or a pattern such as log.*
+    std::string agent{};  // the consuming agent
+    std::string out{};    // the type of the events that handlers emit; `type` must not match it
 
-    std::uint32_t batch = 1;  // events that a handler gets at once, at most 256
-    std::uint32_t slots = 4;  // batches at a time
+    std::uint32_t batch = 1;  // events in one delivery, at most 256
+    std::uint32_t slots = 4;  // concurrency: deliveries in flight, at most 256
 
     // A new group begins with events published at this time or later: milliseconds since 1970.
-    // Nothing: with those that come from now on.
+    // Without it, the group begins with the next event.
     std::optional<std::uint64_t> since_ms{};
 
-    // How long a handler may take.  Then its events are handled again.
-    std::chrono::nanoseconds limit = std::chrono::minutes(1);
+    // The timeout of a handler; zero: none. A timeout is a failed attempt.
+    std::chrono::nanoseconds limit{};
+
+    // An event is dead-lettered after this many failed attempts; zero: never.
+    std::uint32_t max_attempts = 8;
+
+    // The delay after the first failed attempt. It doubles with each further one, up to a minute.
+    std::chrono::nanoseconds backoff = std::chrono::milliseconds(200);
+
+    // If false, events without a subject are spread over all consumers, in no order. All consumers
+    // of a group must agree on this.
+    bool ordered = true;
+
+    // With a grace period, the consumer promises to report every delivery, even a stopped one, once
+    // its handler has ended. Until then it gets no event of those subjects, and the delivery uses
+    // one of its slots. If the report has not come this long after the stop, the events move to
+    // another consumer. Zero: the node forgets a delivery as soon as it is stopped.
+    std::chrono::nanoseconds grace{};
 };
 
-// Events for a handler.
+// A delivery of events to a handler, or a notice if `id` is empty.
 struct GroupWork {
-    std::string id;  // for WorkReport; empty: this program is a member now
+    std::string id;  // for WorkReport
     std::vector<CloudEvent> events;
-    std::uint32_t attempt = 1;  // above 1: they were handled before, and may have had an effect
+    std::uint32_t attempt = 1;   // above 1: a redelivery, so the events may have had an effect
+    std::uint32_t failures = 0;  // earlier attempts that count against max_attempts
+
+    // In the first notice, which says that the consumer has joined: its id, for drain_consumer.
+    std::string consumer{};
+
+    // In later notices: the id of a delivery whose handler must stop. Its report is not accepted.
+    std::string stop{};
+    bool timed_out = false;  // otherwise its partition moved, or the group was reset
 };
 
+// A batch of several events that is rejected, fails or times out is split and redelivered, so that
+// only the event that causes the failure is blamed.
 enum class WorkEnd : std::uint8_t {
     done,
-    retry,   // again, after a while; events of other subjects go on
-    reject,  // never: they become dead letters
+    retry,     // redeliver later; this costs no attempt, and other subjects go on
+    reject,    // dead-letter the event
+    failed,    // a failed attempt: the node applies max_attempts and backoff
+    released,  // a clean stop: redeliver at once; this costs no attempt
 };
 
 struct WorkReport {
     std::string id{};
     WorkEnd end{};
-    std::optional<Value> output{};     // done: the data of one event that is given out
-    std::string reason{};              // reject: why
-    std::chrono::nanoseconds after{};  // retry
-    bool agreed = false;               // answer once a majority has it: nobody does it again then
+    std::optional<Value> output{};     // done: the data of one event to emit; needs `out`
+    std::string reason{};              // reject and failed: 128 bytes of it are stored
+    std::chrono::nanoseconds after{};  // retry: the delay
+    bool agreed = false;               // respond only when a quorum has committed the report
 
-    // done: a map of shared keys to values, which count together with the output and the
-    // checkpoint.  At most 128 keys, with the output 32 KiB.  The next event of the subject waits
-    // until they can be read.  A key that the rules refuse makes the events dead letters.
+    // done: a map of shared keys to values, which are committed together with the output and the
+    // checkpoint. At most 128 keys, with the output 32 KiB. The next event of the subject waits
+    // until they can be read. A key that the policy refuses dead-letters the event.
     Value set{};
+
+    std::string group{};  // optional: a delivery of another group is the error group_differs
 };
 
 struct STARLING_EXPORT WorkReported {
-    bool counts = false;  // else somebody else handles the events
+    bool counts = false;  // false: the delivery was stopped, and its events are redelivered
 };
 
 struct GroupInfo {
     std::string group;
     std::string type;
-    std::uint64_t lag = 0;  // events that are not done, as this node knows it
+    std::uint64_t lag = 0;                           // unacknowledged events, as this node knows
     std::optional<std::chrono::nanoseconds> oldest;  // the age of the oldest of them
     std::uint32_t members = 0;
     std::uint64_t repeated = 0;  // events that may have been handled twice
-    std::uint64_t dead = 0;      // rejected ones
-    std::uint64_t dropped = 0;   // older rejected ones, which a reset alone brings back
+    std::uint64_t dead = 0;      // dead letters
+    std::uint64_t dropped = 0;   // dead letters that were lost to retention or to a limit
     bool alarm = false;          // an event has waited for longer than `max_lag` of the policy
+    bool ordered = true;
 };
 
-// An event that a group gave up.
+// A dead letter of a group.
 struct RejectedEvent {
     std::string group;
-    std::string reason;  // empty: it is kept for the latest ones alone
+    std::string reason;
     CloudEvent event;
 };
 
@@ -98,7 +131,7 @@ struct STARLING_EXPORT GroupList {
     std::vector<GroupInfo> groups;  // by name
 };
 
-// Which groups are to have done an event.
+// Which groups are to have acknowledged an event.
 struct SeenQuery {
     std::vector<std::string> groups;
     Publication event;    // as it was published
@@ -107,13 +140,56 @@ struct SeenQuery {
 };
 
 struct STARLING_EXPORT GroupsUnseen {
-    std::vector<std::string> groups;  // that had not done it within this time
+    std::vector<std::string> groups;  // that had not acknowledged it in time
 };
 
 struct STARLING_EXPORT GroupChanged {
-    std::uint32_t events = 0;  // that were rejected, and are handled again
+    std::uint32_t events = 0;  // that were requeued, dropped or acknowledged
 };
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(WorkEnd end);
 
+namespace calls {
+
+// Joins a group until the stream ends. Ending it with deliveries in flight counts as a crash,
+// unless drain_consumer came first. Errors: group_malformed, group_differs.
+[[nodiscard]] STARLING_EXPORT Stream<GroupWork> serve_group(const GroupOptions& options);
+
+// Reports the outcome of a delivery. After an error with Changed::no it is still in flight.
+[[nodiscard]] STARLING_EXPORT Request<WorkReported> report(const WorkReport& report);
+
+// Begins a clean stop of GroupWork::consumer: it gets no new deliveries, its reports are still
+// accepted, and the end of its stream costs no attempt. An unknown consumer has stopped already.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> drain_consumer(const std::string& consumer);
+
+[[nodiscard]] STARLING_EXPORT Request<GroupList> groups();
+
+// Replays the events published since then, and clears the dead letters. Error: group_missing.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> reset_group(const std::string& group,
+                                                                std::uint64_t since_ms);
+
+// Deletes a group with its checkpoint and dead letters, so that it no longer extends the retention
+// of events. Errors: group_missing, group_in_use.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> remove_group(const std::string& group);
+
+// Lists the dead letters of all groups, after RejectedPage::last.
+[[nodiscard]] STARLING_EXPORT Request<RejectedPage> dead_events(const std::string& after = {});
+
+// Redelivers all dead letters of a group, each with all its attempts. Error: group_missing.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> requeue_events(const std::string& group);
+
+// These redeliver or discard one dead letter. `place` is its CloudEvent::place on this node.
+// Errors: group_missing, event_gone.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> requeue_event(const std::string& group,
+                                                                  const std::string& place);
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> drop_dead_event(const std::string& group,
+                                                                    const std::string& place);
+
+// Acknowledges the event at offset `place` for a group, even if a consumer is processing it. A
+// missing group is created for `type`. Errors: event_gone, no_quorum.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> finish_event(const std::string& group,
+                                                                 const std::string& type,
+                                                                 const std::string& place);
+
+}  // namespace calls
 }  // namespace starling

@@ -9,14 +9,16 @@
 namespace starling {
 
 constexpr WorkEnd last_of(WorkEnd) {
-    return WorkEnd::reject;
+    return WorkEnd::released;
 }
 
-STARLING_DESCRIBE(GroupOptions, group, type, agent, out, batch, slots, since_ms, limit)
-STARLING_DESCRIBE(GroupWork, id, events, attempt)
-STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed, set)
+STARLING_DESCRIBE(GroupOptions, group, type, agent, out, batch, slots, since_ms, limit,
+                  max_attempts, backoff, ordered, grace)
+STARLING_DESCRIBE(GroupWork, id, events, attempt, failures, consumer, stop, timed_out)
+STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed, set, group)
 STARLING_DESCRIBE(WorkReported, counts)
-STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead, dropped, alarm)
+STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead, dropped, alarm,
+                  ordered)
 STARLING_DESCRIBE(RejectedEvent, group, reason, event)
 STARLING_DESCRIBE(RejectedPage, events, last, more)
 STARLING_DESCRIBE(GroupList, groups)
@@ -32,8 +34,7 @@ STARLING_DESCRIBE(GroupChanged, events)
 
 namespace starling::node {
 
-// Answered with a stream of GroupWork; the first one is empty and says that the program is a member
-// now.  An error ends it.
+// Answered with a stream of deliveries and notices. An error ends it.
 struct GroupServeAsk {
     static constexpr Call call{147, Effect::none};
     using Answer = GroupWork;
@@ -50,6 +51,36 @@ struct GroupReportAsk {
     WorkReport report;
 
     STARLING_FIELDS(report)
+};
+
+struct GroupDrainAsk {
+    static constexpr Call call{215, Effect::some};
+    using Answer = GroupChanged;
+
+    std::string consumer;
+
+    STARLING_FIELDS(consumer)
+};
+
+struct GroupRemoveAsk {
+    static constexpr Call call{216, Effect::some};
+    using Answer = GroupChanged;
+
+    std::string group;
+
+    STARLING_FIELDS(group)
+};
+
+// Requeues or discards one dead letter.
+struct DeadEventAsk {
+    static constexpr Call call{217, Effect::kept};
+    using Answer = GroupChanged;
+
+    std::string group;
+    std::string place;  // of the event, in this node's log
+    bool requeue = true;
+
+    STARLING_FIELDS(group, place, requeue)
 };
 
 // The group begins anew, with events published since then.  Answered with a GroupChanged.

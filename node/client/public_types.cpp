@@ -148,6 +148,10 @@ std::string_view name_of(WorkEnd end) {
             return "retry";
         case WorkEnd::reject:
             return "reject";
+        case WorkEnd::failed:
+            return "failed";
+        case WorkEnd::released:
+            return "released";
     }
     return "done";
 }

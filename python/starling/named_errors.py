@@ -227,9 +227,7 @@ class EventMalformed(Invalid):
 
 
 class GroupMalformed(Invalid):
-    """A consumer group needs a name without slashes, an event type, and a batch size of
-    1 to 256.
-    """
+    """An option of the consumer group is not valid."""
 
 
 class GroupMissing(NotFound):
@@ -237,7 +235,8 @@ class GroupMissing(NotFound):
 
 
 class GroupDiffers(Conflict):
-    """The consumer group already handles a different event type."""
+    """The consumer group has another event type or ordering, or the delivery is of another
+    group."""
 
 
 class MailMalformed(Invalid):
@@ -254,6 +253,10 @@ class EventGone(NotFound):
 
 class NotSeen(Unknown):
     """The event was published, but some consumer groups have not handled it yet."""
+
+
+class GroupInUse(Conflict):
+    """The consumer group still has consumers."""
 
 
 class ContractMalformed(Invalid):

@@ -68,8 +68,10 @@ Value::Map document_of(const EventPage& page) {
 Value::Map document_of(const GroupWork& work) {
     Value::List events;
     for (const CloudEvent& event : work.events) events.emplace_back(envelope_of(event));
-    return {
-        {"id", work.id}, {"events", std::move(events)}, {"attempt", number_value(work.attempt)}};
+    return {{"id", work.id},
+            {"events", std::move(events)},
+            {"attempt", number_value(work.attempt)},
+            {"failures", number_value(work.failures)}};
 }
 
 std::string event_text(const Value& envelope) {

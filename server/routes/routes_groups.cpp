@@ -14,8 +14,15 @@ namespace {
 
 constexpr std::string_view group_path = "/v1/groups/";
 
-// A member of the group for as long as the client listens.  Events: `member`, once it is one;
-// `work`; `error`.
+void push_work(const Exchange& exchange, const GroupWork& work) {
+    if (!work.id.empty()) return exchange.push("work", json_text(document_of(work)));
+    if (work.stop.empty()) {
+        return exchange.push("member", json_text(Value::Map{{"consumer", work.consumer}}));
+    }
+    exchange.push("stop", json_text(Value::Map{{"id", work.stop}, {"timed_out", work.timed_out}}));
+}
+
+// The client is a consumer of the group for as long as it listens.
 void serve_group(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     GroupOptions options;
@@ -30,8 +37,7 @@ void serve_group(Node& node, const HttpRequest& request, const Exchange& exchang
     const auto kept = std::make_shared<std::optional<Watch>>();
     auto watch = node.serve_group(options, [exchange](const Result<GroupWork>& work) {
         if (!work) return exchange.end_stream(work.error());
-        if (work->id.empty()) return exchange.push("member", "{}");
-        exchange.push("work", json_text(document_of(*work)));
+        push_work(exchange, *work);
     });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
@@ -41,17 +47,28 @@ void serve_group(Node& node, const HttpRequest& request, const Exchange& exchang
 void report_work(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     WorkReport report;
-    read_into(in, report, {{.field = "id", .is_required = true}, {.field = "end"}});
+    read_into(in, report,
+              {{.field = "id", .is_required = true}, {.field = "group", .is_elsewhere = true}});
+    report.group = path_rest(request, group_path, "/report");
     const auto only_with = [&](WorkEnd end, const std::string& field, bool is_given) {
         if (!is_given || report.end == end) return;
         in.fault(field + " has no effect unless end is " + std::string(name_of(end)));
     };
     only_with(WorkEnd::done, "output", report.output.has_value());
     only_with(WorkEnd::done, "set", !report.set.is_null());
-    only_with(WorkEnd::reject, "reason", !report.reason.empty());
+    if (!report.reason.empty() && report.end != WorkEnd::reject && report.end != WorkEnd::failed) {
+        in.fault("reason has no effect unless end is reject or failed");
+    }
     only_with(WorkEnd::retry, "after_ms", report.after.count() != 0);
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.report(report), exchange, shown_document);
+}
+
+void drain_consumer(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const std::string consumer = in.required("consumer");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::drain_consumer(consumer)), exchange, shown_document);
 }
 
 void list_groups(Node& node, const HttpRequest& /*request*/, const Exchange& exchange) {
@@ -80,14 +97,31 @@ void reset_group(Node& node, const HttpRequest& request, const Exchange& exchang
     static_cast<void>(in.required("from"));
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto since = moment_in(in, "from");
-    if (!since) in.fault("from is no time in the past");
+    if (!since) in.fault("from must be start or a time in the past, such as 10:00");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.reset_group(path_rest(request, group_path, "/reset"), *since), exchange,
                 shown_document);
 }
 
 void requeue_events(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    answer_with(node.requeue_events(path_rest(request, group_path, "/requeue")), exchange,
+    Fields in = Fields::of_body(request);
+    const std::string group = path_rest(request, group_path, "/requeue");
+    auto call = in.has("place") ? calls::requeue_event(group, in.required("place"))
+                                : calls::requeue_events(group);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(std::move(call)), exchange, shown_document);
+}
+
+void drop_dead_event(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const std::string place = in.required("place");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::drop_dead_event(path_rest(request, group_path, "/drop"), place)),
+                exchange, shown_document);
+}
+
+void remove_group(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    answer_with(node.ask(calls::remove_group(path_rest(request, group_path))), exchange,
                 shown_document);
 }
 
@@ -114,19 +148,31 @@ const std::vector<Route> group_route_table{
       {"batch", "number of events per batch", Field::number},
       {"slots", "number of concurrent batches", Field::number},
       {"from", "where a new group starts: start, now or a time such as 10:00"},
-      {"limit_ms", "handler timeout", Field::duration}},
+      {"limit_ms", "handler timeout, which is a failed attempt (default none)", Field::duration},
+      {"max_attempts", "dead-letter an event after this many failures (default 8; 0: never)",
+       Field::number},
+      {"backoff_ms", "delay after the first failure; it doubles (default 200)", Field::duration},
+      {"ordered", "if false, spread events without a subject over all consumers", Field::flag},
+      {"grace_ms", "how long a stopped handler may take to report before its events move",
+       Field::duration}},
      Answer::events},
     {"POST",
      "/v1/groups/{group}/report",
-     "acknowledges, retries or rejects a delivery",
+     "reports the outcome of a delivery",
      report_work,
      {{"id", "the id of the delivery", Field::text, Field::required},
-      {"end", "done, retry or reject"},
+      {"end", "done, retry, reject, failed or released"},
       {"output", "with done: the data of the event to emit", Field::value},
       {"set", "with done: shared keys and values to commit together with the checkpoint",
        Field::value},
-      {"reason", "with reject: the reason"},
+      {"reason", "with reject or failed: the reason"},
       {"after_ms", "with retry: the minimum delay before redelivery", Field::duration}},
+     Answer::late},
+    {"POST",
+     "/v1/groups/{group}/drain",
+     "stops new deliveries to a consumer, so that it can disconnect cleanly",
+     drain_consumer,
+     {{"consumer", "the id from the stream's `member` event", Field::text, Field::required}},
      Answer::late},
     {"POST",
      "/v1/groups/{group}/reset",
@@ -137,8 +183,20 @@ const std::vector<Route> group_route_table{
      Answer::late},
     {"POST",
      "/v1/groups/{group}/requeue",
-     "redelivers the events that the group rejected",
+     "redelivers the group's dead letters",
      requeue_events,
+     {{"place", "only the event at this offset, as this node lists it"}},
+     Answer::late},
+    {"POST",
+     "/v1/groups/{group}/drop",
+     "discards one dead letter of the group",
+     drop_dead_event,
+     {{"place", "the offset of the event, as this node lists it", Field::text, Field::required}},
+     Answer::late},
+    {"DELETE",
+     "/v1/groups/{group}",
+     "deletes a group that has no consumers",
+     remove_group,
      {},
      Answer::late},
 };
