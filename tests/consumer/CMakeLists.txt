@@ -22,6 +22,7 @@ find_package(starling 0.1 REQUIRED COMPONENTS sim)
 file(GLOB feature_calls CONFIGURE_DEPENDS calls/*.cpp)
 add_executable(consumer main.cpp ${feature_calls})
 target_link_libraries(consumer PRIVATE starling::starling)
+target_compile_options(consumer PRIVATE -iquote ${CMAKE_CURRENT_LIST_DIR}/../..)
 add_executable(consumer_sim simulate.cpp)
 target_link_libraries(consumer_sim PRIVATE starling::sim)
 

@@ -2,7 +2,7 @@
 // it needs no mesh to run. Each file of calls/ does the same for one more feature.
 #include <starling/starling.hpp>
 
-#include "calls/use.hpp"
+#include "tests/consumer/calls/use.hpp"
 
 #include <iostream>
 #include <string_view>
