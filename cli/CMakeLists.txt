@@ -1,6 +1,7 @@
 # main.cpp belongs to the program; the rest is shared with the tests.
 target_sources(starling_cli PRIVATE
   acp/command.cpp
+  acp/lenient_json.cpp
   acp/turn.cpp
   arguments.cpp
   client/asking.cpp
@@ -52,10 +53,12 @@ target_sources(starling_cli PRIVATE
   exec/run.cpp
   exec/run_events.cpp
   exec/worker.cpp
+  guesses.cpp
   help/commands.cpp
   help/completion.cpp
   help/conventions.cpp
   help/man.cpp
+  help/screens.cpp
   load/bench.cpp
   load/bench_client.cpp
   load/bench_history.cpp

@@ -1,6 +1,7 @@
 #include "cli/arguments.hpp"
 
 #include "cli/config_file.hpp"
+#include "cli/guesses.hpp"
 #include "cli/option_rules.hpp"
 #include "server/common/words.hpp"
 
@@ -300,6 +301,7 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
     if (auto error = read_common(call)) return tl::unexpected(*error);
     if (auto error = wrong_count(call)) return tl::unexpected(*error);
     if (auto error = ineffective_option(call, flags)) return tl::unexpected(*error);
+    call.warning = unused_node_warning(call, flags);
     return call;
 }
 
@@ -311,6 +313,16 @@ std::optional<std::string> near_second_word(const std::string& first, const std:
     const auto near = nearest(second, seconds);
     if (!near || edit_distance(second, *near) >= second.size()) return std::nullopt;
     return first + " " + *near;
+}
+
+Error guessed_command(const std::string& typed, const Guess& guess) {
+    const bool has_command = !guess.command.empty();
+    return Error{
+        ErrorCode::invalid, "unknown_command",
+        fmt::format("unknown command \"{}\"{}", typed,
+                    has_command ? fmt::format("; did you mean \"{}\"?", guess.command) : ""),
+        has_command ? fmt::format("starling help {}", guess.command) : std::string(guess.advice),
+        Changed::no};
 }
 
 }  // namespace
@@ -340,6 +352,10 @@ Result<std::uint64_t> Invocation::number(std::string_view option, std::uint64_t 
 Error unknown_command(std::span<const std::string> words) {
     const std::string both = words.size() > 1 ? words[0] + " " + words[1] : words[0];
     const bool is_half_known = !commands_of(words[0]).empty();
+    if (const Guess* guess = guess_for(both)) return guessed_command(both, *guess);
+    if (const Guess* guess = guess_for(words[0]); guess != nullptr && !is_half_known) {
+        return guessed_command(words[0], *guess);
+    }
     std::string shown = both;
     std::optional<std::string> near;
     if (is_half_known && words.size() > 1) {
@@ -371,7 +387,8 @@ Result<Invocation> parse_help(const std::vector<std::string>& arguments,
 
 Result<Invocation> parse(std::span<const std::string> arguments, const Environment& environment) {
     const auto places = word_places(arguments);
-    const auto version = std::ranges::find(arguments, "--version");
+    const auto version = std::ranges::find_if(
+        arguments, [](const std::string& each) { return each == "--version" || each == "-V"; });
     if (places.empty() && version != arguments.end()) {
         std::vector<std::string> command(arguments.begin(), arguments.end());
         command[static_cast<std::size_t>(version - arguments.begin())] = "version";
@@ -385,6 +402,10 @@ Result<Invocation> parse(std::span<const std::string> arguments, const Environme
     if (command == nullptr) {
         const bool is_half = words.size() == 1 && !commands_of(words[0]).empty();
         if (words.empty() || is_half) return parse_help(rest, environment);
+        return tl::unexpected(unknown_command(words));
+    }
+    // "dev stop" is not the command "dev" with an argument.
+    if (used == 1 && words.size() > 1 && guess_for(words[0] + " " + words[1]) != nullptr) {
         return tl::unexpected(unknown_command(words));
     }
     for (std::size_t i = used; i > 0; --i) {

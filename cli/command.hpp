@@ -62,6 +62,7 @@ struct Invocation {
     bool quiet = false;
     bool verbose = false;
     std::chrono::milliseconds timeout{5000};
+    std::string warning;  // about the command line; empty if there is none
 
     [[nodiscard]] bool has(std::string_view option) const;
     [[nodiscard]] std::string text(std::string_view option) const;  // empty when not given

@@ -55,8 +55,10 @@ namespace starling::cli {
 [[nodiscard]] Result<Exit> decide_ls(const Invocation& call, Terminal& terminal);
 [[nodiscard]] Result<Exit> remove_all(const Invocation& call, Terminal& terminal);
 
-// The text of `starling help`, and of `starling help COMMAND`.
+// The texts of `starling help`, `help --all`, `help task` and `help task ls` (help/screens.cpp).
+[[nodiscard]] std::string help_overview();
 [[nodiscard]] std::string help_text();
+[[nodiscard]] std::string help_text(std::span<const Command* const> subcommands);
 [[nodiscard]] std::string help_text(const Command& command);
 
 }  // namespace starling::cli

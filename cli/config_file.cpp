@@ -61,6 +61,11 @@ Result<std::vector<po::option>> values_in(const Command& command,
     if (first != std::string::npos && line[first] == '[') {
         return refused("there are no sections: every key stands alone");
     }
+    const auto separator = line.find_first_of("=:#");
+    if (separator != std::string::npos && line[separator] == ':' &&
+        (separator + 1 == line.size() || line[separator + 1] == ' ')) {
+        return refused("expected KEY = VALUE; this looks like YAML or JSON");
+    }
     std::istringstream text(line);
     try {
         return po::parse_config_file(text, description).options;

@@ -48,13 +48,14 @@ int run(const std::vector<std::string>& arguments) {
     const auto call = parse(arguments, environment_value);
     if (!call) return failed(call.error(), terminal);
     terminal.set_format(call->format, call->quiet);
+    if (!call->warning.empty()) terminal.note("warning: " + call->warning);
     if (call->verbose) note_options(*call, terminal);
     const auto exit = carry_out(*call, terminal);
     if (!exit) return failed(exit.error(), terminal);
     if (std::cout.good() || has_reader_left()) return static_cast<int>(*exit);
-    return failed({ErrorCode::failed, "file_unwritable", "standard output cannot be written", "",
-                   Changed::no},
-                  terminal);
+    return failed(
+        {ErrorCode::failed, "file_unwritable", "cannot write to standard output", "", Changed::no},
+        terminal);
 }
 
 }  // namespace

@@ -156,6 +156,9 @@ std::optional<Error> ineffective_option(const Invocation& call,
                      "--out writes all pages and takes no command name", "starling help man",
                      Changed::no};
     }
+    if (call.command->name == "help" && is_listed_in(flags, "all") && !call.words.empty()) {
+        return no_effect(call, "all", "with a command name");
+    }
     for (const OptionRule& rule : option_rules()) {
         if (!is_listed_in(rule.commands, call.command->name)) continue;
         for (const std::string_view option : rule.options) {
@@ -165,6 +168,14 @@ std::optional<Error> ineffective_option(const Invocation& call,
         }
     }
     return std::nullopt;
+}
+
+std::string unused_node_warning(const Invocation& call, std::span<const std::string_view> flags) {
+    const Command& command = *call.command;
+    const bool describes_program = command.group == "about" || command.name == "openapi";
+    if (!describes_program || !is_listed_in(flags, "node")) return {};
+    return fmt::format("--node has no effect on starling {}; it sends no request to a node",
+                       command.name);
 }
 
 }  // namespace starling::cli

@@ -37,4 +37,10 @@ struct OptionRule {
 [[nodiscard]] std::optional<Error> ineffective_option(const Invocation& call,
                                                       std::span<const std::string_view> flags);
 
+// Returns a warning if `flags` has --node for a command that only describes the program, such as
+// version; else an empty string. It is no error because wrapper scripts pass --node to every
+// command, and the output is still what they ask for.
+[[nodiscard]] std::string unused_node_warning(const Invocation& call,
+                                              std::span<const std::string_view> flags);
+
 }  // namespace starling::cli

@@ -87,6 +87,14 @@ std::string_view foreign_syntax(std::string_view text) {
     return cause;
 }
 
+// Like json_value, with the likely cause of an error as its hint.
+Result<Value> typed_json(std::string_view text) {
+    auto value = json_value(text);
+    if (value) return value;
+    if (const auto cause = foreign_syntax(text); !cause.empty()) value.error().hint = cause;
+    return value;
+}
+
 }  // namespace
 
 Result<Value> typed_value(std::string_view word, WordType type) {
@@ -98,10 +106,10 @@ Result<Value> typed_value(std::string_view word, WordType type) {
         return tl::unexpected(std::move(error));
     }
     if (type == WordType::text) return Value(std::string(word));
-    if (type == WordType::json) return json_value(word);
+    if (type == WordType::json) return typed_json(word);
     const std::string_view core = core_of(word);
     if (!begins_like_json(core)) return simple_value(core, word);
-    auto value = json_value(word);
+    auto value = typed_json(word);
     if (!value) value.error().hint += "; --text keeps it as a text";
     return value;
 }
@@ -128,11 +136,10 @@ Result<std::string> written_text(const std::string& path) {
 Result<Value> written_json(const std::string& path) {
     const auto text = written_text(path);
     if (!text) return tl::unexpected(text.error());
-    auto document = json_value(*text);
+    auto document = typed_json(*text);
     if (document) return document;
     Error& error = document.error();
     error.message = (path == "-" ? "standard input" : printable(path)) + ": " + error.message;
-    if (const auto cause = foreign_syntax(*text); !cause.empty()) error.hint = cause;
     return document;
 }
 

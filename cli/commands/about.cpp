@@ -7,34 +7,11 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 namespace starling::cli {
 namespace {
 
 std::string text(std::string_view view) {
     return std::string(view);
-}
-
-std::string option_name(const Option& option) {
-    std::string name = option.letter == 0 ? "    " : fmt::format("-{}, ", option.letter);
-    name += "--" + text(option.name);
-    if (!option.value.empty()) name += " " + text(option.value);
-    return name;
-}
-
-std::string option_help(const Option& option) {
-    std::string help = text(option.help);
-    if (!option.fallback.empty()) help += fmt::format(" (default {})", option.fallback);
-    if (option.repeats) help += "; may be given more than once";
-    return help;
-}
-
-std::string options_text(std::span<const Option> options) {
-    std::vector<std::vector<std::string>> rows;
-    for (const Option& option : options)
-        rows.push_back({"  " + option_name(option), option_help(option)});
-    return table_text(rows);
 }
 
 Value options_document(std::span<const Option> options) {
@@ -101,17 +78,9 @@ Result<Exit> explain(const Invocation& call, Terminal& terminal) {
     for (const CatalogueEntry& each : catalogue()) names.push_back(text(each.name));
     const auto near = nearest(call.words.front(), names);
     return failure(ErrorCode::invalid, "unknown_code",
-                   fmt::format("no error is called {}{}", printable(call.words.front()),
+                   fmt::format("unknown error code or name {}{}", printable(call.words.front()),
                                near ? "; did you mean " + *near + "?" : ""),
                    "starling explain");
-}
-
-std::string names_and_summaries(const std::vector<const Command*>& members) {
-    std::vector<std::vector<std::string>> rows;
-    for (const Command* each : members) {
-        rows.push_back({"  starling " + text(each->name), text(each->summary)});
-    }
-    return table_text(rows) + "\nEach takes --help.\n";
 }
 
 Result<Exit> help_with(const std::vector<std::string>& words, Terminal& terminal) {
@@ -124,7 +93,7 @@ Result<Exit> help_with(const std::vector<std::string>& words, Terminal& terminal
     if (words.size() > 1 || members.empty()) return tl::unexpected(unknown_command(words));
     Value::List items;
     for (const Command* each : members) items.emplace_back(command_document(*each));
-    terminal.result({{"items", std::move(items)}}, [&] { return names_and_summaries(members); });
+    terminal.result({{"items", std::move(items)}}, [&] { return help_text(members); });
     return Exit::ok;
 }
 
@@ -133,7 +102,7 @@ Result<Exit> help(const Invocation& call, Terminal& terminal) {
     Value::List items;
     for (const Command& command : commands()) items.emplace_back(command_document(command));
     terminal.result({{"items", std::move(items)}, {"options", options_document(common_options())}},
-                    [] { return help_text(); });
+                    [&] { return call.has("all") ? help_text() : help_overview(); });
     return Exit::ok;
 }
 
@@ -160,7 +129,8 @@ const std::vector<Command> about_table{
      .summary = "show help for a command, or list the commands",
      .usage = "[COMMAND]",
      .words_max = 2,
-     .examples = {"starling help mesh init"},
+     .options = {{.name = "all", .value = "", .help = "list every command", .only_flag = true}},
+     .examples = {"starling help mesh init", "starling help --all"},
      .run = help},
     {.name = "version",
      .group = "about",
@@ -170,46 +140,6 @@ const std::vector<Command> about_table{
 };
 
 }  // namespace
-
-std::string help_text() {
-    std::string out =
-        "Starling: nodes that share state, hand out work and agree, with no server in the "
-        "middle.\n\n"
-        "usage: starling COMMAND [WORDS] [OPTIONS]\n";
-    std::vector<std::string_view> groups;
-    for (const Command& command : commands()) {
-        if (std::ranges::find(groups, command.group) == groups.end())
-            groups.push_back(command.group);
-    }
-    for (const std::string_view group : groups) {
-        out += fmt::format("\n{}\n", group);
-        std::vector<std::vector<std::string>> rows;
-        for (const Command& command : commands()) {
-            if (command.group == group)
-                rows.push_back({"  " + text(command.name), text(command.summary)});
-        }
-        out += table_text(rows);
-    }
-    return out +
-           "\nEvery command takes --json, --node, --timeout and --help; options may come from the\n"
-           "environment: STARLING_NODE=dev-2.\n\n"
-           "  starling dev                       a mesh of three nodes on this machine\n"
-           "  starling members                   who is in it\n"
-           "  starling explain E202              what an error means\n";
-}
-
-std::string help_text(const Command& command) {
-    std::string out = fmt::format("{}\n\nusage: {}\n", command.summary, usage_of(command));
-    if (!command.aliases.empty()) {
-        out += fmt::format("\nalso called {}\n", fmt::join(command.aliases, ", "));
-    }
-    if (!command.notes.empty()) out += fmt::format("\n{}\n", command.notes);
-    if (!command.options.empty()) out += "\noptions\n" + options_text(command.options);
-    out += "\noptions of every command\n" + options_text(common_options());
-    if (!command.examples.empty()) out += "\nexamples\n";
-    for (const std::string_view example : command.examples) out += fmt::format("  {}\n", example);
-    return out;
-}
 
 std::span<const Command> about_commands() {
     return about_table;

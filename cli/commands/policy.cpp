@@ -17,14 +17,22 @@ namespace {
 
 constexpr std::string_view policy_key = "starling/policy";
 
-const Option file_option{"file", "FILE", "the policy as JSON; - reads standard input", "-", 'f'};
+const Option file_option{"file", "FILE",
+                         "the policy as JSON, instead of the argument; - reads standard input", "-",
+                         'f'};
 
 const Option applier_option{"as", "AGENT", "the agent name to act as (default this program)"};
 const Option root_key_option{"root-key", "FILE", "the mesh's root key, which overrides may_apply"};
 
-// The document of --file.  The output of `policy show --json` is accepted too.
+// The document in FILE or --file. The output of `policy show --json` is accepted too.
 Result<Value> policy_in(const Invocation& call) {
-    auto policy = written_json(call.text("file"));
+    if (!call.words.empty() && call.text("file") != file_option.fallback) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       fmt::format("two policy files were given: {} and --file {}",
+                                   printable(call.words[0]), printable(call.text("file"))),
+                       "pass only one of them");
+    }
+    auto policy = written_json(call.words.empty() ? call.text("file") : call.words[0]);
     if (!policy || at(*policy, "apiVersion") != Value("starling/v1")) return policy;
     Value::Map rules = map_of(*policy);
     rules.erase("apiVersion");
@@ -158,11 +166,12 @@ const std::vector<Command> policy_table{
     {.name = "apply",
      .group = "state",
      .summary = "replace the policy of the mesh",
+     .usage = "[FILE]",
      .options = {file_option,
                  {"reason", "TEXT", "a human-readable reason"},
                  applier_option,
                  root_key_option},
-     .examples = {"starling apply -f mesh.json"},
+     .examples = {"starling apply mesh.json"},
      .notes = policy_notes,
      .run = apply},
     {.name = "policy show",
@@ -173,8 +182,9 @@ const std::vector<Command> policy_table{
     {.name = "policy diff",
      .group = "state",
      .summary = "show what apply would change",
+     .usage = "[FILE]",
      .options = {file_option, applier_option, root_key_option},
-     .examples = {"starling policy diff -f mesh.json"},
+     .examples = {"starling policy diff mesh.json"},
      .notes = "The node validates the policy exactly as for apply, including may_apply, and the "
               "command fails with the same error. Nothing is written.",
      .run = diff},

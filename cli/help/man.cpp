@@ -62,11 +62,11 @@ std::string options_list(std::span<const Option> options) {
 }
 
 std::string page_of_program() {
-    std::string text = head_of_page("starling", "nodes that share state, hand out work and agree");
+    std::string text = head_of_page("starling", "a peer-to-peer runtime for agents");
     text +=
-        ".SH SYNOPSIS\n.B starling\nCOMMAND [WORDS] [OPTIONS]\n.SH DESCRIPTION\n"
-        "Every node is equal: there is no server in the middle.\n"
-        ".B starling dev\nstarts a mesh of three on this machine.\n.SH COMMANDS\n";
+        ".SH SYNOPSIS\n.B starling\nCOMMAND [ARGUMENTS] [OPTIONS]\n.SH DESCRIPTION\n"
+        "The nodes of a mesh share state, tasks, events and locks without a central server.\n"
+        ".B starling dev\nstarts a three-node mesh on this machine.\n.SH COMMANDS\n";
     std::string_view group;
     for (const Command& command : commands()) {
         if (command.group != group) text += fmt::format(".SS {}\n", command.group);

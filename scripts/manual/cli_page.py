@@ -20,6 +20,7 @@ def help_sections(text: str) -> tuple[str, dict[str, str]]:
 
 
 def options_table(listing: str) -> str:
+    listing = re.sub(r"\n {7,}", " ", listing)  # joins the lines of a wrapped description
     rows = re.findall(r"^ +(-.*?)  +(.*)$", listing, re.M)
     if len(rows) != len(listing.strip().splitlines()):
         raise SourceError(f"cannot parse these options of starling help:\n{listing}")

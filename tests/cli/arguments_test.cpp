@@ -1,6 +1,7 @@
 #include "cli/arguments.hpp"
 
 #include "cli/commands.hpp"
+#include "cli/guesses.hpp"
 #include "cli/option_rules.hpp"
 #include "server/common/words.hpp"
 #include "tests/cli/command_run.hpp"
@@ -78,9 +79,39 @@ TEST_CASE("a command whose second word is misspelt is answered with the nearest 
     CHECK(call.error().hint == "starling help mesh");
 }
 
+TEST_CASE("a usual guess points to a command that exists, and hides none", "[cli][arguments]") {
+    for (const Guess& guess : guesses()) {
+        INFO(guess.typed.front());
+        CHECK(std::ranges::count(commands(), guess.command, &Command::name) ==
+              (guess.advice.empty() ? 1 : 0));
+        for (const std::string_view typed : guess.typed) {
+            INFO(typed);
+            const auto words = shell_words(std::string(typed));
+            std::size_t used = 0;
+            const Command* prefix = find_command(words, used);
+            CHECK((prefix == nullptr || (used < words.size() && word_count(*prefix).max == 0)));
+            const auto call = parsed(std::string(typed) + " x");
+            REQUIRE_FALSE(call);
+            CHECK(call.error().hint.ends_with(guess.advice.empty() ? guess.command : guess.advice));
+        }
+    }
+    CHECK(message_of(parsed("publish log.raw 1")) ==
+          "unknown command \"publish\"; did you mean \"event publish\"?");
+}
+
+TEST_CASE("--node on a command that describes the program gets a warning", "[cli][arguments]") {
+    for (const std::string name :
+         {"version", "explain", "help", "man", "openapi", "completion zsh"}) {
+        INFO(name);
+        CHECK(parsed("--node ann " + name)->warning.starts_with("--node has no effect"));
+        CHECK(parsed(name)->warning.empty());
+    }
+    CHECK(parsed("--node ann status")->warning.empty());
+}
+
 TEST_CASE("the version can be asked for as people expect", "[cli][arguments]") {
     CHECK(parsed("--version")->command->name == "version");
-    for (const char* words : {"--version --json", "--json --version"}) {
+    for (const char* words : {"--version --json", "--json --version", "-V --json"}) {
         CHECK(parsed(words)->command->name == "version");
         CHECK(parsed(words)->format == Format::json);
     }

@@ -58,6 +58,35 @@ TEST_CASE("every command explains itself", "[cli][commands]") {
     }
 }
 
+TEST_CASE("help fits on one screen and names only existing commands", "[cli][commands]") {
+    constexpr std::size_t heading_width = 19;
+    const std::string overview = run({"help"}).out;
+    CHECK(std::ranges::count(overview, '\n') <= 23);  // and the prompt
+    const std::size_t table = overview.find("Start a mesh");
+    REQUIRE(table != std::string::npos);
+    for (const auto& row :
+         split(overview.substr(table, overview.find("\n\n", table) - table), '\n')) {
+        for (std::string name : split(row.substr(heading_width), ',')) {
+            name.erase(0, name.find_first_not_of(' '));
+            INFO(name);
+            CHECK(std::ranges::count(commands(), std::string_view(name), &Command::name) == 1);
+        }
+    }
+    CHECK(run({"help", "--all"}).out == help_text());
+}
+
+TEST_CASE("help is wrapped at 80 columns, except for examples", "[cli][commands]") {
+    std::string all = help_overview() + help_text();
+    for (const Command& command : commands()) {
+        const std::string text = help_text(command);
+        all += text.substr(0, text.find("\nexamples\n"));
+    }
+    for (const std::string& line : split(all, '\n')) {
+        INFO(line);
+        CHECK(line.size() <= 80);
+    }
+}
+
 TEST_CASE("every command answers --help and does nothing else", "[cli][commands]") {
     for (const Command& command : commands()) {
         INFO(command.name);

@@ -42,6 +42,8 @@ REJECTED_FLAGS = [
     ("--output name", "apply -o name"),
     ("--verbose", "ls -q -v"),
     ("--out", "man get --out pages"),
+    ("--all", "help get --all"),
+    ("--file", "apply a.json -f b.json"),
 ]
 
 REJECTED_FIELDS = [
@@ -132,13 +134,25 @@ def files_that_are_not_json_name_their_syntax(place):
             done = subprocess.run(place.words(*words), env=place.env, input=text, text=True,
                                   capture_output=True, check=False)
             assert done.returncode == 2 and cause in done.stderr, (text, done)
+    assert "comments" in place.run("set", "k", '{"a": 1 // one\n}').stderr
+    with open(place.path + "/node.yaml", "w", encoding="utf-8") as file:
+        file.write("name: ann\n")
+    assert "YAML" in run(place, "node --config node.yaml").stderr
+
+
+def a_policy_file_can_be_an_argument(place):
+    with open(place.path + "/rules.json", "w", encoding="utf-8") as file:
+        json.dump({"records": {"plan/": {"strict": True}, "stock/": {"strict": True}}}, file)
+    assert place.json("policy", "diff", file.name)["items"]
+    place.json("apply", file.name)
+    assert place.json("policy", "show")["records"]["stock/"] == {"strict": True}
 
 
 PARTS = (flags_without_effect_are_rejected, environment_may_set_options_that_are_not_used,
          switches_can_be_turned_off, verbose_shows_the_options_in_effect,
          fields_without_effect_are_rejected, types_that_do_not_fit_a_strict_key_are_rejected,
          patterns_that_match_no_event_are_rejected, a_list_of_event_types_gets_a_warning,
-         files_that_are_not_json_name_their_syntax)
+         files_that_are_not_json_name_their_syntax, a_policy_file_can_be_an_argument)
 
 if __name__ == "__main__":
     with Place() as one:

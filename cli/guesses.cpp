@@ -1,0 +1,65 @@
+#include "cli/guesses.hpp"
+
+#include <algorithm>
+
+namespace starling::cli {
+
+std::span<const Guess> guesses() {
+    static const std::vector<Guess> all{
+        {{"publish", "pub", "emit", "produce", "event send", "event emit"}, "event publish"},
+        {{"events", "tail", "subscribe", "sub", "listen", "event ls", "event list", "event watch"},
+         "event tail"},
+        {{"groups", "consumers"}, "group ls"},
+        {{"offer", "submit", "enqueue", "task submit", "task add", "task create", "task run"},
+         "task offer"},
+        {{"tasks", "jobs", "queue"}, "task ls"},
+        {{"task get", "task status", "task logs", "task result"}, "task show"},
+        {{"cancel", "task kill", "task stop"}, "task cancel"},
+        {{"retry", "requeue", "task retry", "dead retry", "dlq requeue"}, "dead requeue"},
+        {{"worker", "work", "consume", "exec"}, "run"},
+        {{"mail send", "message", "msg"}, "send"},
+        {{"inbox", "messages", "mailbox"}, "mail ls"},
+        {{"lock", "mutex", "flock"}, "lease run"},
+        {{"unlock"}, "lease release"},
+        {{"locks", "leases"}, "lease ls"},
+        {{"claims"}, "claim ls"},
+        {{"cas", "register set"}, "register cas"},
+        {{"read", "cat"}, "get"},
+        {{"write"}, "set"},
+        {{"patch"}, "update"},
+        {{"incr", "increment"}, "add"},
+        {{"policy apply", "policy set"}, "apply"},
+        {{"nodes", "peers", "cluster", "node ls", "node list"}, "members"},
+        {{"workers", "skills", "ps"}, "agents"},
+        {{"info", "health", "ping", "node status"}, "status"},
+        {{"up", "dev up", "dev start"}, "dev"},
+        {{"dev ls", "dev list", "dev ps", "dev status"}, "dev nodes"},
+        {{"dev kill"}, "dev restart"},
+        {{"dev partition"}, "dev cut"},
+        {{"server", "daemon", "node start", "node run"}, "node"},
+        {{"node stop"}, "leave"},
+        {{"mcp serve", "mcp start"}, "mcp"},
+        {{"start", "serve", "init"},
+         {},
+         "starling dev starts a three-node mesh on this machine; starling node starts one node"},
+        {{"stop", "down", "shutdown", "dev stop", "dev down"},
+         {},
+         "press Ctrl-C in the terminal of starling dev or starling node, or send that process "
+         "SIGTERM; starling leave stops one node"},
+        {{"logs", "dev logs", "dev log", "node logs"},
+         {},
+         "starling node logs to standard error or --log-file; starling dev writes a log file for "
+         "each node below its data directory; starling event tail prints events"},
+        {{"restore"}, {}, "starling help backup explains how to restore a backup"},
+    };
+    return all;
+}
+
+const Guess* guess_for(std::string_view typed) {
+    for (const Guess& guess : guesses()) {
+        if (std::ranges::find(guess.typed, typed) != guess.typed.end()) return &guess;
+    }
+    return nullptr;
+}
+
+}  // namespace starling::cli
