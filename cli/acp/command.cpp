@@ -1,6 +1,7 @@
 // `starling acp`: one task for a coding agent, from standard input to standard output.
 #include "cli/acp/turn.hpp"
 #include "cli/commands.hpp"
+#include "cli/exec/last_words.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/terminal.hpp"
@@ -9,10 +10,12 @@
 #include "server/common/words.hpp"
 
 #include <fmt/format.h>
+#include <poll.h>
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -32,13 +35,15 @@ public:
     [[nodiscard]] static Result<Agent> start(std::vector<std::string> words) {
         auto in = make_pipe();
         auto out = make_pipe();
-        if (!in || !out) return tl::unexpected(system_error("pipe", words.front(), errno));
+        auto log = make_pipe();
+        if (!in || !out || !log) return tl::unexpected(system_error("pipe", words.front(), errno));
         const auto arguments = pointers_to(words);
         posix_spawn_file_actions_t files{};
         posix_spawnattr_t attributes{};
         ::posix_spawn_file_actions_init(&files);
         ::posix_spawn_file_actions_adddup2(&files, in->out.get(), STDIN_FILENO);
         ::posix_spawn_file_actions_adddup2(&files, out->in.get(), STDOUT_FILENO);
+        ::posix_spawn_file_actions_adddup2(&files, log->in.get(), STDERR_FILENO);
         ::posix_spawnattr_init(&attributes);
         sigset_t defaults{};
         ::sigemptyset(&defaults);
@@ -51,20 +56,23 @@ public:
         ::posix_spawnattr_destroy(&attributes);
         ::posix_spawn_file_actions_destroy(&files);
         if (failed != 0) return tl::unexpected(system_error("start", words.front(), failed));
-        return Agent(pid, std::move(in->in), std::move(out->out));
+        return Agent(pid, std::move(in->in), std::move(out->out), std::move(log->out));
     }
 
     Agent(Agent&& other) noexcept
         : pid_(std::exchange(other.pid_, 0)),
           to_(std::move(other.to_)),
           from_(std::move(other.from_)),
+          log_(std::move(other.log_)),
           read_(std::move(other.read_)) {}
 
     Agent& operator=(Agent&&) = delete;
 
     ~Agent() {
         if (pid_ <= 0) return;
+        log_.finish();
         ::kill(pid_, SIGTERM);
+        log_ = LastWords(Descriptor());  // or it could block on a full pipe and never exit
         ::waitpid(pid_, nullptr, 0);
     }
 
@@ -77,7 +85,7 @@ public:
         return true;
     }
 
-    // The next line without its end; nothing when the agent closed its output, or goes on for ever.
+    // The next line without its end, cut after line_max bytes; nothing when the output has ended.
     [[nodiscard]] std::optional<std::string> hear() {
         std::size_t looked = 0;
         while (true) {
@@ -87,22 +95,43 @@ public:
                 read_.erase(0, end + 1);
                 return line;
             }
+            read_.resize(std::min(read_.size(), line_max));
             looked = read_.size();
-            std::array<char, 16'384> buffer{};
-            const auto count = ::read(from_.get(), buffer.data(), buffer.size());
-            if (count < 0 && errno == EINTR) continue;
-            if (count <= 0 || read_.size() > line_max) return std::nullopt;
-            read_.append(buffer.data(), static_cast<std::size_t>(count));
+            if (read_more()) continue;
+            if (read_.empty()) return std::nullopt;
+            return std::exchange(read_, {});
         }
     }
 
+    // The last line that the agent wrote to its standard error.
+    [[nodiscard]] const std::string& last_log_line() {
+        log_.finish();
+        return log_.line();
+    }
+
 private:
-    Agent(pid_t pid, Descriptor to, Descriptor from)
-        : pid_(pid), to_(std::move(to)), from_(std::move(from)) {}
+    Agent(pid_t pid, Descriptor to, Descriptor from, Descriptor log)
+        : pid_(pid), to_(std::move(to)), from_(std::move(from)), log_(std::move(log)) {}
+
+    // Passes the agent's standard error on while it waits. Returns false at the end of the output.
+    [[nodiscard]] bool read_more() {
+        while (true) {
+            std::array<pollfd, 2> polled{{{from_.get(), POLLIN, 0}, log_.awaited()}};
+            if (::poll(polled.data(), polled.size(), -1) < 0 && errno != EINTR) return false;
+            if (polled[1].revents != 0) log_.go_on();
+            if (polled[0].revents == 0) continue;
+            std::array<char, 16'384> buffer{};
+            const auto count = ::read(from_.get(), buffer.data(), buffer.size());
+            if (count < 0 && errno == EINTR) continue;
+            if (count > 0) read_.append(buffer.data(), static_cast<std::size_t>(count));
+            return count > 0;
+        }
+    }
 
     pid_t pid_ = 0;
     Descriptor to_;
     Descriptor from_;
+    LastWords log_;
     std::string read_;
 };
 
@@ -123,8 +152,12 @@ Result<std::string> converse(Agent& agent, AcpTurn turn) {
         if (turn.end()) return *turn.end();
         const auto line = agent.hear();
         if (!line) {
-            return failure(ErrorCode::failed, "program_failed", "the coding agent ended too early",
-                           "its standard error says more; run it by hand once, to log in");
+            const std::string& log = agent.last_log_line();
+            return failure(
+                ErrorCode::failed, "program_failed",
+                "the coding agent exited before it finished" +
+                    (log.empty() ? "" : ": " + printable(log)),
+                "read the agent's standard error; if it needs a login, run it once by hand");
         }
         next = line->empty() ? AcpTurn::Lines{} : turn.take(*line);
     }

@@ -1,6 +1,7 @@
 #include "cli/acp/turn.hpp"
 
 #include "base/limits.hpp"
+#include "cli/acp/lenient_json.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include <starling/version.hpp>
@@ -19,13 +20,30 @@ std::string message(Value::Map fields) {
     return json_text(fields) + "\n";
 }
 
+constexpr std::size_t quoted_max = 1000;
+
+std::string quoted_text(std::string_view text) {
+    return printable(shortened(text, quoted_max));
+}
+
 // Why a turn ended without an answer.
-std::string_view reason_of(std::string_view stop) {
+std::string reason_of(const std::string& stop) {
     if (stop == "refusal") return "it refused";
     if (stop == "max_tokens") return "it ran out of tokens";
-    if (stop == "max_turn_requests") return "it asked its model too often";
+    if (stop == "max_turn_requests") return "it made too many model requests";
     if (stop == "cancelled") return "it was cancelled";
-    return "it gave no reason";
+    return stop.empty() ? "it stopped without a reason" : "it stopped with " + quoted_text(stop);
+}
+
+// Agents often send "Internal error" as the message, and the cause in `data`.
+std::string rpc_error_text(const Value& error) {
+    const auto shown = [](const Value& value) {
+        const auto* text = value.as<std::string>();
+        return quoted_text(text != nullptr ? *text : json_text(value));
+    };
+    if (text_at(error, "message").empty()) return shown(error);
+    const Value& data = at(error, "data");
+    return shown(at(error, "message")) + (data.is_null() ? "" : ": " + shown(data));
 }
 
 }  // namespace
@@ -47,33 +65,46 @@ AcpTurn::Lines AcpTurn::begin() {
 }
 
 void AcpTurn::fail(const std::string& what) {
-    end_ = failure(ErrorCode::failed, "program_failed", "the coding agent: " + what,
-                   "its standard error says more; run it by hand once, to log in");
+    end_ = failure(ErrorCode::failed, "program_failed", "the coding agent failed: " + what,
+                   "read the agent's standard error; if it needs a login, run it once by hand");
 }
 
 AcpTurn::Lines AcpTurn::take(std::string_view line) {
     if (end_) return {};
-    const auto said = json_value(line);
+    const auto said = lenient_json(line);
     if (!said || !said->as<Value::Map>()) {
-        fail("no message of the Agent Client Protocol: " + printable(shortened(line, 100)));
+        take_unreadable(line);
         return {};
     }
     const std::string method = text_at(*said, "method");
     if (method == "session/update") hear(at(at(*said, "params"), "update"));
     if (!method.empty()) return at(*said, "id").is_null() ? Lines{} : answer(*said);
     const auto* id = at(*said, "id").as<std::int64_t>();
-    if (id == nullptr || *id != static_cast<std::int64_t>(step_)) return {};
+    const bool is_awaited = id != nullptr && *id == static_cast<std::int64_t>(step_);
     const Value& error = at(*said, "error");
-    if (error.is_null()) return go_on(step_, at(*said, "result"));
-    fail(printable(text_at(error, "message")));
+    if (error.is_null()) return is_awaited ? go_on(step_, at(*said, "result")) : Lines{};
+    // An agent that cannot parse a request responds with the id null.
+    const bool is_parse_error = at(*said, "id").is_null() && !at(*said, "jsonrpc").is_null();
+    if (is_awaited || is_parse_error) fail(rpc_error_text(error));
     return {};
+}
+
+// I4. Skipping any other message could leave the turn waiting forever, or its answer incomplete.
+void AcpTurn::take_unreadable(std::string_view line) {
+    const auto has = [&](std::string_view part) { return line.find(part) != line.npos; };
+    const bool is_progress = has("\"session/update\"") && !has("\"agent_message_chunk\"");
+    if (step_ == Step::initialize || (line.starts_with("{\"") && !is_progress)) {
+        fail("invalid Agent Client Protocol message: " + printable(shortened(line, 100)));
+    } else if (is_progress && has("\"tool_call\"")) {
+        said_.clear();  // I2
+    }
 }
 
 AcpTurn::Lines AcpTurn::go_on(Step done, const Value& result) {
     if (done == Step::initialize) {
         if (number_at(result, "protocolVersion") != protocol_version) {
-            fail("it speaks version " + std::to_string(number_at(result, "protocolVersion")) +
-                 " of the protocol, this program speaks " + std::to_string(protocol_version));
+            fail("it uses version " + std::to_string(number_at(result, "protocolVersion")) +
+                 " of the protocol, expected " + std::to_string(protocol_version));
             return {};
         }
         return ask(Step::session, "session/new",
@@ -88,7 +119,7 @@ AcpTurn::Lines AcpTurn::go_on(Step done, const Value& result) {
     if (stop == "end_turn") {
         end_ = std::move(said_);
     } else {
-        fail(std::string(reason_of(stop)));
+        fail(reason_of(stop) + (said_.empty() ? "" : ": " + quoted_text(said_)));
     }
     return {};
 }
@@ -97,8 +128,12 @@ void AcpTurn::hear(const Value& update) {
     const std::string kind = text_at(update, "sessionUpdate");
     if (kind == "tool_call") said_.clear();  // I2
     if (kind != "agent_message_chunk") return;
+    if (const std::string id = text_at(update, "messageId"); !id.empty() && id != message_id_) {
+        said_.clear();  // I2
+        message_id_ = id;
+    }
     said_ += text_at(at(update, "content"), "text");
-    if (said_.size() > said_max) fail("its answer is too long");
+    if (said_.size() > said_max) fail("its answer exceeds " + std::to_string(said_max) + " bytes");
 }
 
 // I1
@@ -108,9 +143,10 @@ AcpTurn::Lines AcpTurn::answer(const Value& request) const {
         const Value& options = at(at(request, "params"), "options");
         return {message({{"id", id}, {"result", Value::Map{{"outcome", permission(options)}}}})};
     }
-    return {message({{"id", id},
-                     {"error", Value::Map{{"code", method_not_found},
-                                          {"message", "this client does not offer that"}}}})};
+    return {
+        message({{"id", id},
+                 {"error", Value::Map{{"code", method_not_found},
+                                      {"message", "this client does not support the method"}}}})};
 }
 
 Value AcpTurn::permission(const Value& options) const {

@@ -6,8 +6,9 @@
 //
 // Invariants:
 //   I1  Every request of the agent is answered; what this client does not offer is refused.
-//   I2  What the agent said before its last tool call is no part of the answer.
+//   I2  The answer is the agent's last message after its last tool call.
 //   I3  After an end nothing is sent.
+//   I4  A log line or an unreadable progress message does not end a turn that has begun.
 //
 // No processes and no clocks here: lines in, lines out.  Not thread safe.
 #pragma once
@@ -58,11 +59,13 @@ private:
     [[nodiscard]] Lines answer(const Value& request) const;
     [[nodiscard]] Value permission(const Value& options) const;
     void hear(const Value& update);
+    void take_unreadable(std::string_view line);
     void fail(const std::string& what);
 
     Wish wish_;
     Step step_{};
     std::string said_;
+    std::string message_id_;  // of said_, if the agent numbers its messages
     std::optional<Result<std::string>> end_;
 };
 

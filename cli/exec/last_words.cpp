@@ -52,7 +52,11 @@ void LastWords::finish() {
 void LastWords::keep(std::string_view text) {
     for (const char each : text) {
         if (each == '\n' || each == '\r') {
-            if (!next_.empty()) last_ = std::exchange(next_, {});
+            // The two lines that follow an error of starling itself do not give its cause.
+            const bool is_hint = last_.starts_with("error E") &&
+                                 (next_.starts_with("  try: ") || next_.starts_with("  see: "));
+            if (!next_.empty() && !is_hint) last_ = next_;
+            next_.clear();
         } else if (next_.size() < line_max) {
             next_ += each;
         }

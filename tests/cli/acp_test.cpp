@@ -105,7 +105,65 @@ TEST_CASE("a turn that fails says why", "[cli][acp]") {
     CHECK_THAT(failure_of(R"({"id":0,"result":{"protocolVersion":2}})", false),
                Contains("version 2"));
     CHECK_THAT(failure_of("Welcome to the agent!", false), Contains("Welcome"));
-    CHECK_THAT(failure_of("[1]", false), Contains("no message"));
+    CHECK_THAT(failure_of("[1]", false), Contains("invalid Agent Client Protocol message"));
+    CHECK_THAT(failure_of(R"({"id":2,"result":{"stopR)", true), Contains("stopR"));
+    CHECK_THAT(
+        failure_of(R"({"id":2,"error":{"message":"Internal","data":{"why":"quota"}}})", true),
+        Contains(R"(Internal: {"why":"quota"})"));
+    CHECK_THAT(failure_of(R"({"id":2,"error":"overloaded"})", true), Contains("overloaded"));
+    CHECK_THAT(failure_of(R"({"jsonrpc":"2.0","id":null,"error":{"message":"Parse"}})", true),
+               Contains("Parse"));
+}
+
+constexpr const char* end_turn = R"({"id":2,"result":{"stopReason":"end_turn"}})";
+
+TEST_CASE("a tool call with odd output does not end the turn", "[cli][acp]") {
+    const std::string output = GENERATE(
+        as<std::string>{}, R"("a\ud83d")", R"("\ude00\ud83d")", "\"\xff\xe2\x82\"", "\"\x1b[0m\"",
+        "9223372036854775808", "1e999", "NaN", R"({"a":1,"a":2})", R"({"$base64":"?"})",
+        std::string(100, '[') + std::string(100, ']'), R"("cut off)");
+    INFO(output);
+    AcpTurn agent = turn();
+    prompted(agent);
+    const std::string odd = R"({"method":"session/update","params":{"update":)"
+                            R"({"sessionUpdate":"tool_call","rawOutput":)" +
+                            output + "}}}";
+    for (const std::string& line : {said("let me look"), odd, std::string("[info] a log line"),
+                                    said("done"), std::string(end_turn)}) {
+        CHECK(agent.take(line).empty());
+    }
+    REQUIRE(agent.end().has_value());
+    CHECK(agent.end()->value_or("it failed") == "done");
+}
+
+TEST_CASE("odd values in an answer or a permission request are repaired", "[cli][acp]") {
+    AcpTurn agent = turn(AcpTurn::Allow::tools);
+    prompted(agent);
+    const Value answer = only(agent.take(
+        R"({"id":5,"method":"session/request_permission","params":{"toolCall":{"rawInput":)"
+        R"([[["}"]],18446744073709551615]},"options":[{"optionId":"b","kind":"allow_once"}]}})"));
+    CHECK(text_at(at(at(answer, "result"), "outcome"), "optionId") == "b");
+    CHECK(agent.take(said(R"(\ud83d\ude00 \\ud83d \"\ud83d)")).empty());
+    CHECK(agent.take(end_turn).empty());
+    REQUIRE(agent.end().has_value());
+    CHECK(agent.end()->value_or("it failed") == "\xf0\x9f\x98\x80 \\ud83d \"\xef\xbf\xbd");
+}
+
+TEST_CASE("a new message id starts the answer again, and a refusal quotes it", "[cli][acp]") {
+    AcpTurn agent = turn();
+    prompted(agent);
+    for (const char* chunk : {R"(first","content":{"text":"Hm.)", R"(last","content":{"text":"No )",
+                              R"(last","content":{"text":"way.)"}) {
+        CHECK(agent
+                  .take(R"({"method":"session/update","params":{"update":{"sessionUpdate":)"
+                        R"("agent_message_chunk","messageId":")" +
+                        std::string(chunk) + R"("}}}})")
+                  .empty());
+    }
+    CHECK(agent.take(R"({"id":2,"result":{"stopReason":"refusal"}})").empty());
+    REQUIRE(agent.end().has_value());
+    REQUIRE_FALSE(agent.end()->has_value());
+    CHECK_THAT(agent.end()->error().message, Catch::EndsWith("it refused: No way."));
 }
 
 }  // namespace

@@ -33,6 +33,14 @@ def main():
             send(id=request["id"], result={"sessionId": "s"})
         else:
             prompt = request["params"]["prompt"][0]["text"]
+            if prompt == "crash":
+                sys.exit("the API key has expired")
+            if prompt == "fail":
+                send(id=request["id"], error={"message": "Internal error", "data": "over quota"})
+                continue
+            if prompt == "flood":
+                update = {"sessionUpdate": "tool_call", "rawOutput": "x" * 17_000_000}
+                send(method="session/update", params={"sessionId": "s", "update": update})
             say("I will write that")
             allowed = may_write()
             send(method="session/update",

@@ -163,6 +163,11 @@ def coding_agents(place):
         with worker(place, "code", sys.executable, agent, options=["--acp", *options]):
             done = place.json("task", "offer", "code", "mend it", "--wait")
             assert done["result"] == answer, done
+    with worker(place, "code", sys.executable, agent, options=["--acp", "--allow-tools"]):
+        assert place.json("task", "offer", "code", "flood", "--wait")["result"] == "FLOOD"
+        for prompt, cause in (("crash", "the API key has expired"), ("fail", "over quota")):
+            error = place.refused(7, "dead_lettered", "task", "offer", "code", prompt, "--wait")
+            assert cause in error["message"], error
 
 
 def long_results(place):
