@@ -69,7 +69,7 @@ std::string unknown_field(const std::string& name,
     std::vector<std::string> names;
     for (const auto& [known, part] : fields) names.push_back(known);
     const auto meant = nearest(name, names);
-    return "there is no such field" + (meant ? ": did you mean " + *meant + "?" : std::string());
+    return "the field is not allowed" + (meant ? ": did you mean " + *meant + "?" : std::string());
 }
 
 }  // namespace
@@ -133,15 +133,15 @@ std::optional<Fault> Schema::fault_in(const Value& value) const {
 
 std::optional<Fault> Schema::judge(const Value& value, std::size_t& steps) const {
     steps += 1 + (choices ? choices->size() : 0);
-    if (steps > steps_max) return Fault{{}, {}, "it is too large to be judged"};
-    if (types == nothing) return Fault{{}, {}, "nothing is allowed here"};
+    if (steps > steps_max) return Fault{{}, {}, "the value is too large to validate"};
+    if (types == nothing) return Fault{{}, {}, "the schema allows no value here"};
     const Type type = type_of(value);
     if ((types & type) == 0) {
         return here("type", "it is " + names_of(type) + ", not " + names_of(types));
     }
     const auto is_value = [&](const Value& choice) { return json::equal(choice, value); };
     if (choices && std::ranges::none_of(*choices, is_value)) {
-        return here("enum", json::in_short(value) + " is none of " + list_of(*choices));
+        return here("enum", json::in_short(value) + " is not one of " + list_of(*choices));
     }
     if (constant && !is_value(*constant)) {
         return here("const", json::in_short(value) + " is not " + json::in_short(*constant));
@@ -172,7 +172,7 @@ std::optional<Fault> Schema::judge_alternatives(const Value& value, std::size_t&
         ++meant;
     }
     if (meant == 1) return told;
-    return here("anyOf", json::in_short(value) + " fits none of the alternatives");
+    return here("anyOf", json::in_short(value) + " matches none of the alternatives in anyOf");
 }
 
 std::optional<Fault> Schema::judge_number(const Value& value) const {
@@ -197,7 +197,7 @@ std::optional<Fault> Schema::judge_list(const Value::List& list, std::size_t& st
     if (has_no_twins) {
         steps += list.size();
         if (const auto twin = json::twin_in(list)) {
-            return here("uniqueItems", json::in_short(list[*twin]) + " is there twice");
+            return here("uniqueItems", json::in_short(list[*twin]) + " appears twice");
         }
     }
     if (items == nullptr) return std::nullopt;
@@ -210,7 +210,7 @@ std::optional<Fault> Schema::judge_list(const Value::List& list, std::size_t& st
 
 std::optional<Fault> Schema::judge_fields(const Value::Map& map, std::size_t& steps) const {
     for (const std::string& name : required) {
-        if (!map.contains(name)) return here("required", "it has no " + name);
+        if (!map.contains(name)) return here("required", "it lacks the required field " + name);
     }
     if (auto fault = fault_in_count(map.size(), fields_count, "field", "Properties")) return fault;
     for (const auto& [name, value] : map) {

@@ -11,7 +11,7 @@ namespace starling {
 namespace {
 
 constexpr std::string_view known_keywords =
-    "contracts know type, enum, const, anyOf, $ref, minimum, maximum, exclusiveMinimum, "
+    "contracts support type, enum, const, anyOf, $ref, minimum, maximum, exclusiveMinimum, "
     "exclusiveMaximum, minLength, maxLength, items, minItems, maxItems, uniqueItems, properties, "
     "required, additionalProperties, minProperties and maxProperties";
 
@@ -99,7 +99,7 @@ private:
         for (const auto& [name, bound] : bounds) known.emplace_back(name);
         for (const Counted& each : counts) known.emplace_back(each.keyword);
         const auto meant = nearest(keyword, known);
-        fault(place, "contracts take no such keyword" +
+        fault(place, "contracts do not support this keyword" +
                          (meant ? ": did you mean " + *meant + "?" : std::string()));
     }
 
@@ -111,7 +111,8 @@ private:
         Schema schema;
         if (fault_) return schema;
         if (level == levels_max || ++parts_ > parts_max) {
-            fault(place, "the schema is too large", "it has at most 4,096 parts, 32 in each other");
+            fault(place, "the schema is too large",
+                  "use at most 4,096 subschemas, nested at most 32 levels deep");
             return schema;
         }
         if (const auto* flag = value.as<bool>()) {
@@ -119,8 +120,7 @@ private:
             return schema;
         }
         const auto* keywords = value.as<Value::Map>();
-        if (keywords == nullptr)
-            fault(place, "a schema is an object such as {\"type\": \"string\"}");
+        if (keywords == nullptr) fault(place, "expected an object such as {\"type\": \"string\"}");
         if (keywords == nullptr) return schema;
         if (const auto reference = keywords->find("$ref"); reference != keywords->end()) {
             return schema_of(*keywords, place, reference->second, level);
@@ -138,16 +138,16 @@ private:
         const std::string here = pointer_to(place, "$ref");
         for (const auto& [keyword, what] : keywords) {
             if (keyword == "$ref" || is_note(keyword) || keyword == "$schema") continue;
-            fault(pointer_to(place, keyword), "beside $ref only notes may stand");
+            fault(pointer_to(place, keyword), "only annotations may appear beside $ref");
         }
         const auto* text = reference.as<std::string>();
         const Value* found = text == nullptr ? nullptr : part_of_root(*text);
         if (found == nullptr) {
-            fault(here, json::in_short(reference) + " is no part of this schema",
-                  "references look like #/$defs/order");
+            fault(here, json::in_short(reference) + " is not defined in this schema",
+                  "use a reference such as #/$defs/order");
         } else if (std::ranges::find(followed_, *text) != followed_.end()) {
-            fault(here, *text + " refers to itself: contracts end somewhere",
-                  "write the levels that there are");
+            fault(here, *text + " refers to itself, and recursive schemas are not supported",
+                  "write out each level of nesting");
         }
         if (fault_) return {};
         followed_.push_back(*text);
@@ -184,7 +184,7 @@ private:
         if (keyword == "anyOf") return take_alternatives(schema, place, value, level);
         if (keyword == "uniqueItems") {
             const auto* flag = value.as<bool>();
-            if (flag == nullptr) fault(place, "it is true or false");
+            if (flag == nullptr) fault(place, "expected true or false");
             schema.has_no_twins = flag != nullptr && *flag;
         } else if (keyword == "const") {
             schema.constant = value;
@@ -195,7 +195,7 @@ private:
         } else if (keyword == "$schema") {
             const auto* draft = value.as<std::string>();
             if (draft == nullptr || !is_known_draft(*draft)) {
-                fault(place, "contracts are schemas of draft 2020-12",
+                fault(place, "contracts support only JSON Schema draft 2020-12",
                       "write https://json-schema.org/draft/2020-12/schema, or leave it out");
             }
         } else if (!take_bound(schema, keyword, place, value) &&
@@ -209,7 +209,7 @@ private:
         for (const auto& [name, bound] : bounds) {
             if (name != keyword) continue;
             schema.*bound = value;
-            if (!json::is_number(value)) fault(place, "it is a number");
+            if (!json::is_number(value)) fault(place, "expected a number");
             return true;
         }
         return false;
@@ -220,7 +220,7 @@ private:
         for (const Counted& each : counts) {
             if (each.keyword != keyword) continue;
             const auto count = json::whole_in(value);  // 2.0 is one, too
-            if (!count || *count < 0) fault(place, "it is an integer from 0 on");
+            if (!count || *count < 0) fault(place, "expected an integer of at least 0");
             schema.*(each.count).*(each.end) = static_cast<std::uint64_t>(count.value_or(0));
             return true;
         }
@@ -240,16 +240,16 @@ private:
                 schema.types |= found->second;
                 continue;
             }
-            fault(place, json::in_short(name) + " is no type",
-                  "types are null, boolean, integer, number, string, array and object");
+            fault(place, json::in_short(name) + " is not a valid type",
+                  "use null, boolean, integer, number, string, array or object");
         }
-        if (names.empty()) fault(place, "it names no type");
+        if (names.empty()) fault(place, "expected at least one type");
     }
 
     void take_choices(Schema& schema, const std::string& place, const Value& value) {
         const auto* list = value.as<Value::List>();
-        if (list == nullptr) return fault(place, "it is a list of allowed values");
-        if (list->size() > choices_max) return fault(place, "it has more than 1,000 values");
+        if (list == nullptr) return fault(place, "expected a list of allowed values");
+        if (list->size() > choices_max) return fault(place, "expected at most 1,000 values");
         schema.choices = *list;
     }
 
@@ -257,7 +257,7 @@ private:
                            std::size_t level) {
         const auto* list = value.as<Value::List>();
         if (list == nullptr || list->empty() || list->size() > alternatives_max) {
-            return fault(place, "it is a list of 1 to 32 schemas");
+            return fault(place, "expected a list of 1 to 32 schemas");
         }
         for (std::size_t each = 0; each < list->size(); ++each) {
             schema.alternatives.push_back(
@@ -267,10 +267,10 @@ private:
 
     void take_required(Schema& schema, const std::string& place, const Value& value) {
         const auto* list = value.as<Value::List>();
-        if (list == nullptr) return fault(place, "it is a list of names of fields");
+        if (list == nullptr) return fault(place, "expected a list of field names");
         for (const Value& name : *list) {
             const auto* text = name.as<std::string>();
-            if (text == nullptr) return fault(place, "it is a list of names of fields");
+            if (text == nullptr) return fault(place, "expected a list of field names");
             schema.required.push_back(*text);
         }
     }
@@ -278,7 +278,8 @@ private:
     void take_fields(Schema& schema, const std::string& place, const Value& value,
                      std::size_t level) {
         const auto* fields = value.as<Value::Map>();
-        if (fields == nullptr) return fault(place, "it is an object with a schema for each field");
+        if (fields == nullptr)
+            return fault(place, "expected an object with a schema for each field");
         for (const auto& [name, part] : *fields) {
             schema.fields.emplace(name, part_at(pointer_to(place, name), part, level));
         }

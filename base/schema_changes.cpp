@@ -87,15 +87,16 @@ public:
         if (auto values = values_of(from, types)) return choices_fit(*values, to, place);
         if (!from.alternatives.empty()) return alternatives_fit(from, to, place);
         if (!to.alternatives.empty()) return fits_an_alternative(from, to, types, place);
-        if (to.types == Schema::nothing) return broken(place, "takes values", "takes none");
+        if (to.types == Schema::nothing) return broken(place, "accepts values", "accepts none");
         if ((types & ~to.types) != 0) {
-            return broken(place + "/type", "takes " + Schema::names_of(types),
-                          "takes " + Schema::names_of(to.types));
+            return broken(place + "/type", "accepts " + Schema::names_of(types),
+                          "accepts " + Schema::names_of(to.types));
         }
-        if (to.choices) return broken(place + "/enum", "takes other values, too", "lists its own");
+        if (to.choices)
+            return broken(place + "/enum", "accepts other values too", "lists the allowed values");
         if (to.constant) {
-            return broken(place + "/const", "takes other values, too",
-                          "takes " + in_short(*to.constant) + " alone");
+            return broken(place + "/const", "accepts other values too",
+                          "accepts " + in_short(*to.constant) + " only");
         }
         return ((types & numeric) == 0 || numbers_fit(from, to, types, place)) &&
                ((types & Schema::string) == 0 ||
@@ -163,8 +164,8 @@ private:
                     return (each->types & part.types) == 0 || fits(part, *each, place);
                 });
             }
-            return broken(place + "/anyOf", "takes " + Schema::names_of(part.types),
-                          "has no alternative for all of it");
+            return broken(place + "/anyOf", "accepts " + Schema::names_of(part.types),
+                          "has no alternative that covers all of it");
         }
         return true;
     }
@@ -202,7 +203,7 @@ private:
     bool choices_fit(const Value::List& values, const Schema& to, const std::string& place) {
         for (const Value& value : values) {
             const auto fault = to.fault_in(value);
-            if (fault) return broken(place + fault->rule, "takes " + in_short(value), "does not");
+            if (fault) return broken(place + fault->rule, "accepts " + in_short(value), "does not");
         }
         return true;
     }
@@ -245,7 +246,7 @@ private:
     bool lists_fit(const Schema& from, const Schema& to, const std::string& place) {
         if (!counts_fit(from.items_count, to.items_count, place, "Items")) return false;
         if (to.has_no_twins && !from.has_no_twins && from.items_count.max > 1) {
-            return broken(place + "/uniqueItems", "takes equal items", "does not");
+            return broken(place + "/uniqueItems", "accepts duplicate items", "does not");
         }
         return from.items_count.max == 0 || fits(of(from.items), of(to.items), place + "/items");
     }
@@ -284,7 +285,7 @@ private:
         }
         const std::string further = place + "/additionalProperties";
         if (!is_closed && of(to.further).types == Schema::nothing) {
-            return broken(further, "allows further fields", "allows none");
+            return broken(further, "allows additional fields", "allows none");
         }
         return fits(of(from.further), of(to.further), further);
     }
@@ -292,7 +293,7 @@ private:
     bool field_fits(const Schema& from, const Schema& to, const std::string& place, bool is_known) {
         const bool is_taken = is_known || to.types != Schema::nothing;
         if (is_taken || types_of(from) == Schema::nothing) return fits(from, to, place);
-        return broken(place, "has this field", "allows no such field");
+        return broken(place, "has this field", "does not allow it");
     }
 
     static constexpr std::size_t steps_max = 20'000;  // then it is in doubt

@@ -23,8 +23,8 @@ const Value& Value::operator[](std::size_t place) const {
 }
 
 void Value::refuse(std::uint64_t number) {
-    throw std::out_of_range("starling::Value: no 64-bit integer with a sign holds " +
-                            std::to_string(number) + ": keep it as a text");
+    throw std::out_of_range("starling::Value: a signed 64-bit integer cannot hold " +
+                            std::to_string(number) + "; store it as a string");
 }
 
 }  // namespace starling

@@ -124,7 +124,7 @@ Error unknown_option(const Command& command, std::span<const Option> options,
         fmt::format("starling {} has no option {}{}", command.name, printable(word),
                     near ? fmt::format("; did you mean {}?", *near) : ""),
         help_hint(command) +
-            (near || command.usage.empty() ? "" : "; a value that begins with - stands behind --"),
+            (near || command.usage.empty() ? "" : "; put -- before a value that begins with -"),
         Changed::no};
 }
 
@@ -141,7 +141,8 @@ Error refused(const Command& command, std::span<const Option> options, const po:
     if (const auto* syntax = dynamic_cast<const po::error_with_option_name*>(&error)) {
         std::string name = syntax->get_option_name();
         name.erase(0, name.find_first_not_of('-'));
-        return bad_option(command, name, "a value is missing or not allowed here");
+        return bad_option(command, name,
+                          "the option needs a value and has none, or takes none and has one");
     }
     return Error{ErrorCode::invalid, "bad_option", error.what(), help_hint(command), Changed::no};
 }
@@ -264,13 +265,13 @@ std::optional<Error> wrong_count(const Invocation& call) {
     const std::string usage = usage_of(command);
     const WordCount count = word_count(command);
     if (call.words.size() < count.min) {
-        return Error{ErrorCode::invalid, "missing_argument", "a word is missing: " + usage,
-                     help_hint(command), Changed::no};
+        return Error{ErrorCode::invalid, "missing_argument",
+                     "an argument is missing; usage: " + usage, help_hint(command), Changed::no};
     }
     if (call.words.size() <= count.max) return std::nullopt;
     return Error{
         ErrorCode::invalid, "too_many_arguments",
-        fmt::format("{} is one word too many: {}", printable(call.words[count.max]), usage),
+        fmt::format("unexpected argument {}; usage: {}", printable(call.words[count.max]), usage),
         help_hint(command), Changed::no};
 }
 
@@ -292,6 +293,9 @@ Result<Invocation> parse_for(const Command& command, const std::vector<std::stri
     for (const Option& option : options) {
         if (is_on_command_line(option, parsed->flags)) flags.push_back(option.name);
         auto values = values_of(option, parsed->flags, environment, *config);
+        if (option.name == "timeout") {
+            call.timeout_given = !given_to(option, parsed->flags, environment).empty();
+        }
         if (values.size() > 1 && !option.repeats) {
             return tl::unexpected(bad_option(command, option.name, "is given more than once"));
         }

@@ -62,7 +62,8 @@ struct Invocation {
     bool quiet = false;
     bool verbose = false;
     std::chrono::milliseconds timeout{5000};
-    std::string warning;  // about the command line; empty if there is none
+    bool timeout_given = false;  // by a flag or the environment, and not by default
+    std::string warning;         // about the command line; empty if there is none
 
     [[nodiscard]] bool has(std::string_view option) const;
     [[nodiscard]] std::string text(std::string_view option) const;  // empty when not given

@@ -59,7 +59,7 @@ Result<std::vector<po::option>> values_in(const Command& command,
     };
     const auto first = line.find_first_not_of(" \t\r");
     if (first != std::string::npos && line[first] == '[') {
-        return refused("there are no sections: every key stands alone");
+        return refused("sections are not supported; write one KEY = VALUE per line");
     }
     const auto separator = line.find_first_of("=:#");
     if (separator != std::string::npos && line[separator] == ':' &&
@@ -97,9 +97,10 @@ Result<ConfigValues> read_config(const Command& command, const std::string& path
         for (const po::option& each : *found) {
             const auto option = std::ranges::find(command.options, each.string_key, &Option::name);
             auto& kept = values[each.string_key];
-            if (!kept.empty() && !option->repeats) return refused(each.string_key + " again");
+            if (!kept.empty() && !option->repeats)
+                return refused(each.string_key + " appears twice");
             if (is_quoted(each.value.at(0))) {
-                return refused(each.string_key + " stands without quotes");
+                return refused(each.string_key + ": write the value without quotes");
             }
             kept.push_back(each.value.at(0));
         }

@@ -34,7 +34,7 @@ void Door::announce() {
     if (announced) {
         announced_.emplace(std::move(*announced));
     } else if (!std::exchange(is_told_, true)) {
-        terminal_.note(fmt::format("commands find this node by --node unix:{} alone: {}",
+        terminal_.note(fmt::format("commands can find this node only with --node unix:{}: {}",
                                    node_.socket, announced.error().message));
     }
 }
@@ -53,10 +53,10 @@ void Door::listen_again() {
     if (done) {
         node_.socket = server_.path();
         is_told_ = false;
-        terminal_.note(fmt::format("the socket was gone: programs reach this node at unix:{} again",
-                                   node_.socket));
+        terminal_.note(
+            fmt::format("the socket was deleted and has been recreated at unix:{}", node_.socket));
     } else if (!std::exchange(is_told_, true)) {
-        terminal_.note("the socket is gone and cannot be made: " + done.error().message);
+        terminal_.note("the socket was deleted and cannot be recreated: " + done.error().message);
     }
 }
 

@@ -45,10 +45,10 @@ Error not_utf8(std::string_view word, std::size_t broken) {
     const std::string_view encoding = is_wide ? "UTF-16" : "LATIN1";
     return {ErrorCode::invalid, "text_not_utf8",
             is_wide
-                ? std::string("this is UTF-16; texts are UTF-8")
-                : fmt::format("{}: the byte 0x{:02x} is no UTF-8, as texts are",
-                              place_text(word, broken), static_cast<unsigned char>(word[broken])),
-            fmt::format("iconv -f {} -t UTF-8 makes a text of it", encoding), Changed::no};
+                ? std::string("the input is UTF-16, expected UTF-8")
+                : fmt::format("{}: the byte 0x{:02x} is not valid UTF-8", place_text(word, broken),
+                              static_cast<unsigned char>(word[broken])),
+            fmt::format("convert it with iconv -f {} -t UTF-8", encoding), Changed::no};
 }
 
 // Lines end with \n, whatever ended them: \r\n, or a single \r.
@@ -102,7 +102,7 @@ Result<Value> typed_value(std::string_view word, WordType type) {
     const std::size_t broken = first_broken(word);
     if (broken != std::string_view::npos) {
         Error error = not_utf8(word, broken);
-        error.hint = "--bytes keeps it as bytes; " + error.hint;
+        error.hint = "--bytes stores it as bytes; or " + error.hint;
         return tl::unexpected(std::move(error));
     }
     if (type == WordType::text) return Value(std::string(word));
@@ -110,7 +110,7 @@ Result<Value> typed_value(std::string_view word, WordType type) {
     const std::string_view core = core_of(word);
     if (!begins_like_json(core)) return simple_value(core, word);
     auto value = typed_json(word);
-    if (!value) value.error().hint += "; --text keeps it as a text";
+    if (!value) value.error().hint += "; --text stores it as a string";
     return value;
 }
 
@@ -145,7 +145,7 @@ Result<Value> written_json(const std::string& path) {
 
 Printed printed_value(std::string output) {
     if (first_broken(output) != std::string::npos) {
-        return {Value::Bytes(output.begin(), output.end()), "as bytes: it is no UTF-8"};
+        return {Value::Bytes(output.begin(), output.end()), "as bytes: it is not valid UTF-8"};
     }
     std::string text = without_newline(std::move(output));
     if (text.empty()) return {};

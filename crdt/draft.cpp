@@ -89,7 +89,7 @@ Result<void> Draft::check_type(const Operation& asked) const {
     if (types.empty()) return {};
     return failure(ErrorCode::invalid, "type_mismatch",
                    "'" + asked.key + "' is a " + std::string(name_of(*types.begin())) +
-                       " here, not a " + std::string(name_of(asked.type)),
+                       " on this node, not a " + std::string(name_of(asked.type)),
                    "use another key, or delete it first");
 }
 
@@ -97,7 +97,7 @@ Result<void> Draft::add_ending(Operation operation, std::vector<Dot> seen) {
     if (seen.size() > limits::dots_per_operation) {
         return failure(ErrorCode::invalid, "too_many_elements",
                        "'" + operation.key + "' holds " + std::to_string(seen.size()) +
-                           " values, one operation ends at most " +
+                           " values, but one operation can remove at most " +
                            std::to_string(limits::dots_per_operation),
                        "remove elements in several steps first");
     }
@@ -134,7 +134,7 @@ Result<void> Draft::count(Operation asked) {
     const auto place = sums_.try_emplace(asked.key, values_.sum_of(asked.key)).first;
     if (__builtin_add_overflow(place->second, asked.amount, &place->second)) {
         return failure(ErrorCode::invalid, "counter_overflow",
-                       "'" + asked.key + "' would leave the range of 64-bit integers");
+                       "'" + asked.key + "' would overflow a 64-bit integer");
     }
     live(slot_key_of(asked)).push_back({first_.origin, first_.counter + operations_.size()});
     return add_ending(std::move(asked), {});
@@ -144,7 +144,7 @@ Result<void> Draft::erase(Operation asked) {
     std::vector<Dot> seen = std::exchange(live(slot_key_of(asked)), {});
     if (seen.empty()) {
         return failure(ErrorCode::not_found, "element_missing",
-                       "the set '" + asked.key + "' has no such element here");
+                       "the set '" + asked.key + "' does not contain this element on this node");
     }
     return add_ending(std::move(asked), std::move(seen));
 }

@@ -112,29 +112,30 @@ Result<void> checked(const Operation& operation) {
                        "shorten the key");
     }
     if (!is_key(operation.key)) {
-        return failure(ErrorCode::invalid, "key_invalid", "'" + operation.key + "' is not a key",
+        return failure(ErrorCode::invalid, "key_invalid",
+                       "'" + operation.key + "' is not a valid key",
                        "use non-empty segments between '/', without control characters");
     }
     if (operation.verb == Verb::clear && operation.type == Type::counter) {
         return failure(ErrorCode::invalid, "counter_not_deletable",
                        "'" + operation.key +
-                           "' is a counter: increments that have not arrived here yet would bring "
-                           "it back with a wrong sum",
-                       "add the negative of its value instead");
+                           "' is a counter and cannot be deleted: increments in flight would "
+                           "recreate it with a wrong sum",
+                       "subtract its current value instead");
     }
     const bool known = goes_with(operation.verb, operation.type) ||
                        (operation.verb == Verb::clear && operation.type == Type::any);
     if (!known) {
         return failure(ErrorCode::invalid, "type_mismatch",
                        "'" + operation.key + "': a " + std::string(name_of(operation.type)) +
-                           " has no such operation");
+                           " does not support this operation");
     }
     if (operation.value.size() > limits::encoded_value_bytes) {
         return failure(ErrorCode::invalid, "value_too_long",
                        "the value of '" + operation.key + "' has " +
                            std::to_string(operation.value.size()) + " bytes, the limit is " +
                            std::to_string(limits::encoded_value_bytes),
-                       "keep large things elsewhere and store where they are");
+                       "store the data elsewhere and save a reference to it");
     }
     return {};
 }

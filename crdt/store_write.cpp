@@ -94,9 +94,9 @@ Result<Dot> Store::write(std::vector<Operation> operations, const WriteInfo& inf
 
 Error id_differs(const std::string& id, const std::string& key) {
     return {ErrorCode::conflict, "id_differs",
-            "the id \"" + std::string(without_stamp(id)) + "\" stands for another write of '" +
-                key + "'",
-            "one id is one write: use another id for this one", Changed::no};
+            "the id \"" + std::string(without_stamp(id)) +
+                "\" was already used for a different write of '" + key + "'",
+            "use a new id for each distinct write", Changed::no};
 }
 
 Result<std::optional<Dot>> Store::known_write(const std::vector<Operation>& operations,
@@ -139,13 +139,14 @@ Result<void> Store::writable(const WriteInfo& info) const {
     }
     if (info.copies > limits::members) {
         return failure(ErrorCode::invalid, "too_many_copies",
-                       std::to_string(info.copies) + " copies wanted, a mesh has at most " +
+                       std::to_string(info.copies) +
+                           " replicas were requested, but a mesh has at most " +
                            std::to_string(limits::members) + " members");
     }
     if (info.copies > 1 && copy_waits_.count() >= limits::copies_waiting) {
         return failure(ErrorCode::overloaded, "too_many_waiting",
                        std::to_string(limits::copies_waiting) +
-                           " writes wait for copies on this node already");
+                           " writes are already waiting for replication on this node");
     }
     return {};
 }

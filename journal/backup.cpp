@@ -24,7 +24,7 @@ constexpr const char* prepare_sql =
 tl::unexpected<Error> unwritable(const std::string& path, const std::string& why) {
     return failure(ErrorCode::failed, "file_unwritable",
                    "cannot copy the journal to " + path + ": " + why,
-                   "choose another path, on a disk with room for it");
+                   "choose another path, on a disk with enough free space");
 }
 
 // The name of a file is durable once its directory is.
@@ -48,7 +48,7 @@ Backup::~Backup() {
 
 Result<std::unique_ptr<Backup>> Backup::begin(sqlite3* source, std::string path) {
     if (::access(path.c_str(), F_OK) == 0) {  // I2
-        return failure(ErrorCode::invalid, "file_exists", path + " is there already",
+        return failure(ErrorCode::invalid, "file_exists", path + " already exists",
                        "choose another path: files are never overwritten");
     }
     std::unique_ptr<Backup> backup(new Backup(std::move(path)));
@@ -98,7 +98,7 @@ Result<bool> Backup::finish() {
 
 tl::unexpected<Error> Backup::failed() const {
     const int system = copy_ == nullptr ? 0 : sqlite3_system_errno(copy_);
-    const char* why = copy_ == nullptr ? "no memory" : sqlite3_errmsg(copy_);
+    const char* why = copy_ == nullptr ? "out of memory" : sqlite3_errmsg(copy_);
     return unwritable(
         path_,
         system == 0 ? why : std::string(why) + ", " + std::generic_category().message(system));

@@ -60,11 +60,9 @@ std::string hint_for(int code, std::uint64_t free_bytes) {
     if ((code & 0xFF) == SQLITE_FULL || free_bytes == 0)
         return "free disk space, then start the node again";
     if (is_damage(code)) {
-        return "if another program such as sqlite3 opened the file, starling journal check helps; "
-               "else "
-               "restore it from a backup, or move it and its -wal away: the node then starts as a "
-               "new "
-               "voter";
+        return "if another program such as sqlite3 opened the file, run starling journal check; "
+               "otherwise restore it from a backup, or move it and its -wal away to start the node "
+               "as a new voter";
     }
     return "check the disk and the directory's permissions, then start the node again";
 }
@@ -132,14 +130,15 @@ Result<void> Journal::check_version() {
     const int version = sqlite3_column_int(statement->get(), 1);
     if (sqlite3_column_int(statement->get(), 2) == 0) return {};  // a new file
     if (application != application_id) {
-        return starling::failure(ErrorCode::failed, "journal_damaged",
-                                 "journal " + options_.path + ": a database of another program",
-                                 "choose another data directory with --dir");
+        return starling::failure(
+            ErrorCode::failed, "journal_damaged",
+            "journal " + options_.path + ": the file is a database of another program",
+            "choose another data directory with --dir");
     }
     if (version < oldest_format || version > format_version) return other_format(version);
     if (!vfs_.is_checked()) {
         return starling::failure(ErrorCode::failed, "journal_damaged",
-                                 "journal " + options_.path + ": its first page carries no sum",
+                                 "journal " + options_.path + ": its first page has no checksum",
                                  hint_for(SQLITE_CORRUPT, 1));
     }
     return {};
@@ -150,7 +149,7 @@ tl::unexpected<Error> Journal::other_format(int version) const {
     return starling::failure(
         ErrorCode::failed, newer ? "journal_newer" : "journal_older",
         "journal " + options_.path + ": format " + std::to_string(version) +
-            ", this program knows " + std::to_string(format_version),
+            ", but this version supports " + std::to_string(format_version),
         newer ? "start it with the version that wrote it, or a later one"
               : "start it with the version that wrote it, or choose another --dir");
 }
@@ -252,7 +251,7 @@ tl::unexpected<Error> Journal::broken(const char* doing) const {
     std::string text = "journal " + options_.path + ": cannot " + doing + ": ";
     // What SQLite and the system say of a page that was refused is not what happened.
     const bool refused = code == SQLITE_IOERR_DATA;
-    text += refused ? "something in it is not as it was written" : sqlite3_errmsg(database_.get());
+    text += refused ? "its data does not match its checksum" : sqlite3_errmsg(database_.get());
     text += " (SQLite " + std::to_string(code);
     if (system != 0 && !refused)
         text += ", errno " + std::to_string(system) + " " + std::strerror(system);

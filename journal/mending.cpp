@@ -34,9 +34,9 @@ tl::unexpected<Error> broken(sqlite3* database, const std::string& path) {
         code == SQLITE_IOERR_DATA || kind == SQLITE_CORRUPT || kind == SQLITE_NOTADB;
     return failure(ErrorCode::failed, is_damaged ? "journal_damaged" : "journal_failed",
                    "journal " + path + ": " +
-                       (code == SQLITE_IOERR_DATA ? "its log lost something that was committed"
+                       (code == SQLITE_IOERR_DATA ? "its write-ahead log has lost committed data"
                                                   : sqlite3_errmsg(database)),
-                   "restore the file from a copy that starling backup made");
+                   "restore the file from a backup made with starling backup");
 }
 
 // The first line of SQLite's answer; empty when there is none.
@@ -81,7 +81,7 @@ Result<Checked> sum_pages(sqlite3* database, const std::string& path, Mend mend)
 Result<Checked> check_file(const std::string& path, Mend mend) {
     if (::access(path.c_str(), F_OK) != 0) {
         return failure(ErrorCode::not_found, "journal_missing", "there is no journal " + path,
-                       "name the data directory of a node with --dir");
+                       "pass a node's data directory with --dir");
     }
     const CheckedVfs vfs("", Sums::written);
     sqlite3* opened = nullptr;
@@ -100,7 +100,7 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     const std::string found = answer_to(opened, "PRAGMA integrity_check(1)");  // I1
     if (found != "ok") {
         return failure(ErrorCode::failed, "journal_damaged", "journal " + path + ": " + found,
-                       "restore the file from a copy that starling backup made");
+                       "restore the file from a backup made with starling backup");
     }
     // I2: into the main file, with sums.
     if (sqlite3_wal_checkpoint_v2(opened, nullptr, SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr) !=

@@ -63,7 +63,7 @@ Result<std::string> root_key_for(const Invocation& call, const std::string& mesh
         looked += (looked.empty() ? "" : ", ") + path;
     }
     return failure(ErrorCode::invalid, "missing_argument",
-                   "--root-key is missing, and this mesh's key is none of " + looked,
+                   "--root-key is missing, and this mesh's root key is not among " + looked,
                    key_hint(call));
 }
 

@@ -62,10 +62,11 @@ Result<Exit> register_get(const Invocation& call, Terminal& terminal) {
 // Absent: whatever is there.  To write over others' words has to be asked for.
 Result<std::optional<std::int64_t>> expected_version(const Invocation& call) {
     if (!call.has("if-version")) {
-        return failure(ErrorCode::invalid, "missing_argument",
-                       "say which version to change: --if-version N, 0 if there is none",
-                       "starling register get " + printable(call.words[0]) +
-                           ", or --if-version any to write over whatever is there");
+        return failure(
+            ErrorCode::invalid, "missing_argument",
+            "--if-version is missing: pass the current version, or 0 if the register has no value",
+            "starling register get " + printable(call.words[0]) +
+                ", or --if-version any to overwrite any version");
     }
     if (call.text("if-version") == "any") return std::nullopt;
     const auto version = call.number("if-version", 0, INT64_MAX);
@@ -77,7 +78,7 @@ Result<Exit> register_cas(const Invocation& call, Terminal& terminal) {
     Value::Map body;
     const bool removes = call.has("remove");
     if (removes == (call.words.size() == 2)) {
-        return failure(ErrorCode::invalid, "missing_argument", "give a VALUE, or --remove",
+        return failure(ErrorCode::invalid, "missing_argument", "pass a VALUE, or --remove",
                        "starling help register cas");
     }
     if (removes) {

@@ -25,24 +25,23 @@ Result<Exit> backup(const Invocation& call, Terminal& terminal) {
     const std::string file = std::filesystem::absolute(call.words[0], ignored).string();
     const auto answer = client.post("/v1/backup", Value(Value::Map{{"file", file}}));
     return print(answer, terminal, [&](const Value&) {
-        return fmt::format("{}: put it back as journal.db, beside the keys of its node\n",
-                           printable(file));
+        return fmt::format(
+            "{}: to restore it, copy it to journal.db in the node's data directory\n",
+            printable(file));
     });
 }
 
 std::string text_of(const JournalCheck& found, const std::string& directory) {
-    if (found.without_sum == 0) return fmt::format("whole: {} pages\n", found.pages);
+    if (found.without_sum == 0) return fmt::format("intact: {} pages\n", found.pages);
     if (found.mended) {
-        return fmt::format("mended: {} of {} pages have new sums\n", found.without_sum,
+        return fmt::format("repaired: {} of {} pages have new checksums\n", found.without_sum,
                            found.pages);
     }
     return fmt::format(
-        "{} of {} pages are not as the node wrote them, and SQLite's own check finds nothing "
-        "wrong.\n"
-        "If another program such as sqlite3 opened the file: starling journal check --mend --dir "
-        "{}\n"
-        "Else the disk may have changed bits inside of values, which nobody will notice after "
-        "that.\n",
+        "{} of {} pages do not match their checksums, but SQLite's integrity check passes.\n"
+        "If another program such as sqlite3 opened the file, run: starling journal check --mend "
+        "--dir {}\n"
+        "Otherwise the disk may have corrupted values, and --mend would hide that.\n",
         found.without_sum, found.pages, shell_word(printable(directory)));
 }
 

@@ -58,12 +58,13 @@ Result<Exit> tail(const Invocation& call, Terminal& terminal) {
         }
         if (!page) {
             if (!std::exchange(is_away, true)) {
-                terminal.note("lost the node at unix:" + client->path() + "; waiting for it");
+                terminal.note("lost the connection to the node at unix:" + client->path() +
+                              "; reconnecting");
             }
             std::this_thread::sleep_for(pauses.next());
             continue;
         }
-        if (std::exchange(is_away, false)) terminal.note("the node is back");
+        if (std::exchange(is_away, false)) terminal.note("reconnected to the node");
         pauses.reset();
         after = text_at(*page, "last");
         for (const Value& event : list_at(*page, "items")) {

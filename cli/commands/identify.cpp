@@ -57,8 +57,9 @@ Result<Exit> show_identity(const Result<Identity>& identity, const Invocation& c
 Result<Exit> id_new(const Invocation& call, Terminal& terminal) {
     const auto identity = directory_of(call).and_then(make_identity);
     if (identity) {
-        terminal.note(fmt::format("node {} in {}; give this token to whoever makes the mesh:",
-                                  identity->id.substr(0, 8), identity->directory));
+        terminal.note(
+            fmt::format("node {} in {}; pass this token to starling mesh init or mesh admit:",
+                        identity->id.substr(0, 8), identity->directory));
     }
     return show_identity(identity, call, terminal);
 }
@@ -86,12 +87,12 @@ bool has_emptied_file() {
 Error no_mesh_file(const Invocation& call, Error error) {
     if (error.name == "file_exists" || error.name == "key_exists") {
         error.hint =
-            "if the mesh is made already, starling mesh show --out FILE has its file from a node "
-            "that runs; else name other files";
+            "if the mesh already exists, get its file from a running node with starling mesh show "
+            "--out FILE; otherwise choose other file names";
     }
     if (call.has("out") || !has_emptied_file()) return error;
-    error.message += "; your shell emptied the file behind > before that";
-    error.hint += "; --out FILE in place of > never touches one that is there";
+    error.message += "; your shell has already emptied the file after >";
+    error.hint += "; unlike >, --out FILE never overwrites a file";
     return error;
 }
 
@@ -114,8 +115,9 @@ Result<void> check_out(const Invocation& call) {
     std::error_code ignored;
     if (!std::filesystem::exists(call.text("out"), ignored)) return {};
     return tl::unexpected(no_mesh_file(
-        call, {ErrorCode::failed, "file_exists",
-               printable(call.text("out")) + " is there and stays as it is", "", Changed::no}));
+        call,
+        {ErrorCode::failed, "file_exists",
+         printable(call.text("out")) + " already exists and was not changed", "", Changed::no}));
 }
 
 Result<Exit> mesh_init(const Invocation& call, Terminal& terminal) {
@@ -129,7 +131,7 @@ Result<Exit> mesh_init(const Invocation& call, Terminal& terminal) {
     const auto file = make_mesh(mesh);
     if (!file) return tl::unexpected(no_mesh_file(call, file.error()));
     terminal.note(
-        fmt::format("root key in {}: whoever holds it admits members; keep it off the nodes",
+        fmt::format("root key in {}: it admits new members, so do not store it on the nodes",
                     mesh.root_key_file));
     return give_mesh_file(call, *file, {{"root_key_file", mesh.root_key_file}}, terminal);
 }

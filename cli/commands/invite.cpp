@@ -52,12 +52,12 @@ void advise(const std::vector<std::string>& of_node, std::chrono::milliseconds l
             Terminal& terminal) {
     if (std::ranges::all_of(of_node, is_of_this_machine)) {
         terminal.note(
-            "this mesh can be dialled from this machine only; for others start its nodes "
+            "this mesh is reachable only from this machine; for other machines, start its nodes "
             "with --bind 0.0.0.0:PORT");
     }
     terminal.note(
-        fmt::format("waiting for one guest, {} at most; whoever has the line can join. "
-                    "Ctrl-C ends it",
+        fmt::format("waiting up to {} for one node to join; anyone who has the invitation can use "
+                    "it. Ctrl-C cancels it",
                     duration_text(lasts)));
 }
 
@@ -89,8 +89,8 @@ Result<Exit> invite(const Invocation& call, Terminal& terminal) {
     const auto admit = [&](const Newcomer& guest) -> Result<std::string> {
         const auto admission = admit_through(client, guest.member, *root_key);
         if (admission) return admission->mesh_file;
-        terminal.note(fmt::format("node {} came and was not admitted: {}", guest.id.substr(0, 8),
-                                  admission.error().message));
+        terminal.note(fmt::format("node {} tried to join and was not admitted: {}",
+                                  guest.id.substr(0, 8), admission.error().message));
         return tl::unexpected(admission.error());
     };
     const auto guest = invitation->wait(admit, signals->fd());

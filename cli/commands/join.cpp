@@ -46,9 +46,10 @@ Result<GuestOptions> guest_options_of(const Invocation& call) {
     const auto port =
         parse_number(colon == std::string::npos ? "" : std::string_view(bind).substr(colon + 1));
     if (!port || *port == 0 || *port > UINT16_MAX) {
-        return failure(ErrorCode::invalid, "bad_address",
-                       "--bind " + printable(bind) + " names no port that others could dial",
-                       "starling join LINE --bind 0.0.0.0:7847");
+        return failure(
+            ErrorCode::invalid, "bad_address",
+            "--bind " + printable(bind) + " has no fixed port for other nodes to connect to",
+            "starling join LINE --bind 0.0.0.0:7847");
     }
     options.port = static_cast<std::uint16_t>(*port);
     return options;

@@ -69,7 +69,8 @@ Result<Exit> change_lease(const Invocation& call, Terminal& terminal, const std:
                           Value::Map body) {
     const auto fence = parse_number(call.words[1]);
     if (!fence || *fence > INT64_MAX) {
-        return failure(ErrorCode::invalid, "invalid", printable(call.words[1]) + " is no fence",
+        return failure(ErrorCode::invalid, "invalid",
+                       printable(call.words[1]) + " is not a valid fencing token",
                        "starling lease show " + printable(call.words[0]));
     }
     const auto client = client_for(call);

@@ -108,7 +108,7 @@ Result<Exit> show_agents(const Invocation& call, Terminal& terminal) {
     if (!members) return tl::unexpected(members.error());
     terminal.result({{"items", *agents}, {"partial", partial}},
                     [&] { return agents_text(*agents, *members); });
-    if (partial) terminal.note("some agents are missing: a node did not answer");
+    if (partial) terminal.note("some agents may be missing: a node did not respond");
     return Exit::ok;
 }
 

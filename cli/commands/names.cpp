@@ -68,7 +68,7 @@ Result<Exit> list_names(const Invocation& call, Terminal& terminal, const Listed
     auto exit = print_named(
         *client, Value(Value::Map{{"items", std::move(items)}, {"more", more}}), terminal,
         [&](const Value& document) { return listed.text(list_at(document, "items")); });
-    if (more) terminal.note("there may be more names behind these");
+    if (more) terminal.note("the list may be incomplete");
     return exit;
 }
 

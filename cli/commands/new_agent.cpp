@@ -31,8 +31,9 @@ Result<std::string> text_for(const std::string& path) {
     const std::string name = fs::path(path).stem();
     if (first_broken(name) != std::string_view::npos) {
         return failure(ErrorCode::invalid, "text_not_utf8",
-                       printable(path) + ": the agent is called like its file, in UTF-8",
-                       "another name");
+                       printable(path) +
+                           ": the file name must be valid UTF-8, because it becomes the agent name",
+                       "choose another name");
     }
     std::string text(new_agent_text);
     return text.replace(text.find(placeholder), placeholder.size(), json_text(name));

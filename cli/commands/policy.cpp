@@ -105,7 +105,7 @@ Result<Exit> apply(const Invocation& call, Terminal& terminal) {
     const Value::List changes = policy_changes(proposal->present.rules, proposal->policy);
     Value::Map applied{{"version", proposal->present.version}};
     if (changes.empty()) {
-        terminal.note("the mesh has this policy already");
+        terminal.note("the mesh already has this policy");
     } else {
         const auto written = write_policy(call, *client, *proposal);
         if (!written) return tl::unexpected(written.error());

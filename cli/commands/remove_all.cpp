@@ -28,7 +28,7 @@ Result<bool> is_wanted(const std::string& prefix, std::size_t count, bool is_qui
                        Terminal& terminal) {
     if (is_quiet || ::isatty(STDIN_FILENO) != 1 || ::isatty(STDERR_FILENO) != 1) {
         return failure(ErrorCode::invalid, "missing_argument",
-                       fmt::format("{} under {} would go: --yes says that this is wanted",
+                       fmt::format("this would delete {} under {}; pass --yes to confirm",
                                    keys_text(count), printable(prefix)),
                        "starling ls " + shell_word(printable(prefix)) + " shows them");
     }
@@ -95,7 +95,8 @@ private:
 Result<Exit> remove_all(const Invocation& call, Terminal& terminal) {
     if (call.has("id")) {
         return failure(ErrorCode::invalid, "bad_option",
-                       "--id names one write, and --prefix makes several", "starling help del");
+                       "--id identifies one write, but --prefix makes several",
+                       "starling help del");
     }
     const std::string prefix = call.text("prefix");
     const auto client = client_for(call);
@@ -129,7 +130,7 @@ Result<Exit> remove_all(const Invocation& call, Terminal& terminal) {
         [&] { return keys_text(keys.size()) + " removed"; });
     if (counters.empty()) return Exit::ok;
     const std::size_t others = counters.size() - 1;
-    terminal.note(fmt::format("counters cannot be removed, and stay: {}{}",
+    terminal.note(fmt::format("counters cannot be deleted, and remain: {}{}",
                               printable(*counters.begin()),
                               others == 0 ? "" : fmt::format(" and {} more", others)));
     return Exit::failed;

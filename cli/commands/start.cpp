@@ -84,17 +84,18 @@ Result<Options> node_options_of(const Invocation& call) {
 // What the program says when its node closed by itself.
 std::string last_words(const Error& why, const std::string& directory) {
     if (why.name == "node_stalled") {
-        return fmt::format("starling: {}; this is a bug, the process ends\n", why.message);
+        return fmt::format("starling: {}; this is a bug, and the process exits\n", why.message);
     }
     if (why.name == "node_superseded") {
         return fmt::format(
-            "starling: error {}: {}; this one ends. Give each node a data directory of its own.\n",
+            "starling: error {}: {}; this process exits. Give each node its own data directory.\n",
             why.name, why.message);
     }
     const auto identity = read_identity(directory);
     const std::string hint = why.hint.empty() ? "" : fmt::format("starling: {}\n", why.hint);
     return fmt::format(
-        "starling: node {}: {}; the node ends, since it must not promise what it cannot keep\n{}",
+        "starling: node {}: {}; the node exits because it cannot store writes safely\n"
+        "{}",
         identity ? identity->id.substr(0, 8) : "", why.message, hint);
 }
 
@@ -147,10 +148,11 @@ void introduce(const Invocation& call, Node& node, const Status& status, const D
         const std::string id = status.id.substr(0, 8);
         const std::string name = printable(status.name);
         return fmt::format(
-            "node {} of mesh {}{}\nlistening on {}, for programs at unix:{}\n"
+            "node {} of mesh {}{}\n"
+            "listening on {}, for clients at unix:{}\n"
             "next: starling members --node {}\n",
             name.empty() ? id : fmt::format("{} ({})", name, id), status.mesh.substr(0, 8),
-            alone ? ", a mesh of one: starling invite lets others in" : "", status.bound,
+            alone ? ", a single-node mesh; add nodes with starling invite" : "", status.bound,
             doors.socket, name.empty() ? id : shell_word(name));
     });
 }
@@ -164,7 +166,7 @@ Result<Value> open_port(const Invocation& call, HttpServer& server, const std::s
     token = std::move(*made);
     auto address = server.also_listen(call.text("tcp"));
     if (!address) return tl::unexpected(address.error());
-    terminal.note(fmt::format("programs with the token in {}/http.token reach it at http://{}",
+    terminal.note(fmt::format("serving clients with the token in {}/http.token at http://{}",
                               printable(directory), *address));
     return Value("http://" + *address);
 }
@@ -187,7 +189,7 @@ public:
     // Says what it waits for, once.
     void tell() {
         if (!until_ || is_now_ || std::exchange(is_told_, true)) return;
-        terminal_.note("finishing the work in hand; Ctrl-C ends the node at once");
+        terminal_.note("finishing the work in flight; Ctrl-C stops the node at once");
     }
 
     [[nodiscard]] bool is_due() const { return is_now_ || (until_ && Clock::now() >= *until_); }

@@ -96,7 +96,7 @@ Result<Exit> update(const Invocation& call, Terminal& terminal) {
 Result<Exit> del(const Invocation& call, Terminal& terminal) {
     const bool has_prefix = !call.text("prefix").empty();
     if (has_prefix == !call.words.empty()) {
-        return failure(ErrorCode::invalid, "missing_argument", "give a KEY, or --prefix P",
+        return failure(ErrorCode::invalid, "missing_argument", "pass a KEY, or --prefix P",
                        "starling help del");
     }
     if (has_prefix) return remove_all(call, terminal);
@@ -109,7 +109,7 @@ Result<Exit> add(const Invocation& call, Terminal& terminal) {
     const char* last = word.data() + word.size();
     const auto [end, error] = std::from_chars(word.data(), last, amount);
     if (error != std::errc{} || end != last) {
-        return failure(ErrorCode::invalid, "invalid", printable(word) + " is no whole number",
+        return failure(ErrorCode::invalid, "invalid", printable(word) + " is not a whole number",
                        "starling help add");
     }
     return write(call, terminal, {{"action", "add"}, {"amount", amount}});
@@ -175,7 +175,7 @@ Result<Exit> ls(const Invocation& call, Terminal& terminal) {
     if (!found) return tl::unexpected(found.error());
     const Value document = Value::Map{{"items", found->items}, {"more", found->more}};
     auto exit = print_named(*client, document, terminal, entries_text);
-    if (found->more) terminal.note("there are more keys behind these");
+    if (found->more) terminal.note("more keys follow; raise --limit to see them");
     return exit;
 }
 

@@ -60,7 +60,7 @@ Value entry_removal(const std::string& name) {
 std::string entry_text_of(const Value& event) {
     const Value& entry = at(event, "entry");
     if (!flag_at(event, "removed") || !text_at(entry, "node").empty()) return change_text(event);
-    return printable(text_at(entry, "key")) + "  removed while the node was away";
+    return printable(text_at(entry, "key")) + "  removed while the node was unreachable";
 }
 
 // ---------------------------------------------------------------------------------------- members

@@ -21,7 +21,7 @@ constexpr auto ready_within = std::chrono::seconds(15);
 
 Error already_running(const DevMesh& mesh) {
     return Error{ErrorCode::failed, "dev_running",
-                 fmt::format("a mesh of {} nodes runs already (process {}, data in {})",
+                 fmt::format("a dev mesh of {} nodes is already running (process {}, data in {})",
                              mesh.nodes.size(), mesh.pid, mesh.directory),
                  "starling members", Changed::no};
 }
@@ -73,8 +73,7 @@ Result<Exit> dev(const Invocation& call, Terminal& terminal) {
 Result<HttpClient> control_of(const Invocation& call) {
     const auto mesh = running_dev();
     if (mesh) return HttpClient(mesh->control, call.timeout);
-    return failure(ErrorCode::failed, "dev_not_running", "no mesh of starling dev runs",
-                   "starling dev");
+    return failure(ErrorCode::failed, "dev_not_running", "no dev mesh is running", "starling dev");
 }
 
 std::string nodes_text(const Value::List& nodes) {
@@ -114,7 +113,7 @@ Result<Exit> dev_restart(const Invocation& call, Terminal& terminal) {
                                       Value::Map{{"after_ms", std::int64_t{after->count()}}});
     if (!answer) return tl::unexpected(answer.error());
     terminal.result({{"name", name}, {"after_ms", std::int64_t{after->count()}}}, [&] {
-        return fmt::format("{} killed; it starts again after {} ms", name, after->count());
+        return fmt::format("{} killed; it restarts after {} ms", name, after->count());
     });
     return Exit::ok;
 }

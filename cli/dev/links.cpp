@@ -25,7 +25,7 @@ struct TrialNode {
 Result<std::vector<TrialNode>> nodes_that_run(const Invocation& call) {
     const auto mesh = running_dev();
     if (!mesh) {
-        return failure(ErrorCode::failed, "dev_not_running", "no mesh of starling dev runs",
+        return failure(ErrorCode::failed, "dev_not_running", "no dev mesh is running",
                        "starling dev");
     }
     const auto answer = HttpClient(mesh->control, call.timeout).get("/v1/dev/nodes");
@@ -44,7 +44,7 @@ Result<TrialNode> node_named(const std::vector<TrialNode>& nodes, const std::str
         if (node.name == name) return node;
     }
     return failure(ErrorCode::not_found, "node_not_found",
-                   "no node " + printable(name) + " of the dev mesh runs", "starling dev nodes");
+                   "the dev mesh has no running node " + printable(name), "starling dev nodes");
 }
 
 // Each side gets the order about the other.
@@ -114,7 +114,7 @@ Result<Exit> dev_cut(const Invocation& call, Terminal& terminal) {
     if (!lasts) return tl::unexpected(lasts.error());
     const std::string other = call.words.size() > 1 ? call.words[1] : "";
     const auto others = order_all(call, other, {{"cut", true}, {"lasts_ms", *lasts}});
-    return told(call, terminal, "is cut off from", others, *lasts);
+    return told(call, terminal, "is partitioned from", others, *lasts);
 }
 
 Result<Exit> dev_slow(const Invocation& call, Terminal& terminal) {
@@ -123,12 +123,13 @@ Result<Exit> dev_slow(const Invocation& call, Terminal& terminal) {
     const auto delay = parse_duration(call.words[2]);
     if (!delay) {
         return failure(ErrorCode::invalid, "invalid",
-                       printable(call.words[2]) + " is no duration such as 30ms",
+                       printable(call.words[2]) + " is not a valid duration, such as 30ms",
                        "starling help dev slow");
     }
     const auto others = order_all(
         call, call.words[1], {{"delay_ms", std::int64_t{delay->count()}}, {"lasts_ms", *lasts}});
-    return told(call, terminal, fmt::format("is {} ms away from", delay->count()), others, *lasts);
+    return told(call, terminal, fmt::format("has {} ms of added latency to", delay->count()),
+                others, *lasts);
 }
 
 Result<Exit> dev_heal(const Invocation& call, Terminal& terminal) {
@@ -141,7 +142,7 @@ Result<Exit> dev_heal(const Invocation& call, Terminal& terminal) {
         }
     }
     terminal.result({{"nodes", static_cast<std::int64_t>(nodes->size())}},
-                    [] { return "all links are as before"; });
+                    [] { return "all links are restored"; });
     return Exit::ok;
 }
 

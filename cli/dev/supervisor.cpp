@@ -75,7 +75,7 @@ Result<void> Supervisor::wait_until_ready(Member& member, Clock::time_point dead
         const auto status = client.probe("/readyz");
         if (status && *status == 200) return {};
         if (const auto end = member.child.reap()) {
-            return tl::unexpected(not_ready(member, "ended with " + *end));
+            return tl::unexpected(not_ready(member, "exited with " + *end));
         }
         std::this_thread::sleep_for(5ms);
     }
@@ -159,11 +159,11 @@ std::vector<Route> Supervisor::routes() {
          }},
         {"POST",
          "/v1/dev/restart/{node}",
-         "kill -9, and another start",
+         "kills a node with SIGKILL and restarts it",
          [this](const Served&, const HttpRequest& request, const Exchange& to) {
              restart(request, to);
          },
-         {{"after_ms", "how long it stays away", Field::duration}}},
+         {{"after_ms", "how long the node stays offline", Field::duration}}},
     };
 }
 
@@ -172,7 +172,7 @@ void Supervisor::reap() {
         const pid_t pid = member.child.pid();
         const auto end = member.child.reap();
         if (!end) continue;
-        terminal_.note(fmt::format("{} (process {}) ended: {}", member.files.name, pid, *end));
+        terminal_.note(fmt::format("{} (process {}) exited: {}", member.files.name, pid, *end));
         if (member.pause)
             member.start_at = Clock::now() + *std::exchange(member.pause, std::nullopt);
         else
@@ -189,7 +189,7 @@ void Supervisor::start_due() {
         const auto started = start(member);
         if (started)
             terminal_.note(
-                fmt::format("{} starts again: process {}", member.files.name, member.child.pid()));
+                fmt::format("{} restarted: process {}", member.files.name, member.child.pid()));
         else
             terminal_.error(started.error());
     }

@@ -36,7 +36,7 @@ std::optional<T> named(std::span<const T> all, const std::string& name) {
 
 tl::unexpected<Error> malformed_history(const std::string& message) {
     return failure(ErrorCode::invalid, "history_malformed", message,
-                   "give a file that starling bench registers --history wrote");
+                   "pass a file written by starling bench registers --history");
 }
 
 Error file_error(const char* name, const std::string& path, const char* what, int number) {
@@ -140,7 +140,7 @@ Result<Call> call_of(std::string_view line) {
     if (!document) return malformed_history(document.error().message);
     for (const char* field : {"client", "key", "kind", "outcome"}) {
         if (text_at(*document, field).empty())
-            return malformed_history(fmt::format("no {}", field));
+            return malformed_history(fmt::format("{} is missing", field));
     }
     const auto kind = named<CallKind>(kinds, text_at(*document, "kind"));
     const auto outcome = named<CallOutcome>(outcomes, text_at(*document, "outcome"));
@@ -148,7 +148,7 @@ Result<Call> call_of(std::string_view line) {
     const auto* returned = at(*document, "return_ns").as<std::int64_t>();
     if (!kind) return malformed_history("kind must be read, write or cas");
     if (!outcome) return malformed_history("outcome must be applied, not_applied or unknown");
-    if (called == nullptr) return malformed_history("no call_ns");
+    if (called == nullptr) return malformed_history("call_ns is missing");
     if (returned == nullptr && *outcome != CallOutcome::unknown) {
         return malformed_history("return_ns may be null only if the outcome is unknown");
     }
@@ -163,7 +163,8 @@ Result<Call> call_of(std::string_view line) {
     if (returned != nullptr) call.return_ns = *returned;
     call.outcome = *outcome;
     call.seen = seen_in_result(at(*document, "result"));
-    if (call.outcome == CallOutcome::applied && !call.seen) return malformed_history("no result");
+    if (call.outcome == CallOutcome::applied && !call.seen)
+        return malformed_history("result is missing");
     return call;
 }
 

@@ -140,11 +140,11 @@ std::string read_line(const std::string& line, const TraceHead& head,
         return fmt::format("{} fields instead of {}", cells.size(), head.cells);
     const std::array fields{cells[head.places[0]], cells[head.places[1]], cells[head.places[2]]};
     const auto at = parse_timestamp(fields[0]);
-    if (!at) return "no time such as 2023-11-16 18:17:03.97: " + printable(fields[0]);
+    if (!at) return "expected a time such as 2023-11-16 18:17:03.97, found " + printable(fields[0]);
     const auto context = parse_tokens(fields[1]);
     const auto generated = parse_tokens(fields[2]);
-    if (!context) return "no number of tokens: " + printable(fields[1]);
-    if (!generated) return "no number of tokens: " + printable(fields[2]);
+    if (!context) return "expected a number of tokens, found " + printable(fields[1]);
+    if (!generated) return "expected a number of tokens, found " + printable(fields[2]);
     requests.push_back({*at, *context, *generated});
     return {};
 }
@@ -225,7 +225,7 @@ Result<std::vector<LoadRequest>> load_requests(const std::string& source, std::u
     }
     if (!source.starts_with(azure)) {
         return failure(ErrorCode::invalid, "source_unknown",
-                       "no source of requests is called " + printable(source),
+                       "unknown load source " + printable(source),
                        "synthetic, synthetic:SEED or azure:FILE.csv");
     }
     const std::string path = source.substr(azure.size());

@@ -225,7 +225,7 @@ private:
             return web_refusal(bad_request,
                                version == mcp_latest
                                    ? "_meta must have io.modelcontextprotocol/protocolVersion"
-                                   : "this version is not spoken here: " + printable(version),
+                                   : "unsupported protocol version: " + printable(version),
                                RpcCode::invalid_params, message.id);
         }
         if (message.method == "initialize") return std::nullopt;
@@ -237,7 +237,8 @@ private:
         }
         const auto known = sessions_.client_of(session);
         if (!known) {
-            return web_refusal(nothing_there, "this session is over: begin another with initialize",
+            return web_refusal(nothing_there,
+                               "the session has ended: begin another with initialize",
                                RpcCode::invalid_request, message.id);
         }
         client = *known;
@@ -302,7 +303,7 @@ Result<Exit> serve_http(const McpOptions& options, const std::string& address, T
     if (!token && token.error().name == "key_open") return tl::unexpected(token.error());
     if (token) web.accept_token(*token);
     terminal.result({{"url", url}, {"token_file", token ? Value(*file) : Value()}},
-                    [&] { return "tools for models at " + url; });
+                    [&] { return "serving MCP at " + url; });
     terminal.note(token ? "clients of other Unix users must send the bearer token in " + *file
                         : "clients of other Unix users are refused, because there is no token: " +
                               token.error().message);

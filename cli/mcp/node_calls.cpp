@@ -32,8 +32,8 @@ std::uint64_t NodeCalls::post(const std::string& target, const Value& body, Answ
 
 std::uint64_t NodeCalls::begin(std::string request, Repeat repeat, Answered answered) {
     if (calls_.size() >= calls_max) {
-        answered(failure(ErrorCode::overloaded, "overloaded", "256 calls are under way",
-                         "wait for their answers"));
+        answered(failure(ErrorCode::overloaded, "overloaded", "256 calls are in flight",
+                         "wait for their responses"));
         return 0;
     }
     Call call{std::move(request), repeat, std::move(answered), Clock::now() + patience_};

@@ -24,9 +24,9 @@ constexpr std::int64_t list_fresh_ms = 60'000;  // a newer node may have more to
 
 constexpr std::string_view instructions =
     "Starling connects you with the other agents of a mesh. state_* tools read and write values "
-    "that all agents share; task_* tools hand out work, or take it; lease_* tools make sure that "
-    "one agent does a thing at a time. Give a reason with what you change: others read it. An "
-    "error says what to do next.";
+    "that all agents share; task_* tools submit and take tasks; lease_* tools give one agent at a "
+    "time exclusive access. Give a reason for each change, because other agents read it. An error "
+    "says what to do next.";
 
 Value server_info() {
     return Value::Map{{"name", "starling"}, {"version", std::string(version())}};
@@ -138,12 +138,12 @@ Value::Map tool_result(const Value& answer) {
 Value::Map no_answer(const Error& error) {
     const bool nobody = error.name == "no_node" || error.name == "node_unreachable";
     return refusal_document(
-        error, nobody ? "no Starling node runs here. Start a mesh with: starling dev   (or ask a "
-                        "person to), then call again; this server finds it by itself"
-               : error.name == "connection_lost"
-                   ? "the node restarted meanwhile, and it may have happened: look before you "
-                     "repeat it"
-                   : error.hint);
+        error, nobody
+                   ? "no Starling node is running on this machine. Start a mesh with starling dev "
+                     "(or ask a person to), then call again; this server finds it automatically"
+               : error.name == "connection_lost" ? "the node restarted during the call, which may "
+                                                   "have taken effect: check before you repeat it"
+                                                 : error.hint);
 }
 
 }  // namespace
@@ -155,17 +155,18 @@ McpMessage read_message(std::string_view text) {
     const Value& id = at(*document, "id");
     const Value known = is_request_id(id) ? id : Value();
     if (map == nullptr || text_at(*document, "jsonrpc") != "2.0") {
-        return refused(known, RpcCode::invalid_request, "a message is one JSON-RPC 2.0 object");
+        return refused(known, RpcCode::invalid_request, "expected one JSON-RPC 2.0 object");
     }
     if (!map->contains("method") && (map->contains("result") || map->contains("error"))) {
         return {McpMessage::response};
     }
     const std::string method = text_at(*document, "method");
-    if (method.empty()) return refused(known, RpcCode::invalid_request, "it has no method");
+    if (method.empty())
+        return refused(known, RpcCode::invalid_request, "the message has no method");
     const Value& params = at(*document, "params");
     if (!map->contains("id")) return {McpMessage::notification, {}, method, params};
     if (!is_request_id(id)) {
-        return refused({}, RpcCode::invalid_request, "an id is a text or a whole number");
+        return refused({}, RpcCode::invalid_request, "id must be a string or a whole number");
     }
     if (!params.is_null() && params.as<Value::Map>() == nullptr) {
         return refused(id, RpcCode::invalid_params, "params must be an object");
@@ -231,7 +232,8 @@ std::uint64_t McpServer::take(const McpMessage& request, const McpAgent& agent,
 // ask once and keep it.
 std::uint64_t McpServer::list_tools(const McpMessage& request, const Reply& reply) {
     if (!text_at(request.params, "cursor").empty()) {
-        reply(rpc_error(request.id, RpcCode::invalid_params, "the list has one page"));
+        reply(rpc_error(request.id, RpcCode::invalid_params,
+                        "invalid cursor: the list has only one page"));
         return 0;
     }
     return node_->get("/v1/tools", [request, reply](const Result<Value>& answer) {

@@ -109,7 +109,7 @@ private:
 
     void take(const std::optional<std::string>& line) {
         if (!line) {
-            return say(rpc_error({}, RpcCode::invalid_request, "a message may have 1 MiB"));
+            return say(rpc_error({}, RpcCode::invalid_request, "the message exceeds 1 MiB"));
         }
         const McpMessage message = read_message(*line);
         if (message.kind == McpMessage::broken) return say(message.refusal);
@@ -152,8 +152,8 @@ private:
 Result<Exit> serve_stdio(const McpOptions& options, Terminal& terminal) {
     if (::isatty(STDIN_FILENO) == 1) {
         terminal.note(
-            "a model's program talks to this command; starling mcp config prints what "
-            "it needs.  Ctrl-D ends it");
+            "this command serves an MCP client on standard input; starling mcp config prints the "
+            "client's configuration. Ctrl-D exits");
     }
     StdioServer(options, terminal).run();
     return Exit::ok;

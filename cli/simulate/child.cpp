@@ -125,7 +125,7 @@ Ended ended_of(int status, const rusage& used, std::string errors) {
         ended.what = assertion_in(errors);
     } else if (signal == SIGXCPU) {
         ended.ending = Ending::out_of_time;
-        ended.what = "out of processor time";
+        ended.what = "CPU time limit exceeded";
     } else if (signal != 0) {
         ended.ending = Ending::signal;
         ended.what = fmt::format("signal {}", signal);

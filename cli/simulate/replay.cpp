@@ -139,11 +139,11 @@ public:
     }
 
     [[nodiscard]] std::string text() const {
-        std::string text = fmt::format("they part after {} equal lines\n", lines_);
+        std::string text = fmt::format("the runs diverge after {} equal lines\n", lines_);
         for (const auto& [mark, lines] :
              {std::pair{"  ", &common_}, std::pair{"A ", &rest_a_}, std::pair{"B ", &rest_b_}}) {
             for (const std::string& line : *lines) text += mark + line + '\n';
-            if (lines != &common_ && lines->empty()) text += std::string(mark) + "(its end)\n";
+            if (lines != &common_ && lines->empty()) text += std::string(mark) + "(end of trace)\n";
         }
         return text;
     }
@@ -169,7 +169,7 @@ Result<std::pair<sim::Plan, sim::Plan>> plans_of(const Invocation& call) {
     const bool has_seed = call.has("seed");
     if (has_seed == (call.words.size() == 2)) {
         return failure(ErrorCode::invalid, "missing_argument",
-                       "two plans are compared, or one with --seed", "starling help sim diff");
+                       "pass two scenario files, or one with --seed", "starling help sim diff");
     }
     auto a = read_plan(call.words.front());
     if (!a) return tl::unexpected(a.error());

@@ -42,8 +42,8 @@ Result<void> take_load(const Invocation& call, sim::Load& load) {
         const auto given = sim::rate_from(call.text(option));
         if (!given || *given > sim::plan_rate_max) {
             return failure(ErrorCode::invalid, "bad_option",
-                           fmt::format("--{} must be operations a second, 0 to {}, such as 10 or "
-                                       "0.5 (at most three digits behind the point)",
+                           fmt::format("--{} must be operations per second, 0 to {}, such as 10 or "
+                                       "0.5 (at most three decimal places)",
                                        option, sim::plan_rate_max / 1000),
                            "starling help sim run");
         }
@@ -111,7 +111,8 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
     for (const sim::LoadRow& row : sim::load_rows) options.push_back(row.name);
     for (const std::string_view option : options) {
         if (!call.has(option)) continue;
-        return failure(ErrorCode::invalid, "bad_option", fmt::format("--{} goes {}", option, why),
+        return failure(ErrorCode::invalid, "bad_option",
+                       fmt::format("--{} can be used only {}", option, why),
                        "leave one of them out");
     }
     return {};
@@ -120,7 +121,7 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 // A file says everything itself.
 Result<Job> job_of_file(const Invocation& call) {
     if (auto fine = refuse(call, {"nodes", "seed", "swarm", "plan-out", "duration"},
-                           "without a PLAN: a file says everything itself");
+                           "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
     }
@@ -133,7 +134,8 @@ Result<Job> job_of_file(const Invocation& call) {
 
 // The seed decides all but the number of nodes and the time.
 Result<Job> job_of_swarm(const Invocation& call) {
-    if (auto fine = refuse(call, {}, "without --swarm, whose plans have their own"); !fine) {
+    if (auto fine = refuse(call, {}, "without --swarm, whose scenarios choose their own values");
+        !fine) {
         return tl::unexpected(fine.error());
     }
     sim::Options shape;
@@ -163,7 +165,7 @@ Result<Job> job_of_options(const Invocation& call) {
 // Before the run, so that it is there whatever becomes of the run.
 Result<void> keep(const Invocation& call, const Job& job) {
     if (!call.has("plan-out") && !call.has("print-plan")) return {};
-    if (auto fine = sim::plan_from(job.text, "this plan"); !fine) {
+    if (auto fine = sim::plan_from(job.text, "this scenario"); !fine) {
         return tl::unexpected(fine.error());
     }
     return call.has("plan-out") ? write_text(job.file, job.text) : Result<void>();
@@ -178,7 +180,7 @@ std::string again_with(const Job& job) {
 void tell_broken(const Job& job, Verdict& verdict) {
     verdict.document["plan"] = job.text;
     if (job.file.empty()) {
-        verdict.text += "its plan (--plan-out FILE keeps it):\n" + job.text;
+        verdict.text += "its scenario (save it with --plan-out FILE):\n" + job.text;
     }
     if (!job.command.empty()) {
         verdict.text += fmt::format("seed {}; again with: {}\n", job.plan.seed, job.command);
@@ -212,7 +214,7 @@ std::string summary_of(const sim::Plan& plan) {
     std::string duration =
         sim::text_of(sim::Quantity::time, static_cast<std::uint64_t>(plan.duration.count()));
     duration.insert(duration.find('s'), " ");
-    return fmt::format("fine: {} nodes, {}, {} fault{}", plan.nodes, duration, plan.faults.size(),
+    return fmt::format("valid: {} nodes, {}, {} fault{}", plan.nodes, duration, plan.faults.size(),
                        plan.faults.size() == 1 ? "" : "s");
 }
 

@@ -89,18 +89,18 @@ std::string text_of(const sim::Plan& plan, const std::vector<ScaleRun>& runs) {
     const Spread speed = spread_over(runs, &ScaleRun::speed);
     const auto met = static_cast<double>(number_at(first.document, "all_met_us"));
     std::string text = fmt::format(
-        "{} nodes, {} that crashed and came back, {:.0f} virtual seconds\n"
-        "  all have met after               {}\n"
+        "{} nodes, {} that crashed and restarted, {:.0f} virtual seconds\n"
+        "  membership converged after       {}\n"
         "  virtual seconds per CPU second   {:.1f}, from {:.1f} to {:.1f} in {} run{}\n"
         "  memory                           {:.0f} MiB at most\n"
         "  checks                           {}\n",
         plan.nodes, plan.faults.size(), seconds_of(plan.duration),
-        met > 0 ? fmt::format("{:.3f} s", met / 1e6) : "not in this time", speed.median, speed.min,
-        speed.max, runs.size(), runs.size() == 1 ? "" : "s",
+        met > 0 ? fmt::format("{:.3f} s", met / 1e6) : "not within this run", speed.median,
+        speed.min, speed.max, runs.size(), runs.size() == 1 ? "" : "s",
         spread_over(runs, &ScaleRun::mebibytes).max, first.checks);
     if (const Verdict* broken = broken_one(runs)) {
-        text += fmt::format("  broke {}: {}\n", broken->broken.front(), printable(broken->what));
-        text += "  the same command does the same again; --plan-out FILE keeps its plan\n";
+        text += fmt::format("  violated {}: {}\n", broken->broken.front(), printable(broken->what));
+        text += "  the same command reproduces it; --plan-out FILE saves its scenario\n";
     }
     return text;
 }

@@ -69,7 +69,7 @@ Result<PlanFailure> first_failure(const ShrinkSetup& setup) {
     if (!failed) return tl::unexpected(failed.error());
     if (*failed) return **failed;
     return failure(ErrorCode::invalid, "nothing_broken",
-                   printable(setup.path) + " breaks no invariant within --budget",
+                   printable(setup.path) + " violates no invariant within --budget",
                    "starling sim run " + printable(shell_word(setup.path)));
 }
 
@@ -105,16 +105,16 @@ struct Outcome {
 
 std::string outcome_text(const Outcome& outcome) {
     const sim::Plan& small = outcome.small.plan;
-    std::string text =
-        fmt::format("{}: {}\n{}; {} plans run in {:.1f} CPU seconds\n", outcome.broken.invariant,
-                    printable(outcome.broken.what), reduction_text(outcome.setup.plan, small),
-                    outcome.small.trials, seconds_of(outcome.spent));
+    std::string text = fmt::format(
+        "{}: {}\n"
+        "{}; {} scenarios run in {:.1f} CPU seconds\n",
+        outcome.broken.invariant, printable(outcome.broken.what),
+        reduction_text(outcome.setup.plan, small), outcome.small.trials, seconds_of(outcome.spent));
     if (!outcome.small.finished) text += "not finished: a larger --budget may remove more\n";
     return text + sim::text_of(small) +
            fmt::format(
                "written to {}; again with: starling sim run {}\n"
-               "once it passes, keep it where plans are run with the tests, such as "
-               "tests/plans\n",
+               "once it passes, add it to your regression tests, such as tests/plans\n",
                printable(outcome.setup.out), printable(shell_word(outcome.setup.out)));
 }
 
@@ -145,14 +145,14 @@ Result<Exit> sim_shrink(const Invocation& call, Terminal& terminal) {
     if (!broken) return tl::unexpected(broken.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});
     if (!signals) return tl::unexpected(signals.error());
-    terminal.note(fmt::format("looking for what {} needs", broken->invariant));
+    terminal.note(fmt::format("shrinking the scenario that violates {}", broken->invariant));
 
     ProgressLine line(call.quiet);
     std::uint64_t runs = 0;
     const auto show = [&](const sim::Plan& candidate) {
         ++runs;
         line.show([&](double) {
-            return fmt::format("{} plans run, now {} faults and {} nodes", runs,
+            return fmt::format("{} scenarios run, now {} faults and {} nodes", runs,
                                candidate.faults.size(), candidate.nodes);
         });
     };

@@ -142,7 +142,7 @@ Result<void> make_directory(const std::string& directory) {
     std::filesystem::create_directories(directory, error);
     if (!error) return {};
     return failure(ErrorCode::failed, "file_unwritable",
-                   fmt::format("{} cannot be made: {}", directory, error.message()),
+                   fmt::format("cannot create {}: {}", directory, error.message()),
                    "choose another --plans-out");
 }
 
@@ -181,8 +181,8 @@ Value::Map invariants_of(const SweepTotals& totals) {
 std::string invariants_text(const SweepTotals& totals) {
     std::string text;
     for (const auto& [name, total] : totals.invariants) {
-        fmt::format_to(std::back_inserter(text), "  {:<32} judged in {} of {} plans ({} %)\n", name,
-                       total.judged, total.plans, total.judged * 100 / total.plans);
+        fmt::format_to(std::back_inserter(text), "  {:<32} checked in {} of {} scenarios ({} %)\n",
+                       name, total.judged, total.plans, total.judged * 100 / total.plans);
     }
     return text;
 }
@@ -200,8 +200,10 @@ public:
             if (!kept) return kept;
         }
         const std::string command = maker_.command(failed);
-        fmt::format_to(std::back_inserter(text_), "seed {} broke {}\n  {}\n", failed.seed,
-                       failed.invariant, printable(failed.what));
+        fmt::format_to(std::back_inserter(text_),
+                       "seed {} violated {}\n"
+                       "  {}\n",
+                       failed.seed, failed.invariant, printable(failed.what));
         if (written) fmt::format_to(std::back_inserter(text_), "  plan {}\n", path);
         fmt::format_to(std::back_inserter(text_), "  again with: {}\n", command);
         list_.emplace_back(Value::Map{{"seed", seed_value(failed.seed)},
@@ -234,7 +236,7 @@ public:
             "run twice\n",
             totals.seeds, totals.failed, totals.checks, seconds_of(totals.virtual_time),
             seconds_of(totals.cpu), totals.doubled);
-        if (totals.interrupted) head += "interrupted: the seeds behind these did not run\n";
+        if (totals.interrupted) head += "interrupted: the remaining seeds did not run\n";
         head += invariants_text(totals);
         const Value::List never = never_hit(totals);
         for (const Value& name : never) {
@@ -276,7 +278,7 @@ Result<Exit> sim_sweep(const Invocation& call, Terminal& terminal) {
     calls.work = [](const SeedPlan& plan) { return work_of(plan.plan, plan.options); };
     calls.on_failure = [&](const SeedFailure& failed) {
         line.clear();
-        terminal.note(fmt::format("seed {} broke {}", failed.seed, failed.invariant));
+        terminal.note(fmt::format("seed {} violated {}", failed.seed, failed.invariant));
         return story.add(failed);
     };
     calls.on_progress = [&](const SweepTotals& totals) { show_progress(*setup, totals, line); };

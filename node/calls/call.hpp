@@ -118,7 +118,7 @@ template <class Payload>
         error = error_from(in);
     }
     if (!in.ok())
-        return failure(ErrorCode::failed, "answer_malformed", "the node's answer is malformed");
+        return failure(ErrorCode::failed, "answer_malformed", "the node's response is malformed");
     if (!fine) return tl::unexpected<Error>(std::move(error));
     return payload;
 }

@@ -61,8 +61,8 @@ Result<Bytes> packed(const Value& value, std::size_t most) {
     if (is_deeper(value, levels_max)) {
         return failure(ErrorCode::invalid, "value_too_deep",
                        "the value has more than " + std::to_string(levels_max) +
-                           " lists and maps in each other",
-                       "make it flatter, or keep the inner part as a text");
+                           " levels of nested lists and maps",
+                       "flatten the value, or store the inner part as a string");
     }
     Bytes bytes = value_bytes(value);
     const std::size_t size = size_of(value, bytes);
@@ -70,7 +70,7 @@ Result<Bytes> packed(const Value& value, std::size_t most) {
         return failure(ErrorCode::invalid, "value_too_long",
                        "the value has " + std::to_string(size) + " bytes, at most " +
                            std::to_string(most) + " are allowed",
-                       "store it elsewhere and keep its address here");
+                       "store the data elsewhere and save a reference to it");
     }
     return bytes;
 }
@@ -122,23 +122,23 @@ Result<EpochToken> epoch_of(const std::string& text) {
                       take_number(rest, epoch.boot.value) && take_dot(rest) &&
                       take_number(rest, epoch.term) && rest.empty();
     if (fine) return epoch;
-    return failure(ErrorCode::invalid, "award_malformed", "this is no epoch of a task",
-                   "give the epoch that came with the assignment");
+    return failure(ErrorCode::invalid, "award_malformed", "invalid task epoch",
+                   "pass the epoch that came with the assignment");
 }
 
 Result<TaskId> task_of(const std::string& text) {
     if (const auto id = TaskId::from_hex(text)) return *id;
-    return failure(ErrorCode::invalid, "task_malformed",
-                   "this is no id of a task: one has " + std::to_string(2 * TaskId::size) +
-                       " hexadecimal digits",
-                   "starling task ls shows the ids");
+    return failure(
+        ErrorCode::invalid, "task_malformed",
+        "invalid task id: expected " + std::to_string(2 * TaskId::size) + " hexadecimal digits",
+        "list the ids with starling task ls");
 }
 
 Result<NodeId> node_of(const std::string& text) {
     if (const auto id = NodeId::from_hex(text)) return *id;
     return failure(ErrorCode::invalid, "node_malformed",
-                   "this is no id of a node: one has 64 hexadecimal digits",
-                   "starling members --json shows the ids");
+                   "invalid node id: expected 64 hexadecimal digits",
+                   "list the ids with starling members --json");
 }
 
 std::string text_or_nothing(const NodeId& node) {

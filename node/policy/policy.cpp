@@ -92,19 +92,19 @@ private:
         if (!fault_) fault_ = wrong(field, what).value();
     }
 
-    void unknown(const std::string& field) { fault(field, "this version knows no such field"); }
+    void unknown(const std::string& field) { fault(field, "unknown field"); }
 
     const Value::Map* map_at(const std::string& place, const Value& value) {
         const auto* map = value.as<Value::Map>();
-        if (map == nullptr) fault(place, "it is an object such as {}");
+        if (map == nullptr) fault(place, "expected an object such as {}");
         if (map != nullptr && map->size() > rules_max)
-            fault(place, "it has more than 4,096 fields");
+            fault(place, "expected at most 4,096 fields");
         return fault_ ? nullptr : map;
     }
 
     std::string name_at(const std::string& place, const Value& value) {
         const auto* name = value.as<std::string>();
-        if (name == nullptr || name->empty()) fault(place, "it is the name of an agent");
+        if (name == nullptr || name->empty()) fault(place, "expected an agent name");
         return name == nullptr ? std::string() : *name;
     }
 
@@ -133,7 +133,7 @@ private:
     std::string contract_at(const std::string& place, const Value& value) {
         const auto* name = value.as<std::string>();
         if (name == nullptr || !ContractName::parse(*name)) {
-            fault(place, "it names a contract and its version, such as \"customer/2\"");
+            fault(place, "expected a contract and its version, such as \"customer/2\"");
             return {};
         }
         policy_.contracts_.emplace(*name, place);
@@ -176,12 +176,12 @@ private:
         } else if (field == "notify") {
             const auto& groups = policy_.notices_[type].groups = names_at(place, rules[field]);
             if (!std::ranges::all_of(groups, is_group_name))
-                fault(place, "it names consumer groups");
+                fault(place, "expected names of consumer groups");
         } else if (field == "within") {
             const Duration within = policy_.notices_[type].within = time_at(place, rules[field]);
             if (rules["notify"].is_null()) fault(place, R"(it goes with "notify")");
             if (within > notice_max)
-                fault(place, "it is at most 3s: seen_by of a publisher waits longer");
+                fault(place, "expected at most 3s; a publisher can wait longer with seen_by");
         } else {
             return false;
         }
@@ -193,9 +193,9 @@ private:
         if (records == nullptr) return;
         for (const auto& [prefix, rules] : *records) {
             const std::string place = "records." + prefix;
-            if (!is_prefix(prefix)) return fault(place, "no key begins so");
+            if (!is_prefix(prefix)) return fault(place, "no valid key has this prefix");
             if (prefix.starts_with(reserved_prefix)) {
-                return fault(place, "this prefix is the mesh's own");
+                return fault(place, "this prefix is reserved");
             }
             const auto* fields = map_at(place, rules);
             if (fields == nullptr) return;
@@ -209,7 +209,7 @@ private:
             const std::string where = below(place, field);
             if (field == "strict") {
                 const auto* flag = value.as<bool>();
-                if (flag == nullptr) fault(where, "it is true or false");
+                if (flag == nullptr) fault(where, "expected true or false");
                 records.strict = flag != nullptr && *flag;
             } else if (field == "owners") {
                 take_owners(where, value, records);
@@ -225,7 +225,7 @@ private:
         }
         if (records.strict) return records;
         if (fields.contains("defer")) {
-            fault(below(place, "defer"), "only strict records have it: add \"strict\": true");
+            fault(below(place, "defer"), "requires strict records: add \"strict\": true");
         }
         if (!records.owners.empty() && !records.owners.contains("")) {
             fault(below(place, "owners"),
@@ -243,14 +243,14 @@ private:
         const auto* owners = map_at(place, value);
         if (owners == nullptr) return;
         for (const auto& [field, owner] : *owners) {
-            if (field.empty()) return fault(place, "a field has a name");
+            if (field.empty()) return fault(place, "the field name is empty");
             records.owners[field] = name_at(below(place, field), owner);
         }
     }
 
     void take_deferrals(const std::string& place, const Value& value, Records& records) {
         const auto* list = value.as<Value::List>();
-        if (list == nullptr) return fault(place, "it is a list of rules");
+        if (list == nullptr) return fault(place, "expected a list of rules");
         for (const Value& each : *list) {
             const auto* fields = map_at(place, each);
             if (fields == nullptr) return;
@@ -272,7 +272,7 @@ private:
                 }
             }
             if (rule.to.empty() || rule.text.empty()) {
-                return fault(place, "a rule says to whom, and while what holds");
+                return fault(place, "a rule must name the agent to defer to, and a condition");
             }
             records.deferrals.push_back(std::move(rule));
         }
@@ -305,7 +305,7 @@ private:
         if (value == Value("min")) return Merge::min;
         if (value == Value("union")) return Merge::unite;
         if (value == Value("owner")) return Merge::owner;
-        fault(place, "it is latest, max, min, union or owner");
+        fault(place, "expected latest, max, min, union or owner");
         return Merge::none;
     }
 

@@ -19,7 +19,7 @@ std::string subject_of(Governed what, std::string_view name) {
         case Governed::records:
             return quoted;
         case Governed::events:
-            return "an event of " + quoted;
+            return "an event of type " + quoted;
         case Governed::tasks:
             return "a task for " + quoted;
         case Governed::results:
@@ -70,8 +70,8 @@ std::optional<Error> StandingRules::foreign_agent(const std::string& agent,
     const std::string name = member && member->claim ? member->claim->name : "";
     if (policy_.may_speak(agent, name, node.hex())) return std::nullopt;
     return Error{ErrorCode::conflict, "agent_elsewhere",
-                 agent + " may not speak from this node: the rules of the mesh name others",
-                 "connect it to one of them: starling policy show", Changed::no};
+                 agent + " may not connect through this node: the policy allows only other nodes",
+                 "connect it to one of the nodes in starling policy show", Changed::no};
 }
 
 std::optional<Error> StandingRules::fault_in(Governed what, std::string_view name,

@@ -9,13 +9,14 @@ namespace {
 
 Error timed_out(std::chrono::milliseconds timeout, bool may_change) {
     return Error{ErrorCode::unknown, "timed_out",
-                 "the node did not answer within " + std::to_string(timeout.count()) + " ms",
-                 "wait again: the answer may still come",
+                 "the node did not respond within " + std::to_string(timeout.count()) + " ms",
+                 "wait again: the response may still arrive",
                  may_change ? Changed::unknown : Changed::no};
 }
 
 Error would_deadlock() {
-    return Error{ErrorCode::would_deadlock, "would_deadlock", "waiting inside a handler",
+    return Error{ErrorCode::would_deadlock, "would_deadlock",
+                 "a handler made a blocking call, which would deadlock",
                  "return from the handler first, or use then()", Changed::no};
 }
 

@@ -170,8 +170,8 @@ Result<void> Driver::close(Duration within) {
     if (parts_->failure) return tl::unexpected<Error>(*parts_->failure);
     if (!parts_->close_late) return {};
     return starling::failure(ErrorCode::failed, "close_late",
-                             "the disk did not finish within 2 s of closing",
-                             "look at the disk of " + parts_->directory, Changed::unknown);
+                             "disk writes did not finish within 2 s of closing",
+                             "check the disk that holds " + parts_->directory, Changed::unknown);
 }
 
 const NodeId& Driver::id() const {

@@ -21,15 +21,14 @@ constexpr Duration watch_round = std::chrono::seconds{1};
 Error stalled(Duration within) {
     return {
         ErrorCode::failed, "node_stalled",
-        "the driver has not turned for " + std::to_string(within / std::chrono::seconds{1}) + " s",
+        "the event loop has stalled for " + std::to_string(within / std::chrono::seconds{1}) + " s",
         "this is a bug: please report it with the log", Changed::unknown};
 }
 
 // Two processes with one key would contradict each other: the older one ends before it says more.
 Error superseded() {
-    return {ErrorCode::failed, "node_superseded",
-            "another process runs with this node's key and a higher boot",
-            "give each node a data directory of its own", Changed::unknown};
+    return {ErrorCode::failed, "node_superseded", "a newer process is running with this node's key",
+            "give each node its own data directory", Changed::unknown};
 }
 
 }  // namespace

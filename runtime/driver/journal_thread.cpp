@@ -14,8 +14,9 @@ constexpr std::chrono::milliseconds lingers{5};
 constexpr std::size_t lingering_max = 64;  // turns
 
 tl::unexpected<Error> closed() {
-    return failure(ErrorCode::failed, "node_closed", "the node was closed before it was copied",
-                   "copy journal.db itself while no node runs there");
+    return failure(ErrorCode::failed, "node_closed",
+                   "the node was closed before the backup finished",
+                   "retry, or copy journal.db while the node is stopped");
 }
 
 }  // namespace

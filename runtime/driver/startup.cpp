@@ -57,8 +57,8 @@ Result<node::Contact> find_self(const MeshFile& mesh, const NodeId& id, const st
     if (const node::Contact* self = mesh.find(id)) return *self;
     return failure(ErrorCode::invalid, "not_a_member",
                    "node " + id.brief() + "... is not in the mesh file " + source,
-                   "have it admitted: `starling mesh admit TOKEN ADDRESS --root-key FILE`, then "
-                   "start it with the mesh file which that prints");
+                   "admit it with `starling mesh admit TOKEN ADDRESS --root-key FILE`, then start "
+                   "it with the mesh file that this prints");
 }
 
 }  // namespace
@@ -83,7 +83,8 @@ Result<std::vector<std::string>> addresses_of(const DriverOptions& options,
                                               const std::string& bound, const MeshFile& mesh) {
     if (options.advertise.size() > limits::addresses_per_member) {
         return failure(ErrorCode::invalid, "too_many_addresses",
-                       "a node advertises at most 4 addresses", "name fewer with --advertise");
+                       "a node can advertise at most 4 addresses",
+                       "pass fewer addresses to --advertise");
     }
     const auto port = parse_address(bound)->port;
     std::vector<std::string> addresses;

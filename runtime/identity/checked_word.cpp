@@ -43,7 +43,7 @@ tl::expected<Bytes, std::string> bytes_in(const WordForm& form, std::string_view
     const int decoded = sodium_base642bin(all.data(), all.size(), coded.data(), coded.size(),
                                           nullptr, &size, &end, base64_variant);
     if (decoded != 0 || end != coded.data() + coded.size() || size < checksum_bytes) {
-        return tl::unexpected(std::string("it is cut off, or has characters that do not belong"));
+        return tl::unexpected(std::string("it is truncated or has invalid characters"));
     }
     all.resize(size);
     const ByteView bytes = ByteView(all).first(size - checksum_bytes);

@@ -25,9 +25,9 @@ constexpr std::string_view owner_key = "node_id";
 
 tl::unexpected<Error> bad_token(std::string_view text, const std::string& why) {
     constexpr std::size_t shown = 24;
-    const std::string begin(text.empty() ? "an empty word" : text.substr(0, shown));
+    const std::string begin(text.empty() ? "an empty string" : text.substr(0, shown));
     return failure(ErrorCode::invalid, "bad_token",
-                   begin + (text.size() > shown ? "..." : "") + " is no token: " + why,
+                   begin + (text.size() > shown ? "..." : "") + " is not a valid token: " + why,
                    "copy the whole line that `starling id new` printed");
 }
 
@@ -75,7 +75,7 @@ Result<Token> parse_token(std::string_view text) {
     const auto bytes = bytes_in(token_form, text);
     if (!bytes) return bad_token(text, bytes.error());
     if (bytes->size() != NodeId::size + CurveKey::size + JournalId::size) {
-        return bad_token(text, "it has another length than tokens have");
+        return bad_token(text, "it has the wrong length");
     }
     ByteView rest(*bytes);
     Token token;
@@ -124,7 +124,7 @@ Result<OpenJournal> open_journal(const std::string& directory, const std::string
         if (!id) {
             return failure(ErrorCode::failed, "journal_damaged",
                            "journal " + (*journal)->path() + ": its id is damaged",
-                           "restore the file from a copy");
+                           "restore the file from a backup");
         }
         return OpenJournal{std::move(*journal), *id};
     }
@@ -167,12 +167,13 @@ Result<Boot> begin_boot(journal::Journal& journal, const JournalOwner& owner, Wa
     if (node && !equal(*node, owner.node.view())) {
         return failure(ErrorCode::invalid, "journal_foreign",
                        belongs + "node " + other_than(owner.node.brief(), *node),
-                       "put back the journal.db that belongs to the keys beside it");
+                       "restore the journal.db that belongs to the keys in this directory");
     }
     if (mesh && !equal(*mesh, owner.mesh.view())) {
-        return failure(ErrorCode::invalid, "mesh_foreign",
-                       belongs + "mesh " + other_than(owner.mesh.brief(), *mesh),
-                       "give the mesh file of its mesh, or another data directory with --dir");
+        return failure(
+            ErrorCode::invalid, "mesh_foreign",
+            belongs + "mesh " + other_than(owner.mesh.brief(), *mesh),
+            "use the mesh file of that mesh, or choose another data directory with --dir");
     }
     const std::uint64_t next = last && last->size() == 8 ? load_u64(*last) + 1 : 0;
     const Boot boot{std::max(next, wall_ms(wall))};

@@ -23,10 +23,10 @@ constexpr auto question_within = std::chrono::seconds(5);
 constexpr auto answer_within = std::chrono::seconds(10);
 
 tl::unexpected<Error> no_door_at(const std::string& address, int error) {
-    return failure(
-        ErrorCode::failed, error == EADDRINUSE ? "address_in_use" : "cannot_listen",
-        "cannot wait for a guest on " + address + ": " + std::system_category().message(error),
-        "choose a free port and an address of this machine with --bind HOST:PORT");
+    return failure(ErrorCode::failed, error == EADDRINUSE ? "address_in_use" : "cannot_listen",
+                   "cannot listen for a joining node on " + address + ": " +
+                       std::system_category().message(error),
+                   "choose a free port and an address of this machine with --bind HOST:PORT");
 }
 
 Result<Descriptor> open_door(const InvitationOptions& options, const io::Address& first) {
@@ -42,8 +42,8 @@ Result<Descriptor> open_door(const InvitationOptions& options, const io::Address
 
 Error used_by(const Newcomer& guest) {
     return {ErrorCode::conflict, "invitation_used",
-            "node " + guest.id.substr(0, 8) + " came with this line before",
-            "ask for another line: each lets one node in", Changed::no};
+            "node " + guest.id.substr(0, 8) + " has already used this invitation",
+            "run starling invite again; each invitation admits one node", Changed::no};
 }
 
 }  // namespace
@@ -152,28 +152,29 @@ Result<std::string> Invitation::Inside::carry_out(const io::GuestMessage& messag
 
 Error Invitation::Inside::over() const {
     if (!guest) {
-        return {ErrorCode::failed, "invitation_ended", "nobody came with the line in time",
-                "starling invite makes another", Changed::no};
+        return {ErrorCode::failed, "invitation_ended",
+                "the invitation expired before a node joined", "starling invite makes another",
+                Changed::no};
     }
     return {ErrorCode::failed, "invitation_ended",
             "node " + guest->id.substr(0, 8) +
-                " was admitted, but did not say in time that it has its mesh file",
-            "starling members shows whether it came; starling invite makes another line",
+                " was admitted, but did not acknowledge its mesh file in time",
+            "check starling members; if it has not joined, run starling invite again",
             Changed::yes};
 }
 
 Result<Invitation> Invitation::open(const InvitationOptions& options) {
     const auto mesh = MeshId::from_hex(options.mesh);
     if (!mesh) {
-        return failure(ErrorCode::invalid, "invalid", "the id of a mesh has 64 hexadecimal digits",
-                       "Status::mesh has it");
+        return failure(ErrorCode::invalid, "invalid",
+                       "invalid mesh id: expected 64 hexadecimal digits", "pass Status::mesh");
     }
     auto addresses = io::parse_addresses(options.addresses);
     if (!addresses) return tl::unexpected<Error>(std::move(addresses.error()));
     if (addresses->empty()) {
         return failure(ErrorCode::invalid, "bad_address",
-                       "an invitation names an address where its guest dials",
-                       "Status::addresses has those of a node");
+                       "the invitation needs an address for the joining node to connect to",
+                       "pass one of Status::addresses");
     }
     auto door = open_door(options, addresses->front());
     if (!door) return tl::unexpected<Error>(std::move(door.error()));

@@ -15,9 +15,10 @@ constexpr WordForm line_form{"slj1_", "starling/v1/invitation"};
 tl::unexpected<Error> bad_invitation(std::string_view text, const std::string& why) {
     constexpr std::size_t shown = 12;
     const std::string begin(text.empty() ? "an empty word" : text.substr(0, shown));
-    return failure(ErrorCode::invalid, "bad_invitation",
-                   begin + (text.size() > shown ? "..." : "") + " is no invitation: " + why,
-                   "copy the whole line that `starling invite` printed");
+    return failure(
+        ErrorCode::invalid, "bad_invitation",
+        begin + (text.size() > shown ? "..." : "") + " is not a valid invitation: " + why,
+        "copy the whole line that `starling invite` printed");
 }
 
 bool is_dialable(const std::string& text) {
@@ -60,7 +61,7 @@ Result<InvitationLine> parse_invitation(std::string_view text) {
     }
     const bool known =
         in.ok() && !line.addresses.empty() && std::ranges::all_of(line.addresses, is_dialable);
-    if (!known) return bad_invitation(text, "another version of starling made it");
+    if (!known) return bad_invitation(text, "another version of starling created it");
     return line;
 }
 

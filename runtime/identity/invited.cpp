@@ -46,15 +46,16 @@ Result<std::optional<Home>> home_of(const std::string& directory, const NodeId& 
 
 Error no_way_to(const std::string& address, const std::string& why) {
     return {ErrorCode::failed, "inviter_unreachable",
-            "no way leads to the inviter at " + address + ": " + why,
-            "look at network and firewall; starling invite --advertise HOST:PORT names another way",
+            "cannot reach the inviting machine at " + address + ": " + why,
+            "check the network and firewall, or use another address: starling invite --advertise "
+            "HOST:PORT",
             Changed::no};
 }
 
 Error nobody_at(const std::string& address, const std::string& what, Changed changed) {
     return {ErrorCode::failed, "invitation_over",
-            what + " " + address + ": the line was used, or its time is over",
-            "have another line made: starling invite, on a machine of the mesh", changed};
+            what + " " + address + ": the invitation was already used or has expired",
+            "run starling invite again on a machine in the mesh", changed};
 }
 
 struct Way {
@@ -74,10 +75,10 @@ Result<Way> way_to(const std::vector<std::string>& addresses, Duration within) {
         }
         if (socket) return Way{std::move(*socket), address};
         if (socket.error() == ECONNREFUSED) {
-            failed = nobody_at(address, "nobody waits for a guest at", Changed::no);
+            failed = nobody_at(address, "no invitation is open at", Changed::no);
         } else if (!failed) {
             failed = no_way_to(address, endpoints.empty()
-                                            ? "nobody knows this name"
+                                            ? "the host name cannot be resolved"
                                             : std::system_category().message(socket.error()));
         }
     }
@@ -96,7 +97,7 @@ Result<std::string> ask_on(const Way& way, const io::InvitationLine& line,
     const auto read = opened ? io::answer_in(*opened) : std::nullopt;
     if (read) return *read;
     return tl::unexpected<Error>(
-        nobody_at(way.address, "no answer to this line came from", Changed::unknown));
+        nobody_at(way.address, "no response to this invitation came from", Changed::unknown));
 }
 
 // Where others will dial this node: `options` say it, or the way to the inviter shows it.
@@ -114,9 +115,10 @@ Result<io::MeshFile> mesh_given(const std::string& text, const io::InvitationLin
     const auto self = std::ranges::find_if(
         mesh->members, [&](const auto& each) { return each.certificate.node == node; });
     if (io::mark_of(mesh->genesis.mesh_id()) != line.mesh || self == mesh->members.end()) {
-        return failure(ErrorCode::failed, "answer_malformed",
-                       "the inviter's mesh file is of another mesh, or does not name this node",
-                       "have another line made: starling invite", Changed::unknown);
+        return failure(
+            ErrorCode::failed, "answer_malformed",
+            "the inviter's mesh file belongs to another mesh, or does not list this node",
+            "run starling invite again", Changed::unknown);
     }
     self->addresses = addresses;
     return mesh;
@@ -143,8 +145,8 @@ Result<Joined> accept_invitation(const std::string& text, const GuestOptions& op
     if (*home && (*home)->mark != line->mesh) {
         return failure(ErrorCode::invalid, "mesh_foreign",
                        options.data_dir + " holds a node of mesh " + (*home)->name +
-                           ", and the invitation is to another one",
-                       "give this node a directory of its own: starling join LINE --dir DIR");
+                           ", but the invitation is for another mesh",
+                       "give this node its own directory: starling join LINE --dir DIR");
     }
     const std::string path = options.data_dir + "/mesh.json";
     io::GuestMessage message{io::Errand::join, io::text_of(*token), {}};

@@ -108,7 +108,7 @@ Result<void> write_file(const std::string& path, std::string_view text, Secrecy 
     if (error == 0) return {};
     ::unlink(temporary.c_str());
     if (error != EEXIST) return unwritable(path, error);
-    return failure(ErrorCode::conflict, "file_exists", path + " exists already",
+    return failure(ErrorCode::conflict, "file_exists", path + " already exists",
                    "move it away or choose another path; it is never overwritten");
 }
 
@@ -152,7 +152,7 @@ Result<void> prepare_directory(const std::string& path) {
 
     if (code || ::stat(path.c_str(), &status) != 0 || !S_ISDIR(status.st_mode)) {
         return failure(ErrorCode::failed, "directory_unusable",
-                       "cannot make the data directory " + path + ": " +
+                       "cannot create the data directory " + path + ": " +
                            (code ? code.message() : because(errno)),
                        "choose another one with --dir");
     }
@@ -163,7 +163,8 @@ Result<void> prepare_directory(const std::string& path) {
     }
     if ((status.st_mode & 0022U) != 0) {
         return failure(ErrorCode::invalid, "directory_open",
-                       "others may write the data directory " + path, "run: chmod 700 " + path);
+                       "other users can write to the data directory " + path,
+                       "run: chmod 700 " + path);
     }
     return {};
 }
@@ -188,10 +189,10 @@ Result<SigningKey::Seed> read_key(const std::string& path) {
         return failure(missing ? ErrorCode::not_found : ErrorCode::failed,
                        missing ? "key_missing" : "key_unreadable",
                        "cannot read the key " + path + ": " + because(errno),
-                       missing ? "make one with `starling id new`" : "check its permissions");
+                       missing ? "create one with `starling id new`" : "check its permissions");
     }
     if ((status.st_mode & 0077U) != 0) {  // identity.hpp, I1
-        return failure(ErrorCode::invalid, "key_open", "others may read the key " + path,
+        return failure(ErrorCode::invalid, "key_open", "other users can read the key " + path,
                        "run: chmod 600 " + path);
     }
     auto text = read_file(path, key_file_bytes_max);
@@ -204,8 +205,8 @@ Result<SigningKey::Seed> read_key(const std::string& path) {
     sodium_memzero(text->data(), text->size());
     if (seed) return *seed;
     return failure(ErrorCode::invalid, "key_damaged",
-                   path + " holds no key: 64 hexadecimal digits are expected",
-                   "restore it from a copy; a new key makes a new node");
+                   path + " is not a valid key file: expected 64 hexadecimal digits",
+                   "restore it from a backup; a new key creates a new node identity");
 }
 
 }  // namespace starling::io

@@ -29,7 +29,7 @@ public:
         if (error_) return;
         error_ =
             Error{ErrorCode::invalid, name, source_ + ": " + field + ": " + what,
-                  "make the file again with `starling mesh init` or `mesh admit`", Changed::no};
+                  "create the file again with `starling mesh init` or `mesh admit`", Changed::no};
     }
 
     [[nodiscard]] const std::optional<Error>& error() const { return error_; }
@@ -43,7 +43,7 @@ std::string text_field(const Json& object, const std::string& name, const std::s
                        Complaint& complaint) {
     const auto found = object.is_object() ? object.find(name) : object.end();
     if (found != object.end() && found->is_string()) return found->get<std::string>();
-    complaint.about(where + name, "a text is missing");
+    complaint.about(where + name, "expected a string");
     return {};
 }
 
@@ -63,7 +63,7 @@ const Json& list_field(const Json& object, const std::string& name, const std::s
     static const Json empty = Json::array();
     const auto found = object.is_object() ? object.find(name) : object.end();
     if (found != object.end() && found->is_array()) return *found;
-    complaint.about(where + name, "a list is missing");
+    complaint.about(where + name, "expected a list");
     return empty;
 }
 
@@ -92,7 +92,7 @@ node::Contact read_member(const Json& entry, const std::string& where,
     Decoder decoder;
     const auto certificate = bytes ? decoded<gossip::Certificate>(decoder, *bytes) : std::nullopt;
     if (!certificate || certificate->node != node) {
-        complaint.about(where + "certificate", "this is no certificate of node " + node.brief());
+        complaint.about(where + "certificate", "not a valid certificate for node " + node.brief());
         return contact;
     }
     // Expiry is judged when the certificate is used, not when a file is read.
@@ -117,7 +117,8 @@ gossip::Genesis read_genesis(const Json& root, Complaint& complaint) {
     }
     std::ranges::sort(genesis.voters);
     const bool twice = std::ranges::adjacent_find(genesis.voters) != genesis.voters.end();
-    if (genesis.voters.empty() || twice) complaint.about("voters", "none, or one of them twice");
+    if (genesis.voters.empty() || twice)
+        complaint.about("voters", "the list is empty or has a duplicate");
     if (genesis.voters.size() > gossip::Genesis::voters_max) complaint.about("voters", "too many");
     if (genesis.name.size() > gossip::Genesis::name_bytes_max) complaint.about("name", "too long");
     return genesis;
@@ -127,11 +128,11 @@ MeshFile read_mesh(const Json& root, Complaint& complaint) {
     MeshFile mesh;
     const auto version = root.is_object() ? root.find("starling_mesh") : root.end();
     if (version == root.end() || !version->is_number_integer()) {
-        complaint.about("starling_mesh", "this is no mesh file");
+        complaint.about("starling_mesh", "not a valid mesh file");
         return mesh;
     }
     if (*version != format_version) {
-        complaint.about("starling_mesh", "version " + version->dump() + " is not known here");
+        complaint.about("starling_mesh", "version " + version->dump() + " is not supported");
         return mesh;
     }
     mesh.genesis = read_genesis(root, complaint);
@@ -144,7 +145,7 @@ MeshFile read_mesh(const Json& root, Complaint& complaint) {
     const auto id_of = [](const node::Contact& contact) { return contact.certificate.node; };
     std::ranges::sort(mesh.members, {}, id_of);
     if (std::ranges::adjacent_find(mesh.members, {}, id_of) != mesh.members.end()) {
-        complaint.about("members", "a node is named twice");
+        complaint.about("members", "a node is listed twice");
     }
     if (mesh.members.size() > limits::members) complaint.about("members", "too many");
     return mesh;
@@ -153,18 +154,18 @@ MeshFile read_mesh(const Json& root, Complaint& complaint) {
 tl::unexpected<Error> not_json(std::string_view text, std::size_t at, const std::string& source) {
     if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
         return failure(ErrorCode::invalid, "bad_mesh_file",
-                       source + ": this is UTF-16; mesh files are UTF-8",
-                       "iconv -f UTF-16 -t UTF-8 makes one of it");
+                       source + ": the file is UTF-16, expected UTF-8",
+                       "convert it with iconv -f UTF-16 -t UTF-8");
     }
     const std::string_view before = text.substr(0, std::min(at == 0 ? 0 : at - 1, text.size()));
     const auto line = 1 + std::ranges::count(before, '\n');
     const std::size_t start = before.rfind('\n');
     const std::size_t column =
         before.size() - (start == std::string_view::npos ? 0 : start + 1) + 1;
-    return failure(
-        ErrorCode::invalid, "bad_mesh_file",
-        source + ":" + std::to_string(line) + ":" + std::to_string(column) + ": this is no JSON",
-        "make the file again with `starling mesh init` or `mesh admit`");
+    return failure(ErrorCode::invalid, "bad_mesh_file",
+                   source + ":" + std::to_string(line) + ":" + std::to_string(column) +
+                       ": the file is not valid JSON (YAML and comments are not supported)",
+                   "create the file again with `starling mesh init` or `mesh admit`");
 }
 
 tl::unexpected<Error> invalid(const char* name, const std::string& message,
@@ -232,7 +233,7 @@ Result<void> check_root(const gossip::Genesis& genesis, const SigningKey& root) 
     return invalid("root_key_foreign",
                    "this root key is " + root.id().brief() + "..., the mesh's is " +
                        genesis.root.brief() + "...",
-                   "give the root key that `starling mesh init` wrote for this mesh");
+                   "use the root key that `starling mesh init` wrote for this mesh");
 }
 
 Result<node::Contact> certify(const gossip::Genesis& genesis, const SigningKey& root,
@@ -256,7 +257,7 @@ Result<MeshFile> make_mesh(const std::string& name, const SigningKey& root,
                            std::span<const Candidate> members) {
     if (members.empty()) return invalid("mesh_empty", "a mesh needs at least one member");
     if (name.size() > gossip::Genesis::name_bytes_max) {
-        return invalid("name_too_long", "a mesh's name has at most 64 bytes");
+        return invalid("name_too_long", "the mesh name is longer than 64 bytes");
     }
     MeshFile mesh;
     mesh.genesis.root = root.id();
@@ -265,7 +266,7 @@ Result<MeshFile> make_mesh(const std::string& name, const SigningKey& root,
     for (const Candidate& member : members) {
         if (!seen.insert(member.token.node).second) {
             return invalid("member_twice",
-                           "node " + member.token.node.brief() + "... is named twice");
+                           "node " + member.token.node.brief() + "... is listed twice");
         }
         if (mesh.genesis.voters.size() == voters_of(members.size())) continue;
         mesh.genesis.voters.push_back({member.token.node, member.token.journal});

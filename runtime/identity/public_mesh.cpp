@@ -41,13 +41,13 @@ Result<std::vector<io::Candidate>> candidates_of(const std::vector<MeshMember>& 
 
 Result<Identity> make_identity(const std::string& directory) {
     if (!has_identity(directory)) return identity_of(directory);
-    return failure(ErrorCode::invalid, "identity_exists", directory + " holds an identity already",
+    return failure(ErrorCode::invalid, "identity_exists", directory + " already has an identity",
                    "starling id show --dir " + directory);
 }
 
 Result<Identity> read_identity(const std::string& directory) {
     if (has_identity(directory)) return identity_of(directory);
-    return failure(ErrorCode::not_found, "identity_missing", directory + " holds no identity",
+    return failure(ErrorCode::not_found, "identity_missing", directory + " has no identity",
                    "starling id new --dir " + directory);
 }
 
@@ -115,7 +115,8 @@ Result<std::string> with_addresses(const std::string& mesh_file, const std::stri
     const auto found = std::ranges::find_if(
         mesh->members, [&](const auto& each) { return each.certificate.node.hex() == id; });
     if (found == mesh->members.end()) {
-        return failure(ErrorCode::not_found, "node_not_found", "the mesh file names no node " + id);
+        return failure(ErrorCode::not_found, "node_not_found",
+                       "the mesh file does not list node " + id);
     }
     found->addresses = addresses;
     return io::text_of(*mesh);

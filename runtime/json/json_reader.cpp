@@ -97,8 +97,7 @@ public:
     bool key(string_t& value) override {
         Frame& frame = frames_.back();
         if (std::get<Value::Map>(frame.open).contains(value)) {
-            return malformed(fmt::format("the key \"{}\" stands twice", printable(value)),
-                             offset() - 1);
+            return malformed(fmt::format("duplicate key \"{}\"", printable(value)), offset() - 1);
         }
         frame.key = std::move(value);
         return true;
@@ -107,7 +106,7 @@ public:
     bool end_object() override {
         auto& map = std::get<Value::Map>(frames_.back().open);
         if (is_broken_form(map)) {
-            return malformed("what stands under $base64 is no base64", offset() - 1);
+            return malformed("the value of $base64 is not valid base64", offset() - 1);
         }
         auto meant = meant_by(map);
         return close(meant ? std::move(*meant) : Value(std::move(map)));
@@ -138,7 +137,7 @@ private:
 
     bool malformed(const std::string& why, std::size_t offset) {
         error_ = {ErrorCode::invalid, "json_malformed",
-                  fmt::format("this is no JSON: {}: {}",
+                  fmt::format("invalid JSON: {}: {}",
                               place_text(text_, std::min(offset, text_.size())), why),
                   "check quotes, commas and brackets", Changed::no};
         return false;
@@ -150,7 +149,7 @@ private:
         error_ = {ErrorCode::invalid, "number_inexact",
                   fmt::format("{}: neither a 64-bit integer nor a double holds {} exactly",
                               place_text(text_, end - std::min(end, number.size())), number),
-                  fmt::format("write it as a text: \"{}\"", number), Changed::no};
+                  fmt::format("write it as a string: \"{}\"", number), Changed::no};
         return false;
     }
 

@@ -77,7 +77,7 @@ Result<Address> parse_address(std::string_view text) {
         colon == std::string_view::npos ? std::nullopt : parse_port(text.substr(colon + 1));
     if (host.empty() || !port) {
         return failure(ErrorCode::invalid, "bad_address",
-                       "\"" + std::string(text) + "\" is no address",
+                       "\"" + std::string(text) + "\" is not a valid address",
                        "write host:port, for example 10.0.0.7:7847 or [fe80::1]:7847");
     }
     return Address{std::string(host), *port};
@@ -86,7 +86,7 @@ Result<Address> parse_address(std::string_view text) {
 Result<std::vector<Address>> parse_addresses(const std::vector<std::string>& texts) {
     if (texts.size() > limits::addresses_per_member) {
         return failure(ErrorCode::invalid, "too_many_addresses",
-                       "a member has at most 4 addresses");
+                       "a member can have at most 4 addresses");
     }
     std::vector<Address> addresses;
     for (const std::string& text : texts) {

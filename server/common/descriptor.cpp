@@ -55,11 +55,11 @@ std::optional<Error> clear_path(const std::string& path) {
 
     if (::lstat(path.c_str(), &found) != 0) return std::nullopt;
     if (!S_ISSOCK(found.st_mode)) {
-        return Error{ErrorCode::invalid, "file_exists", path + " is there and is no socket",
+        return Error{ErrorCode::invalid, "file_exists", path + " exists and is not a socket",
                      "choose another path", Changed::no};
     }
     if (connect_unix(path)) {
-        return Error{ErrorCode::failed, "socket_in_use", "another process answers at " + path,
+        return Error{ErrorCode::failed, "socket_in_use", "another process is listening on " + path,
                      "starling --node unix:" + path + " status", Changed::no};
     }
     if (::unlink(path.c_str()) == 0) return std::nullopt;
@@ -179,7 +179,7 @@ Error system_error(const std::string& call, const std::string& what, int number)
 
 Error connection_lost(const std::string& path) {
     return Error{ErrorCode::unknown, "connection_lost",
-                 "the node at unix:" + path + " ended the connection before its answer",
+                 "the node at unix:" + path + " closed the connection before it responded",
                  "starling --node unix:" + path + " status", Changed::unknown};
 }
 
@@ -206,13 +206,15 @@ Result<LoopbackListener> listen_loopback(const std::string& address) {
         parse_number(std::string_view(address).substr(std::min(colon + 1, address.size())));
     if (host.empty() || !port || *port > UINT16_MAX) {
         return failure(ErrorCode::invalid, "bad_address",
-                       printable(address) + " is no address HOST:PORT", "127.0.0.1:7900");
+                       printable(address) + " is not a valid address: expected HOST:PORT",
+                       "127.0.0.1:7900");
     }
     auto where = loopback_of(host, static_cast<std::uint16_t>(*port));
     if (!where) {
-        return failure(ErrorCode::invalid, "address_not_local",
-                       printable(address) + " is no loopback address: others could reach it",
-                       fmt::format("127.0.0.1:{}", *port));
+        return failure(
+            ErrorCode::invalid, "address_not_local",
+            printable(address) + " is not a loopback address, so other machines could reach it",
+            fmt::format("127.0.0.1:{}", *port));
     }
     Descriptor fd(
         ::socket(where->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -259,7 +261,8 @@ Result<Descriptor> connect_unix(const std::string& path) {
     const bool nobody = cause == ENOENT || cause == ECONNREFUSED;
     return failure(
         ErrorCode::failed, "node_unreachable",
-        fmt::format("no node answers at unix:{}: {}", path, std::system_category().message(cause)),
+        fmt::format("no node is listening on unix:{}: {}", path,
+                    std::system_category().message(cause)),
         nobody ? "starling dev starts a mesh; starling node starts one node" : "ls -l " + path);
 }
 

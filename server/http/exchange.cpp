@@ -53,7 +53,7 @@ bool Exchange::be_patient() const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->patient) return true;
     client->patient = server_->is_free(HttpServer::Seat::waiting);
-    if (!client->patient) fail(HttpServer::full("1024 programs wait for its answers"));
+    if (!client->patient) fail(HttpServer::full("1024 requests are waiting for responses"));
     return client->patient;
 }
 
@@ -61,7 +61,7 @@ void Exchange::begin_stream(std::function<void()> ended) const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::handling) return ended();
     if (!server_->is_free(HttpServer::Seat::streaming)) {
-        fail(HttpServer::full("1024 programs read streams of it"));
+        fail(HttpServer::full("1024 streams are open"));
         return ended();
     }
     client->state = HttpServer::State::streaming;

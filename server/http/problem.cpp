@@ -42,8 +42,8 @@ HttpResponse problem(const Error& error) {
 Error error_of_problem(std::string_view body) {
     const auto document = json_value(body);
     if (!document || text_at(*document, "name").empty()) {
-        return Error{ErrorCode::failed, "answer_malformed", "the answer is no answer of a node", "",
-                     Changed::no};
+        return Error{ErrorCode::failed, "answer_malformed",
+                     "the response is not from a Starling node", "", Changed::no};
     }
     Error error{ErrorCode::failed,
                 text_at(*document, "name"),

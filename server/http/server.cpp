@@ -33,7 +33,7 @@ Error error_of(Reading why) {
         return http_error(ErrorCode::invalid, "http_malformed",
                           "the headers are larger than 16 KiB");
     }
-    return http_error(ErrorCode::invalid, "http_malformed", "this is no HTTP/1.1 request");
+    return http_error(ErrorCode::invalid, "http_malformed", "the request is not valid HTTP/1.1");
 }
 
 // The journal and the links need some, too: a process without any cannot accept its peers.
@@ -72,8 +72,8 @@ bool pass_over(int fd) {
 
 Error HttpServer::full(std::string_view what) {
     Error error = http_error(ErrorCode::overloaded, "too_many_connections",
-                             "this node is full: " + std::string(what));
-    error.hint = "wait and ask again, or ask another node (--node)";
+                             "this node has reached a connection limit: " + std::string(what));
+    error.hint = "retry later, or use another node (--node)";
     return error;
 }
 
@@ -228,9 +228,9 @@ void HttpServer::admit(Descriptor fd, Place place) {
     Client& kept = clients_.emplace(next_++, std::move(client)).first->second;
     if (fits) return;
     kept.keep_alive = false;  // I1
-    send(kept, problem(full(is_turned_away ? "its port has 64 connections"
-                            : spare        ? "256 programs ask it at the same time"
-                                           : "it has no descriptors left for programs")));
+    send(kept, problem(full(is_turned_away ? "its TCP port has 64 connections"
+                            : spare        ? "256 clients are active"
+                                           : "it has no file descriptors left for clients")));
     write_to(kept);
     kept.gone = kept.state != State::parting;
 }
@@ -323,7 +323,7 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
     const bool judged = request.is_from_port || !request.from_web_page;  // I7
     if (judged) return handler_(request, exchange);
     exchange.fail(http_error(ErrorCode::invalid, "origin_refused",
-                             "a request of a web page (it has an Origin header)"));
+                             "web pages may not use this API (the request has an Origin header)"));
 }
 
 void HttpServer::refuse(Client& client, Reading why) {
@@ -394,7 +394,7 @@ void HttpServer::drop_stalled() {
         if (client.gone || !is_stalled(client, now)) continue;
         if (client.state == State::handling) {
             send(client, problem(http_error(ErrorCode::unknown, "timed_out",
-                                            "the node did not answer within 30 s")));
+                                            "the node did not respond within 30 s")));
             continue;
         }
         client.gone = true;

@@ -17,7 +17,7 @@ Fields Fields::of_body(const HttpRequest& request) {
     if (!body)
         fields.error_ = body.error();
     else if (map == nullptr)
-        fields.fault("the body must be a JSON map");
+        fields.fault("the body must be a JSON object");
     else
         fields.map_ = *map;
     return fields;
@@ -49,7 +49,7 @@ bool Fields::has(std::string_view key) {
 std::string Fields::text(std::string_view key) {
     const Value& value = take(key);
     if (const auto* text = value.as<std::string>()) return *text;
-    if (!value.is_null()) fault(fmt::format("{} must be a text", key));
+    if (!value.is_null()) fault(fmt::format("{} must be a string", key));
     return {};
 }
 
@@ -64,11 +64,12 @@ std::vector<std::string> Fields::texts(std::string_view key) {
     if (const auto* text = value.as<std::string>()) return split(*text, ',');
     std::vector<std::string> found;
     const auto* list = value.as<Value::List>();
-    if (list == nullptr && !value.is_null()) fault(fmt::format("{} must be a list of texts", key));
+    if (list == nullptr && !value.is_null())
+        fault(fmt::format("{} must be a list of strings", key));
     if (list == nullptr) return found;
     for (const Value& each : *list) {
         const auto* text = each.as<std::string>();
-        if (text == nullptr) fault(fmt::format("{} must be a list of texts", key));
+        if (text == nullptr) fault(fmt::format("{} must be a list of strings", key));
         if (text != nullptr) found.push_back(*text);
     }
     return found;
@@ -134,8 +135,8 @@ std::optional<Error> Fields::error() const {
     if (error_) return error_;
     for (const auto& [key, unused] : map_) {
         if (taken_.contains(key)) continue;
-        return Error{ErrorCode::invalid, "query_malformed",
-                     "nothing here is called " + printable(key), "", Changed::no};
+        return Error{ErrorCode::invalid, "query_malformed", "unknown field " + printable(key), "",
+                     Changed::no};
     }
     return std::nullopt;
 }

@@ -174,10 +174,10 @@ Value::Map operation_of(const Route& route) {
 
 Value::Map components() {
     constexpr std::array<std::pair<std::string_view, std::string_view>, 5> fields{
-        {{"code", "of the catalogue: E303"},
-         {"name", "of the catalogue: key_missing"},
-         {"message", "the thing and the cause, for people"},
-         {"hint", "the next step, for people"},
+        {{"code", "the error code, such as E303"},
+         {"name", "the error name, such as key_missing"},
+         {"message", "what failed and why, as display text"},
+         {"hint", "the next step, as display text"},
          {"changed", "no, yes or unknown: whether the request had an effect"}}};
     Value::Map properties;
     Value::List required;
@@ -191,14 +191,14 @@ Value::Map components() {
                            {"required", std::move(required)}};
     const Value::Map schema{{"$ref", "#/components/schemas/Error"}};
     const Value::Map refusal{
-        {"description", "why not"},
+        {"description", "an error"},
         {"content", Value::Map{{"application/problem+json", Value::Map{{"schema", schema}}}}}};
     return {{"schemas", Value::Map{{"Error", error}}},
             {"responses", Value::Map{{"Refusal", refusal}}},
             {"securitySchemes",
              Value::Map{{"token", Value::Map{{"type", "http"},
                                              {"scheme", "bearer"},
-                                             {"description", "on a TCP port alone"}}}}}};
+                                             {"description", "only on a TCP port"}}}}}};
 }
 
 }  // namespace

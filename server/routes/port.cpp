@@ -47,8 +47,8 @@ Result<std::string> port_token(const std::string& directory) {
     }
     token->erase(token->find_last_not_of(" \r\n") + 1);
     if (token->size() >= token_digits / 2) return token;
-    return failure(ErrorCode::invalid, "file_unreadable", path + " holds no token",
-                   "remove it: the next start makes another");
+    return failure(ErrorCode::invalid, "file_unreadable", path + " does not contain a token",
+                   "delete it; the next start creates a new token");
 }
 
 bool has_bearer_token(const HttpRequest& request, const std::string& token) {
@@ -64,13 +64,15 @@ bool has_bearer_token(const HttpRequest& request, const std::string& token) {
 std::optional<Error> refusal_on_port(const HttpRequest& request, const std::string& token) {
     if (request.from_web_page) {
         return Error{ErrorCode::invalid, "origin_refused",
-                     "a request of a web page (it has an Origin header)", "", Changed::no};
+                     "web pages may not use this API (the request has an Origin header)", "",
+                     Changed::no};
     }
     if (has_bearer_token(request, token)) return std::nullopt;
-    return Error{ErrorCode::invalid, "token_refused",
-                 "the header Authorization has not the token of this node",
-                 "send Authorization: Bearer, and the text in http.token of its data directory",
-                 Changed::no};
+    return Error{
+        ErrorCode::invalid, "token_refused",
+        "the Authorization header does not have this node's token",
+        "send Authorization: Bearer TOKEN, with the token from http.token in its data directory",
+        Changed::no};
 }
 
 }  // namespace starling::cli

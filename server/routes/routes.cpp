@@ -120,9 +120,9 @@ std::optional<Error> stray_field(const Route& route, const HttpRequest& request)
                                  : "a CloudEvent takes no query; send agent as an attribute (in "
                                    "binary mode, the header ce-agent)");
         }
-        return malformed(!is_known    ? "nothing here is called " + printable(name)
-                         : !has_query ? printable(name) + " belongs into the body"
-                                      : printable(name) + " stands there twice");
+        return malformed(!is_known    ? "unknown field " + printable(name)
+                         : !has_query ? printable(name) + " belongs in the body"
+                                      : printable(name) + " appears twice");
     }
     const bool is_read = !is_get && !route.fields.empty();
     return is_read ? std::nullopt : Fields::of_body(request).error();

@@ -25,7 +25,7 @@ milliseconds timeout_in(Fields& in) {
 template <class T>
 void settle(const Exchange& exchange, const Result<T>& result, const std::string& not_applied,
             const std::string& settle_hint,
-            const std::string& next = "read it again, then decide") {
+            const std::string& next = "read the current value, then retry if needed") {
     if (!result) return exchange.fail(result.error());
     if (result->outcome == RegisterOutcome::applied) {
         return exchange.reply(Value(document_of(*result)));
@@ -156,7 +156,8 @@ void post_lease(Node& node, const HttpRequest& request, const Exchange& exchange
     auto pending = action == "renew" ? node.lease_renew(name, fence, term, timeout)
                                      : node.lease_release(name, fence, timeout);
     pending.then([exchange, name](const Result<Lease>& lease) {
-        answer_lease(exchange, name, lease, "the fence must be that of a program of this node");
+        answer_lease(exchange, name, lease,
+                     "the fencing token must belong to a client of this node");
     });
 }
 
@@ -175,7 +176,8 @@ void answer_decision(Pending<Decision> pending, const Exchange& exchange, const 
         const bool closed = decision && decision->closed;
         settle(exchange, decision,
                fmt::format("decision {} was not changed: {}", printable(name),
-                           closed ? "it is closed" : "it was proposed, or voted on, before"),
+                           closed ? "it is closed"
+                                  : "it was already proposed, or this elector has already voted"),
                "starling decide show " + printable(name),
                "starling decide show " + printable(name) +
                    "; a node has one vote, agents named in --electors have one each");

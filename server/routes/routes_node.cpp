@@ -19,7 +19,7 @@ HttpResponse plain(unsigned status, std::string text) {
 
 void health(Node& node, const HttpRequest&, const Exchange& exchange) {
     exchange.reply(node.healthy() ? plain(200, "ok\n")
-                                  : plain(503, "the node's loop does not turn\n"));
+                                  : plain(503, "the node's event loop is stalled\n"));
 }
 
 void readiness(Node& node, const HttpRequest&, const Exchange& exchange) {
@@ -131,7 +131,8 @@ void disturb(const Served& served, const HttpRequest& request, const Exchange& e
                                   in.duration("lasts_ms", {})};
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!served.trials) {
-        return exchange.fail({ErrorCode::invalid, "invalid", "this node takes no such orders",
+        return exchange.fail({ErrorCode::invalid, "invalid",
+                              "fault injection is not enabled on this node",
                               "start it with starling dev, or with --trials", Changed::no});
     }
     const auto done = served.node->disturb(peer, disturbance);

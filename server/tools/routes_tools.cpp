@@ -25,15 +25,16 @@ void use_tool(const Served& served, const HttpRequest& request, const Exchange& 
 }
 
 const std::vector<Route> tool_route_table{
-    {"GET", "/v1/tools", "the tools of a model: names, descriptions and JSON schemas", list_tools},
+    {"GET", "/v1/tools", "lists the MCP tools with their descriptions and JSON schemas",
+     list_tools},
     {"POST",
      "/v1/tools/{tool}",
-     "calls one: text for the model, and whether it is an error",
+     "calls a tool; returns text for the model, and whether it is an error",
      use_tool,
-     {{"arguments", "a map, as the tool's schema says", Field::value},
-      {"agent", "who acts"},
+     {{"arguments", "an object that matches the tool's schema", Field::value},
+      {"agent", "the agent name to act as"},
       {"trace", "W3C trace id"},
-      {"session", "that of its /v1/session, if it has one"},
+      {"session", "the session from /v1/session, if the client has one"},
       {"allow_policy", "let the call write the policy and contracts (default false)", Field::flag}},
      Answer::late},
 };

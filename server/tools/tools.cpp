@@ -22,22 +22,23 @@ struct Step {
 
 // The next step for a model, where the error's own hint is a command for people.
 constexpr auto next_steps = std::to_array<Step>({
-    {"key_missing", "state_list shows which keys there are"},
-    {"conflict", "look at what is there now and decide again, with its version as if_version"},
-    {"type_mismatch", "state_get shows what is there; take another key, or the tool for its type"},
-    {"counter_not_deletable", "state_add with a negative amount brings it back to 0"},
+    {"key_missing", "list the keys with state_list"},
+    {"conflict", "read the current value and decide again; pass its version as if_version"},
+    {"type_mismatch", "read the key with state_get; use another key, or the tool for its type"},
+    {"counter_not_deletable", "reset it to 0 with state_add and a negative amount"},
     {"not_ready", "the node is starting: call again in a few seconds"},
     {"overloaded", "call again in a few seconds"},
     {"disk_low", "tell a person: the disk of this node is full"},
     {"no_quorum", "too few nodes are reachable: call again in a few seconds, then tell a person"},
-    {"deferred", "do something else; state_get shows when the condition has ended"},
-    {"not_owner", "ask the owner: task_offer, if it serves a skill"},
-    {"key_not_strict", "state_set changes it without an act"},
-    {"task_not_found", "task_list shows the tasks that are kept"},
+    {"deferred", "do something else; state_get shows when the condition no longer holds"},
+    {"not_owner", "ask the owner, with task_offer if it serves a skill"},
+    {"key_not_strict", "change it with state_set, without an act"},
+    {"task_not_found", "list the stored tasks with task_list"},
     {"key_differs", "offer it under another key, or without one"},
-    {"task_ended", "leave it: nothing more has to be done"},
-    {"finish_unknown", "leave it: the node keeps the result and goes on reporting it"},
-    {"timed_out", "it may still happen: look before you repeat it"},
+    {"task_ended", "no further action is needed"},
+    {"finish_unknown",
+     "no further action is needed: the node stores the result and keeps submitting it"},
+    {"timed_out", "it may still take effect: check before you repeat it"},
 });
 
 std::string_view kind_name(Field::Kind kind) {
@@ -164,7 +165,8 @@ std::string note_on_strings(const Tool& tool, const Value::Map& arguments) {
         const auto found = arguments.find(field.name);
         if (field.kind != Field::value || found == arguments.end()) continue;
         if (!json_in_string(found->second)) continue;
-        return fmt::format("the {} is a text with JSON in it; readers see a string", field.name);
+        return fmt::format("the {} is a string that contains JSON; readers see a string",
+                           field.name);
     }
     return {};
 }

@@ -124,10 +124,10 @@ void AgentLoad::work_off() {
         }
     }
     if (steps_ >= steps_max && !std::exchange(halted_, true)) {
-        rules_.report(agents_let_time_pass, ground_.now,
-                      std::to_string(steps_max) +
-                          " handlers ran in one instant: agents ask again "
-                          "at once, without end");
+        rules_.report(
+            agents_let_time_pass, ground_.now,
+            std::to_string(steps_max) +
+                " handlers ran in one instant: the agents repeat requests without any delay");
     }
 }
 

@@ -41,7 +41,7 @@ void AgentMachine::work() {
     } catch (const std::exception& exception) {
         thrown = exception.what();
     } catch (...) {
-        thrown = "something that is no std::exception";
+        thrown = "an object that is not a std::exception";
     }
     ground_.complaints.push_back(
         {"agents_do_not_throw",

@@ -68,14 +68,17 @@ Result<Explored> examine(const Setup& setup, const Exploration& exploration, con
 
 std::string Explored::text() const {
     if (ok()) return std::to_string(runs) + " seeds, every rule held\n";
-    std::string text =
-        "seed " + std::to_string(*seed) + " broke a rule, the first of " + std::to_string(runs) +
-        " to do so\nits plan after " + std::to_string(trials) + " runs to make it smaller" +
-        (finished ? "" : ", more could do more") + "; again with starling::sim::replay\n";
+    std::string text = "seed " + std::to_string(*seed) + " violated a rule, the first of " +
+                       std::to_string(runs) +
+                       " to do so\n"
+                       "its scenario after " +
+                       std::to_string(trials) + " runs to shrink it" +
+                       (finished ? "" : ", more runs may shrink it further") +
+                       "; again with starling::sim::replay\n";
     if (!repeatable) {
         text +=
-            "the same run again went another way: an agent draws from something else than "
-            "Ctx::random, or keeps something between runs\n";
+            "the run is not deterministic: an agent uses randomness other than Ctx::random, or "
+            "keeps state between runs\n";
     }
     return text + report.text();
 }

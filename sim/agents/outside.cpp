@@ -20,8 +20,8 @@ Outside::Reply ModelledOutside::reply(const Value& payload, Rng& rng) {
     if (!fails || !before) reply.answer = detail::answer_of(answer_, payload);
     if (fails) {
         reply.answer = failure(ErrorCode::unknown, "external_failed",
-                               "the external call failed, as its model has it now and then",
-                               "call it again if twice does no harm", Changed::unknown);
+                               "the external call failed because of its configured error rate",
+                               "retry the call if it is idempotent", Changed::unknown);
     }
     return reply;
 }
@@ -33,11 +33,10 @@ void RecordedOutside::add(const CassetteCall& call) {
 Outside::Reply RecordedOutside::reply(const Value& payload, Rng& /*rng*/) {
     const auto track = tracks_.find(value_bytes(payload));
     if (track == tracks_.end()) {
-        return {
-            Duration{0},
-            failure(ErrorCode::not_found, not_in_cassette,
-                    "the cassette has no call with this payload",
-                    "record it: starling::Recorder, or make the payload independent of chance")};
+        return {Duration{0},
+                failure(ErrorCode::not_found, not_in_cassette,
+                        "the cassette has no call with this payload",
+                        "record it with starling::Recorder, or make the payload deterministic")};
     }
     auto& [calls, played] = track->second;
     const CassetteCall& call = calls[std::min(played++, calls.size() - 1)];

@@ -80,7 +80,7 @@ std::string Report::text() const {
     }
     text += std::to_string(handlers) + " handlers, " + std::to_string(calls) + " calls, " +
             std::to_string(externals) + " external calls, " + std::to_string(faults) + " faults, " +
-            std::to_string(looks) + " looks at rules; trace hash " + trace_hash + "\n";
+            std::to_string(looks) + " rule checks; trace hash " + trace_hash + "\n";
     return text + "plan:\n" + plan;
 }
 
@@ -135,17 +135,17 @@ Result<Stage> Explorer::stage_of(World& world) {
     World::Parts& parts = *world.parts_;
     if (!parts.plan) return tl::unexpected<Error>(parts.plan.error());
     if (std::exchange(parts.ran, true)) {
-        return failure(ErrorCode::invalid, "ran_before", "this world has run before",
-                       "make another one: agents and rules keep what they saw");
+        return failure(ErrorCode::invalid, "ran_before", "this world has already run",
+                       "create a new one: agents and rules keep their state");
     }
     if (auto fine = check_plan(*parts.plan); !fine) return tl::unexpected<Error>(fine.error());
     const Duration left = parts.plan->duration - parts.plan->healed_at;
     for (const Rule& rule : parts.stage.rules) {
         if (!rule.within || *rule.within <= left) continue;
         return failure(ErrorCode::invalid, "rule_too_late",
-                       rule.name + " is to hold " + time_text(*rule.within) +
-                           " after the last repair, the run ends after " + time_text(left),
-                       "give the scenario a longer duration, or the rule less time");
+                       rule.name + " must hold " + time_text(*rule.within) +
+                           " after the last repair, but the run ends after " + time_text(left),
+                       "give the scenario a longer duration, or the rule a shorter time");
     }
     parts.stage.plan = *parts.plan;
     return parts.stage;

@@ -109,23 +109,23 @@ private:
 std::string unfit(const Regions& regions, const LatencyMatrix& matrix, std::uint32_t nodes) {
     if (regions.hash != 0 && regions.hash != matrix.hash()) {
         return "has the hash " + hash_text(matrix.hash()) +
-               ", the plan says latency_hash=" + hash_text(regions.hash) +
-               ": it is another file, or was changed";
+               ", but the scenario has latency_hash=" + hash_text(regions.hash) +
+               ": it is a different file, or was changed";
     }
     std::vector<std::uint32_t> rows = regions.rows;
     if (rows.empty()) {
         if (matrix.rows() < nodes) {
-            return "has " + std::to_string(matrix.rows()) + " rows, the plan has " +
+            return "has " + std::to_string(matrix.rows()) + " rows, but the scenario has " +
                    std::to_string(nodes) + " nodes: regions=1-" + std::to_string(matrix.rows()) +
-                   " has several share a row";
+                   " lets several nodes share a row";
         }
         rows.resize(nodes);
         std::iota(rows.begin(), rows.end(), 0U);
     }
     for (const std::uint32_t row : rows) {
         if (row < matrix.rows()) continue;
-        return "has " + std::to_string(matrix.rows()) + " rows, the plan's regions name row " +
-               std::to_string(row + 1);
+        return "has " + std::to_string(matrix.rows()) +
+               " rows, but the scenario's regions name row " + std::to_string(row + 1);
     }
     const auto gap = matrix.find_gap(rows);
     if (!gap) return "";
@@ -190,8 +190,9 @@ Result<void> attach(Regions& regions, std::string_view text, std::uint32_t nodes
     auto matrix = matrix_from(text, name, regions.unit);
     if (!matrix) return tl::unexpected(matrix.error());
     if (const std::string why = unfit(regions, *matrix, nodes); !why.empty()) {
-        return failure(ErrorCode::invalid, "latency_invalid", name + ": " + why,
-                       "change [network] in the plan, or take the file that it was made with");
+        return failure(
+            ErrorCode::invalid, "latency_invalid", name + ": " + why,
+            "change [network] in the scenario, or use the file that it was created with");
     }
     regions.hash = matrix->hash();
     regions.matrix = std::make_shared<const LatencyMatrix>(std::move(*matrix));

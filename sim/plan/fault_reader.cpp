@@ -71,7 +71,7 @@ private:
         }
         for (std::uint32_t host = *first; host <= *last; ++host) {
             if (std::exchange(seen_[host], true)) {
-                return Mistake{column, "node " + std::to_string(host + 1) + " stands twice"};
+                return Mistake{column, "node " + std::to_string(host + 1) + " appears twice"};
             }
             side.push_back(host);
         }

@@ -205,7 +205,7 @@ std::optional<std::string> range_missed(const PlanField& field, std::uint64_t va
     const auto shown = [&](std::uint64_t each) {
         return text_of(field.quantity, std::min(each, quantity_max(field.quantity)));
     };
-    return std::string(field.name) + " is " + shown(value) + ", possible are " + shown(field.min) +
+    return std::string(field.name) + " is " + shown(value) + ", expected " + shown(field.min) +
            " to " + shown(field.max);
 }
 

@@ -31,9 +31,9 @@ private:
     std::optional<PlanFlaw> begin() const {
         if (fault_.at < Duration{0}) return flawed(PlanPart::at, "begins before the run");
         if (fault_.at >= plan_.healed_at) {
-            return flawed(PlanPart::at,
-                          "begins at " + time_text(fault_.at) +
-                              ", faults begin before healed_at=" + time_text(plan_.healed_at));
+            return flawed(PlanPart::at, "begins at " + time_text(fault_.at) +
+                                            ", but faults must begin before healed_at=" +
+                                            time_text(plan_.healed_at));
         }
         if (index_ == 0 || fault_.at >= plan_.faults[index_ - 1].at) return std::nullopt;
         return flawed(PlanPart::at, "begins before the fault above it");
@@ -56,7 +56,8 @@ private:
     std::optional<PlanFlaw> missing(std::uint32_t host) const {
         if (host < plan_.nodes) return std::nullopt;
         return flawed(PlanPart::target, "names node " + std::to_string(std::uint64_t{host} + 1) +
-                                            ", the plan has " + std::to_string(plan_.nodes));
+                                            ", but the scenario has " +
+                                            std::to_string(plan_.nodes));
     }
 
     std::optional<PlanFlaw> amount() const {
@@ -64,16 +65,15 @@ private:
         const AmountRow range = amount_of(fault_.kind);
         if (fault_.amount >= range.min && fault_.amount <= range.max) return std::nullopt;
         const auto shown = [&](std::int64_t value) { return amount_text(row_.amount, value); };
-        return flawed(PlanPart::amount, "has the amount " + shown(fault_.amount) +
-                                            ", possible are " + shown(range.min) + " to " +
-                                            shown(range.max));
+        return flawed(PlanPart::amount, "has the amount " + shown(fault_.amount) + ", expected " +
+                                            shown(range.min) + " to " + shown(range.max));
     }
 
     std::optional<PlanFlaw> end() const {
         if (!row_.has_end) return std::nullopt;
         if (fault_.lasts > Duration{0} && fault_.lasts <= plan_duration_max) return std::nullopt;
         return flawed(PlanPart::lasts, "lasts " + time_text(fault_.lasts) +
-                                           ", possible is more than 0s, at most " +
+                                           ", expected more than 0s and at most " +
                                            time_text(plan_duration_max));
     }
 
@@ -81,7 +81,7 @@ private:
         const std::string name = "names node " + std::to_string(fault_.host + 1);
         const std::uint32_t voters = voters_among(plan_.nodes);
         if (fault_.host < voters) {
-            return flawed(PlanPart::target, name + ", which votes: only nodes from " +
+            return flawed(PlanPart::target, name + ", which is a voter: only nodes from " +
                                                 std::to_string(voters + 1) + " on can join");
         }
         const auto own = plan_.faults.begin() + static_cast<std::ptrdiff_t>(index_);
@@ -89,28 +89,27 @@ private:
             return fault.kind == FaultKind::join && fault.host == fault_.host;
         });
         if (!again) return std::nullopt;
-        return flawed(PlanPart::target, name + ", which joins before");
+        return flawed(PlanPart::target, name + ", which has already joined");
     }
 
     std::optional<PlanFlaw> kept_disk() const {
         if (fault_.kind != FaultKind::restore_disk) return std::nullopt;
         if (kept_at(fault_) >= kept_disk_min) return std::nullopt;
-        return flawed(PlanPart::amount, "puts back what was there at " +
-                                            time_text(kept_at(fault_)) + ", possible is " +
-                                            time_text(kept_disk_min) + " or later");
+        return flawed(PlanPart::amount, "restores the disk as of " + time_text(kept_at(fault_)) +
+                                            ", expected " + time_text(kept_disk_min) + " or later");
     }
 
     std::optional<PlanFlaw> forgotten_disk() const {
         if (plan_.nodes < lost_disk_nodes_min) {
             return flawed(PlanPart::target, "needs " + std::to_string(lost_disk_nodes_min) +
-                                                " nodes, the plan has " +
+                                                " nodes, but the scenario has " +
                                                 std::to_string(plan_.nodes));
         }
         const auto own = plan_.faults.begin() + static_cast<std::ptrdiff_t>(index_);
         const auto before = [](const Fault& fault) { return forgets(fault.kind); };
         if (std::find_if(plan_.faults.begin(), own, before) == own) return std::nullopt;
         return flawed(PlanPart::at,
-                      "follows another one, a plan loses or puts back one disk at most");
+                      "follows another one, but a scenario can lose or restore at most one disk");
     }
 
     PlanFlaw flawed(PlanPart part, const std::string& what) const {
@@ -144,8 +143,9 @@ std::optional<PlanFlaw> flaw_of_moves(const Plan& plan) {
         if (plan.faults[index].kind != FaultKind::move) continue;
         moved.insert(plan.faults[index].host);
         if (moved.size() < plan.nodes) continue;
-        return PlanFlaw{PlanPart::target, index,
-                        "this move leaves no node where it is, one has to stay"};
+        return PlanFlaw{
+            PlanPart::target, index,
+            "this move changes the address of every node, but one must keep its address"};
     }
     return std::nullopt;
 }

@@ -125,7 +125,7 @@ Result<void> check_load(const Load& load) {
         if (rate <= plan_rate_max) continue;
         return failure(ErrorCode::invalid, "load_out_of_range",
                        std::string(row.name) + " is " + std::to_string(rate / 1000) +
-                           " a second, possible are 0 to " + std::to_string(plan_rate_max / 1000));
+                           " per second, expected 0 to " + std::to_string(plan_rate_max / 1000));
     }
     return {};
 }
@@ -136,10 +136,9 @@ Result<void> check_faults(const Options& options) {
                                        std::pair{"partitions", options.asked.partitions}}) {
         if (number.value_or(0) <= most) continue;
         return failure(ErrorCode::invalid, "faults_out_of_range",
-                       std::string(name) + " is " + std::to_string(*number) +
-                           ", possible are 0 to " + std::to_string(most) + " in " +
-                           seconds_of(options.duration),
-                       "a longer run has room for more");
+                       std::string(name) + " is " + std::to_string(*number) + ", expected 0 to " +
+                           std::to_string(most) + " in " + seconds_of(options.duration),
+                       "increase the duration to allow more");
     }
     return {};
 }
@@ -149,13 +148,13 @@ Result<void> check_faults(const Options& options) {
 Result<void> check_shape(std::uint32_t nodes, Duration duration, Duration shortest) {
     if (nodes < plan_nodes_min || nodes > plan_nodes_max) {
         return failure(ErrorCode::invalid, "nodes_out_of_range",
-                       "nodes is " + std::to_string(nodes) + ", possible are " +
+                       "nodes is " + std::to_string(nodes) + ", expected " +
                            std::to_string(plan_nodes_min) + " to " + std::to_string(plan_nodes_max),
                        "a partition needs two nodes");
     }
     if (duration < shortest || duration > plan_duration_max) {
         return failure(ErrorCode::invalid, "duration_out_of_range",
-                       "duration is " + seconds_of(duration) + ", possible are " +
+                       "duration is " + seconds_of(duration) + ", expected " +
                            seconds_of(shortest) + " to " + seconds_of(plan_duration_max),
                        "every run needs time for its faults and as much again to recover");
     }

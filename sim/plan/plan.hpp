@@ -56,12 +56,12 @@ struct LoadRow {
 };
 
 inline constexpr auto load_rows = std::to_array<LoadRow>({
-    {"puts", &Load::puts, "2", "values put a second, over the whole mesh"},
-    {"tasks", &Load::tasks, "1", "tasks offered a second"},
-    {"cas", &Load::swaps, "1", "compare-and-sets a second; a read for every three"},
-    {"leases", &Load::leases, "2", "leases acquired, renewed or released a second"},
-    {"decisions", &Load::decisions, "0.2", "decisions proposed a second, with their votes"},
-    {"edits", &Load::edits, "1", "counters, sets and values changed or deleted a second"},
+    {"puts", &Load::puts, "2", "writes per second, over the whole mesh"},
+    {"tasks", &Load::tasks, "1", "tasks offered per second"},
+    {"cas", &Load::swaps, "1", "compare-and-sets per second; one read is added for every three"},
+    {"leases", &Load::leases, "2", "leases acquired, renewed or released per second"},
+    {"decisions", &Load::decisions, "0.2", "decisions proposed per second, with their votes"},
+    {"edits", &Load::edits, "1", "counters, sets and values changed or deleted per second"},
 });
 
 // How many faults of these kinds a run has; nothing: one in each of its rounds.

@@ -56,12 +56,12 @@ private:
         auto fault = read_fault(cursor, line_);
         if (!fault) return fault.error();
         if (faults_.size() == plan_text_faults_max) {
-            return Mistake{
-                1, "a plan has at most " + std::to_string(plan_text_faults_max) + " faults"};
+            return Mistake{1, "a scenario can have at most " +
+                                  std::to_string(plan_text_faults_max) + " faults"};
         }
         named_ += fault->fault.left.size() + fault->fault.right.size();
         if (named_ > plan_text_named_max) {
-            return Mistake{1, "the sides of a plan's faults name at most " +
+            return Mistake{1, "the sides of a scenario's faults can name at most " +
                                   std::to_string(plan_text_named_max) + " nodes"};
         }
         faults_.push_back(std::move(*fault));
@@ -75,7 +75,7 @@ private:
         }
         const auto [first, fresh] = sections_.emplace(section, line_);
         if (!fresh) {
-            return Mistake{cursor.column(), '[' + std::string(section) + "] stands on line " +
+            return Mistake{cursor.column(), '[' + std::string(section) + "] appears on line " +
                                                 std::to_string(first->second) + " already"};
         }
         cursor.take_word();
@@ -95,7 +95,7 @@ private:
         const auto index = static_cast<std::size_t>(found - plan_fields().begin());
         const bool placed = section == "network" && !network_fields_.insert(found->name).second;
         if (placed || places_.contains(index)) {
-            return Mistake{cursor.column(), std::string(found->name) + " stands twice"};
+            return Mistake{cursor.column(), std::string(found->name) + " appears twice"};
         }
         cursor.take_word();
         if (!cursor.take("=")) return mistake_at(cursor, "=");
@@ -119,7 +119,7 @@ private:
         const Place place{line_, cursor.column()};
         const std::string_view name = cursor.take_word();
         if (!network_fields_.insert(name).second) {
-            return Mistake{place.column, std::string(name) + " stands twice"};
+            return Mistake{place.column, std::string(name) + " appears twice"};
         }
         if (!cursor.take("=")) return mistake_at(cursor, "=");
         regions_at_ = place;
@@ -154,7 +154,8 @@ private:
 
     [[nodiscard]] Result<Plan> too_long(std::size_t bytes) const {
         return failure(ErrorCode::invalid, "plan_invalid",
-                       name_ + " has " + std::to_string(bytes) + " bytes, a plan at most " +
+                       name_ + " has " + std::to_string(bytes) +
+                           " bytes, the limit for a scenario file is " +
                            std::to_string(plan_text_bytes_max),
                        "check that it is the right file");
     }

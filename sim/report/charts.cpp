@@ -120,7 +120,7 @@ std::int64_t draw_legend(Svg& svg, const Story& story, std::int64_t top) {
         x += 30 + 8 * static_cast<std::int64_t>(row_of(kind).word.size());
     }
     svg.line({x, top + 5}, {x + 12, top + 5}, "death");
-    svg.text(x + 17, top + 10, "a node takes another for dead", "tick");
+    svg.text(x + 17, top + 10, "a node considers another dead", "tick");
     return top + 20;
 }
 
@@ -175,7 +175,7 @@ std::string ribbon_chart(const Story& story) {
                  "death");
     }
     svg.line({axis.at(story.healed_at), 0}, {axis.at(story.healed_at), bottom}, "healed",
-             "from here on nothing is broken");
+             "all faults have ended");
     static_cast<void>(draw_legend(svg, story, bottom + 26));
     return svg.finish();
 }

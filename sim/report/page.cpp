@@ -112,11 +112,11 @@ void add_head(Page& page, const Report& report, const std::string& again) {
     const std::size_t idle = idle_of(report).size();
     page.add(fmt::format(
         "<h1>{} nodes, {}, seed {}<span class=\"verdict {}\">{}</span></h1>\n"
-        "<p>{} checks of {} invariants, {} violated; {} had nothing to look at. Plan {}, trace "
+        "<p>{} checks of {} invariants, {} violated; {} had nothing to check. Scenario {}, trace "
         "{}.</p>\n"
         "<section><h2>Run it again</h2><pre>{}</pre></section>\n",
         plan.nodes, brief(plan.duration), plan.seed, ok ? "ok" : "broken",
-        ok ? "every invariant held" : "an invariant broke", report.checks(),
+        ok ? "every invariant held" : "an invariant was violated", report.checks(),
         report.invariants.size() - idle, report.violations(), idle,
         to_hex(Hasher("starling/sim/plan").add(view_of(text_of(plan))).finish().view().first(8)),
         report.trace_hash, escaped(again)));
@@ -126,7 +126,7 @@ void add_tiles(Page& page, const ToldRun& run) {
     const Report& report = run.report;
     const Story& story = run.story;
     page.add("<div class=\"tiles\">");
-    page.tile(std::to_string(story.strikes.size()), "faults struck");
+    page.tile(std::to_string(story.strikes.size()), "faults injected");
     page.tile(std::to_string(report.load.puts), "values put");
     page.tile(told(percentile(story.staleness, 99)), "staleness p99");
     page.tile(std::to_string(report.load.tasks), "tasks offered");
@@ -151,7 +151,7 @@ void add_broken(Page& page, const Report& report) {
         fmt::format_to(std::back_inserter(list), "<p class=\"bad\">this run had no {}</p>",
                        escaped(name));
     }
-    page.section("What broke", "The first time of each.", list);
+    page.section("Violations", "The first occurrence of each.", list);
 }
 
 std::string spread_chart(const Story& story) {
@@ -205,7 +205,7 @@ std::string invariant_table(const Report& report) {
     rows += "</table>";
     const auto idle = idle_of(report);
     if (idle.empty()) return rows;
-    return rows + fmt::format("<p>Nothing to look at in this run: {}.</p>",
+    return rows + fmt::format("<p>Nothing to check in this run: {}.</p>",
                               escaped(fmt::to_string(fmt::join(idle, ", "))));
 }
 
@@ -223,11 +223,10 @@ std::string page_of(const ToldRun& run, const std::string& again) {
     add_head(page, run.report, again);
     add_broken(page, run.report);
     add_tiles(page, run);
-    page.section(
-        "Faults",
-        "A lane for each node. The green line: from here on nothing is broken, and the mesh "
-        "must come together.",
-        ribbon_chart(run.story));
+    page.section("Faults",
+                 "Each node has a lane. At the green line all faults have ended, and the mesh must "
+                 "converge.",
+                 ribbon_chart(run.story));
     page.section(
         "Wrong beliefs",
         "How many members each node was wrong about, second by second: the paler, the fewer.",
@@ -241,12 +240,13 @@ std::string page_of(const ToldRun& run, const std::string& again) {
             task_chart(run.story));
     if (plan.nodes <= message_lanes_max && !run.story.messages.empty()) {
         page.section("Messages",
-                     "From shortly before the first fault: a line from sender to receiver. Rest "
-                     "the pointer on one to read what it says.",
+                     "Messages from shortly before the first fault, each a line from sender to "
+                     "receiver. Hover over one to read it.",
                      message_chart(run.story));
     }
     page.section("Traffic", "What each node sent and others received.", traffic_chart(run.story));
-    page.section("Invariants", "How often each was looked at.", invariant_table(run.report));
+    page.section("Invariants", "How often each invariant was checked.",
+                 invariant_table(run.report));
     page.section("Plan", "Save it as a file to run, change or shrink it.",
                  "<pre>" + escaped(text_of(plan)) + "</pre>");
     page.add("</main></body></html>\n");

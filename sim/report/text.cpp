@@ -174,7 +174,7 @@ std::string rate(const Plan& plan, Duration cpu) {
 
 std::string_view word_for(const InvariantResult& result) {
     if (result.violations > 0) return "BROKEN";
-    return result.is_idle() ? "nothing to look at" : "ok";
+    return result.is_idle() ? "nothing to check" : "ok";
 }
 
 }  // namespace

@@ -44,6 +44,8 @@ TEST_CASE("options that every command takes may come before it", "[cli][argument
     CHECK(call->command->name == "members");
     CHECK(call->format == Format::json);
     CHECK(call->timeout == 2s);
+    CHECK(call->timeout_given);
+    CHECK_FALSE(parsed("members")->timeout_given);
 }
 
 TEST_CASE("the value of an option is no part of the command's name", "[cli][arguments]") {
@@ -181,7 +183,7 @@ TEST_CASE("a negative number is a word, another word with a dash needs --", "[cl
     CHECK(parsed("set x -- -1")->words == std::vector<std::string>{"x", "-1"});
     const auto call = parsed("set x -frost");
     REQUIRE_FALSE(call);
-    CHECK(call.error().hint.find("stands behind --") != std::string::npos);
+    CHECK(call.error().hint.find("put -- before") != std::string::npos);
 }
 
 TEST_CASE("a command has the names that people expect", "[cli][table]") {
@@ -387,9 +389,9 @@ TEST_CASE("a line of a configuration file that means nothing is named", "[cli][c
     CHECK(complaint("timeout = 2s\n").starts_with("node.conf:1: starling node has no key"));
     CHECK(complaint("name\n") == "node.conf:1: expected KEY = VALUE");
     CHECK(complaint("[net]\nbind = b\n") ==
-          "node.conf:1: there are no sections: every key stands alone");
-    CHECK(complaint("name = a\nname = b\n") == "node.conf:2: name again");
-    CHECK(complaint("dir = \"my data\"\n") == "node.conf:1: dir stands without quotes");
+          "node.conf:1: sections are not supported; write one KEY = VALUE per line");
+    CHECK(complaint("name = a\nname = b\n") == "node.conf:2: name appears twice");
+    CHECK(complaint("dir = \"my data\"\n") == "node.conf:1: dir: write the value without quotes");
 }
 
 TEST_CASE("a configuration file that is not there is an error by name", "[cli][config]") {

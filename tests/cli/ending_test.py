@@ -59,7 +59,7 @@ class Ending(unittest.TestCase):
             self.assertEqual(node.wait(PATIENCE), 0)
             worker.kill()
         self.assertEqual(out.strip(), "done")
-        self.assertIn("finishing the work in hand", self.said("ann"))
+        self.assertIn("finishing the work in flight", self.said("ann"))
 
     def test_a_disk_that_takes_no_more_ends_the_program(self):
         node = self.begin("ann")
@@ -67,7 +67,7 @@ class Ending(unittest.TestCase):
         resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (4096, 4096))
         self.home.run("set", "colour", "blue")
         self.assertEqual(node.wait(PATIENCE), 1)
-        self.assertIn("the node ends, since it must not promise what it cannot keep",
+        self.assertIn("the node exits because it cannot store writes safely",
                       self.said("ann"))
         self.assertIn("journal.db", self.said("ann"))
 
@@ -87,7 +87,7 @@ class Ending(unittest.TestCase):
         self.begin("copy", *words, "--bind", f"{host}:{port + 2}", "--advertise",
                    f"{host}:{port + 2}", "--http", f"unix:{self.home.path}/copy.sock")
         self.assertEqual(ann.wait(PATIENCE), 1)
-        self.assertIn("starling: error node_superseded: another process runs with this node's key",
+        self.assertIn("starling: error node_superseded: a newer process is running",
                       self.said("ann"))
 
 

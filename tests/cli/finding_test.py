@@ -78,7 +78,7 @@ class WordsTest(unittest.TestCase):
         self.assertIn("del", self.home.told("log", "w/a"))
         self.home.told("task", "list")
         dashes = self.home.run("set", "w/a", "-x")
-        self.assertIn("stands behind --", dashes.stderr)
+        self.assertIn("put -- before", dashes.stderr)
 
 
 class MeshFileTest(unittest.TestCase):
@@ -108,9 +108,9 @@ class MeshFileTest(unittest.TestCase):
                 done = self.home.run(*self.init, capture_output=False, stdout=file,
                                      stderr=subprocess.PIPE)
             self.assertEqual(done.returncode, code, done.stderr)
-        self.assertIn("your shell emptied the file", done.stderr)
+        self.assertIn("your shell has already emptied the file", done.stderr)
         self.assertIn("starling mesh show --out", done.stderr)
-        self.assertIn("--out FILE in place of >", done.stderr)
+        self.assertIn("--out FILE never overwrites", done.stderr)
 
     def test_a_node_that_runs_gives_its_mesh_file(self):
         self.home.run(*self.init, "--out", "mesh.json")

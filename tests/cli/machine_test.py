@@ -132,7 +132,7 @@ class BackupTest(MachineTest):
 
         os.remove(self.journal() + "-wal")
         os.replace(copy, self.journal())
-        self.assertIn("whole", self.home.told("journal", "check", "--dir",
+        self.assertIn("intact", self.home.told("journal", "check", "--dir",
                                               os.path.join(self.home.path, "ann")))
         self.home.start("ann")
         self.assertEqual(len(self.home.told("get", "doc/29")), 60001)
@@ -155,7 +155,7 @@ class BackupTest(MachineTest):
         self.assertNotEqual(looked.returncode, 0)
         self.assertIn("--mend", looked.stdout)
         self.assertNotEqual(self.home.run("node", "--dir", directory).returncode, 0)
-        self.assertIn("mended", self.home.told("journal", "check", "--mend", "--dir", directory))
+        self.assertIn("repaired", self.home.told("journal", "check", "--mend", "--dir", directory))
         self.home.start("ann")
         self.assertEqual(self.home.told("get", "doc/19"), "19\n")
 

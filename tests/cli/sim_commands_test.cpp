@@ -115,7 +115,7 @@ TEST_CASE("a plan that breaks nothing cannot be shrunk", "[cli][sim_commands]") 
     REQUIRE(write_text(place / "fine.plan", "[run] seed=1 nodes=3 duration=20s healed_at=10s\n"));
     const Run result = run({"sim", "shrink", place / "fine.plan"});
     CHECK(result.exit == Exit::usage);
-    CHECK(contains(result.err, "breaks no invariant"));
+    CHECK(contains(result.err, "violates no invariant"));
 }
 
 TEST_CASE("a device is written to and stays what it is", "[cli][places]") {
@@ -191,7 +191,7 @@ TEST_CASE("a seed of the swarm can be run alone, and its plan printed", "[cli][s
     CHECK(contains(refused.err, "--puts"));
     const Run brief = run({"sim", "run", "--swarm", "--duration", "20s"});
     CHECK(brief.exit == Exit::usage);
-    CHECK(contains(brief.err, "duration is 20s, possible are 30s to 86400s"));
+    CHECK(contains(brief.err, "duration is 20s, expected 30s to 86400s"));
 }
 
 TEST_CASE("a place where the small plan cannot be written is told before the search",

@@ -69,7 +69,8 @@ TEST_CASE("a plan that would be too long for a file is refused before it is writ
     const Run refused = run(
         {"sim", "run", "--nodes", "1024", "--duration", "24h", "--plan-out", place / "long.plan"});
     CHECK(refused.exit == Exit::usage);
-    CHECK_THAT(refused.err, Catch::Contains("this plan has") && Catch::Contains("at most 1048576"));
+    CHECK_THAT(refused.err,
+               Catch::Contains("this scenario has") && Catch::Contains("at most 1048576"));
     CHECK(fs::is_empty(place.path()));
 }
 
@@ -115,7 +116,8 @@ TEST_CASE("an option that shapes a plan does not go with a file", "[cli][simulat
         const Run refused = run({"sim", "run", file, option, "10"});
         INFO(option);
         CHECK(refused.exit == Exit::usage);
-        CHECK_THAT(refused.err, Catch::Contains(std::string(option) + " goes without a PLAN"));
+        CHECK_THAT(refused.err,
+                   Catch::Contains(std::string(option) + " can be used only without a scenario"));
     }
 }
 
@@ -139,7 +141,7 @@ TEST_CASE("a plan that is fine is told with its size", "[cli][simulate]") {
     const std::string file = file_with(place / "fine.plan",
                                        "[run] nodes=7 duration=60.5s healed_at=40s\n"
                                        "[at 1s] break node 7\n");
-    CHECK(run({"sim", "check", file}).out == "fine: 7 nodes, 60.5 s, 1 fault\n");
+    CHECK(run({"sim", "check", file}).out == "valid: 7 nodes, 60.5 s, 1 fault\n");
     const Value document = document_of(run({"sim", "check", file, "--json"}).out);
     CHECK(number_at(document, "nodes") == 7);
     CHECK(number_at(document, "duration_ms") == 60'500);
@@ -168,7 +170,7 @@ TEST_CASE("a plan that cannot be read is an error with the file and the cause", 
     const std::pair<std::string, std::string> files[] = {
         {place / "none.plan", "No such file or directory"},
         {place.path(), "Is a directory"},
-        {place / "long.plan", "has 1048577 bytes, a plan at most 1048576"},
+        {place / "long.plan", "has 1048577 bytes, the limit for a scenario file is 1048576"},
         {place / "huge.plan", "File too large"},
     };
     for (const auto& [file, cause] : files) {
@@ -218,7 +220,7 @@ TEST_CASE("a matrix that does not do is an error with file, line and cause, and 
     const std::pair<std::string, std::string> files[] = {
         {"0\t30\n40\n", "far.tsv:2:3: 1 cells, line 1 has 2"},
         {"0\tfar\n40\t0\n", "far.tsv:1:3: found \"far\""},
-        {"0\n", "far.tsv: has 1 rows, the plan has 2 nodes"},
+        {"0\n", "far.tsv: has 1 rows, but the scenario has 2 nodes"},
         {"0\t\n\t0\n", "far.tsv: line 1, cell 2: not measured"},
     };
     for (const auto& [cells, cause] : files) {

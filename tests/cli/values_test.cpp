@@ -75,7 +75,7 @@ TEST_CASE("a file is taken as editors write it, or refused with the cause", "[cl
     const auto wide = written_text(std::string("\xff\xfen\0", 4), "node.conf");
     REQUIRE_FALSE(wide);
     CHECK(wide.error().name == "text_not_utf8");
-    CHECK(wide.error().message == "node.conf: this is UTF-16; texts are UTF-8");
+    CHECK(wide.error().message == "node.conf: the input is UTF-16, expected UTF-8");
     CHECK(written_text("caf\xe9", "f").error().message.starts_with("f: line 1, column 4"));
 }
 

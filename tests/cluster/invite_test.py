@@ -127,7 +127,7 @@ class Invite(unittest.TestCase):
         node = self.join(line)
         self.assertEqual(inviter.wait(timeout=30), 0)
         self.await_one_mesh()
-        self.assertIn("from this machine only", self.ann.errors())
+        self.assertIn("only from this machine", self.ann.errors())
         # The line was used.  Where it was, it starts the node again; elsewhere it does nothing.
         end(node)
         self.join(line)

@@ -165,7 +165,7 @@ class Vanished(unittest.TestCase):
                 code, _, error = starling("register", "cas", "x", "1", "--if-version", "any",
                                           "--node", f"unix:{alone.socket}", "--timeout", "20s")
                 self.assertNotEqual(code, 0)
-                return error if "1 of 5 voters can be reached" in error else None
+                return error if "1 of 5 voters are reachable" in error else None
             say(check="cut_off", error=await_true(refused, "the voters to be counted").strip())
 
 

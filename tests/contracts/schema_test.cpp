@@ -72,10 +72,10 @@ TEST_CASE("a fault says in words what is wrong", "[schema]") {
     CHECK(words(R"({"type": ["number", "null"]})", "[]") == "it is an array, not null or a number");
     CHECK(words(R"({"maximum": 50})", "50.5") == "50.5 is not at most 50");
     CHECK(words(R"({"minLength": 1})", R"("")") == "it has 0 characters, at least 1 are allowed");
-    CHECK(words(R"({"enum": ["new", 2]})", R"("old")") == R"("old" is none of "new", 2)");
-    CHECK(words(R"({"required": ["sku"]})", "{}") == "it has no sku");
+    CHECK(words(R"({"enum": ["new", 2]})", R"("old")") == R"("old" is not one of "new", 2)");
+    CHECK(words(R"({"required": ["sku"]})", "{}") == "it lacks the required field sku");
     CHECK(words(R"({"properties": {"price": {}}, "additionalProperties": false})",
-                R"({"pirce": 1})") == "there is no such field: did you mean price?");
+                R"({"pirce": 1})") == "the field is not allowed: did you mean price?");
 }
 
 TEST_CASE("numbers are compared as they are", "[schema]") {
@@ -126,7 +126,7 @@ TEST_CASE("a value that takes too long to judge is too large", "[schema]") {
     CHECK_FALSE(parsed->fault_in(Value::List(most - 1, 0)));
     const auto found = parsed->fault_in(Value::List(most + 1, 0));
     REQUIRE(found);
-    CHECK(found->what == "it is too large to be judged");
+    CHECK(found->what == "the value is too large to validate");
 }
 
 TEST_CASE("lengths of texts are counted in characters", "[schema]") {
@@ -142,7 +142,7 @@ TEST_CASE("a value fits one of several alternatives", "[schema]") {
     CHECK(fault(maybe, R"("ab")").empty());
     CHECK(fault(maybe, R"("abc")") == " /anyOf/0/maxLength");
     CHECK(fault(maybe, "1") == " /anyOf");
-    CHECK(words(maybe, "1") == "1 fits none of the alternatives");
+    CHECK(words(maybe, "1") == "1 matches none of the alternatives in anyOf");
     CHECK(fault(R"({"anyOf": [{"minimum": 3}, {"maximum": 1}]})", "2") == " /anyOf");
     CHECK(fault(R"({"minimum": 5, "anyOf": [{"minimum": 3}, {"maximum": 1}]})", "4") ==
           " /minimum");
@@ -158,10 +158,10 @@ TEST_CASE("a reference stands for a part of the schema", "[schema]") {
     CHECK(refusal(R"({"$ref": "https://example.com/a.json"})").starts_with("/$ref: "));
     CHECK(refusal(R"({"$ref": 1})").starts_with("/$ref: "));
     CHECK(refusal(R"({"$defs": {"a": {}}, "items": {"$ref": "#/$defs/a", "type": "null"}})") ==
-          "/items/type: beside $ref only notes may stand");
+          "/items/type: only annotations may appear beside $ref");
     CHECK(refusal(R"({"items": {"$ref": "#"}})") ==
-          "/items/items/$ref: # refers to itself: "
-          "contracts end somewhere");
+          "/items/items/$ref: # refers to itself, and "
+          "recursive schemas are not supported");
 }
 
 TEST_CASE("a schema with a keyword that contracts do not know is refused by its name", "[schema]") {
@@ -170,10 +170,11 @@ TEST_CASE("a schema with a keyword that contracts do not know is refused by its 
           "prefixItems", "contains", "multipleOf", "dependentRequired"}) {
         const std::string part = std::string("{\"") + keyword + "\": {}}";
         CHECK(refusal(R"({"properties": {"a": {"items": )" + part + "}}}") ==
-              std::string("/properties/a/items/") + keyword + ": contracts take no such keyword");
+              std::string("/properties/a/items/") + keyword +
+                  ": contracts do not support this keyword");
     }
     CHECK(refusal(R"({"requierd": ["a"]})") ==
-          "/requierd: contracts take no such keyword: did you mean required?");
+          "/requierd: contracts do not support this keyword: did you mean required?");
     CHECK(
         refusal(R"({"x-owner": "sales", "description": 7, "default": {"pattern": "a"}})").empty());
 }

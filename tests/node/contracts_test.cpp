@@ -217,7 +217,8 @@ TEST_CASE("an event that breaks its contract is not published", "[node][contract
         return mesh.error(1, WriteStep::publish(Publication{.type = type, .data = data}));
     };
     CHECK(publish("log.raw", bad) == "broken_contract");
-    CHECK(mesh.last.message.starts_with("an event of 'log.raw' breaks discount/1: /percent: "));
+    CHECK(
+        mesh.last.message.starts_with("an event of type 'log.raw' breaks discount/1: /percent: "));
     CHECK(publish("log.", Value()) == "broken_contract");
     CHECK(publish("log.raw", good).empty());
     CHECK(publish("lo", bad).empty());

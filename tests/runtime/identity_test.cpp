@@ -69,7 +69,7 @@ TEST_CASE("a token that is cut off is called one", "[io][identity]") {
 TEST_CASE("a token that is missing is called so", "[io][identity]") {
     const auto parsed = parse_token("");
     REQUIRE_FALSE(parsed);
-    CHECK(parsed.error().message.starts_with("an empty word is no token"));
+    CHECK(parsed.error().message.starts_with("an empty string is not a valid token"));
 }
 
 TEST_CASE("a new identity is the same when it is read again", "[io][identity]") {

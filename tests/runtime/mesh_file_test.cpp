@@ -99,14 +99,15 @@ TEST_CASE("a member has four addresses and no fifth", "[io][mesh_file]") {
 
 TEST_CASE("text that is no JSON is complained about by line and column", "[io][mesh_file]") {
     CHECK(complaint_about("{\n  \"starling_mesh\": 1,\n  oops\n}") ==
-          "bad_mesh_file prices.json:3:3: this is no JSON");
+          "bad_mesh_file prices.json:3:3: the file is not valid JSON (YAML and comments are not "
+          "supported)");
     CHECK(complaint_about(std::string("\xff\xfe{\0", 4)) ==
-          "bad_mesh_file prices.json: this is UTF-16; mesh files are UTF-8");
+          "bad_mesh_file prices.json: the file is UTF-16, expected UTF-8");
 }
 
 TEST_CASE("JSON of another kind is no mesh file", "[io][mesh_file]") {
     for (const char* text : {"[]", "{}", "1", "null", R"({"name": "prices"})"}) {
-        CHECK_THAT(complaint_about(text), Catch::Contains("this is no mesh file"));
+        CHECK_THAT(complaint_about(text), Catch::Contains("not a valid mesh file"));
     }
 }
 

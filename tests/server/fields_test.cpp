@@ -38,7 +38,7 @@ TEST_CASE("a field that nobody takes is refused by name", "[cli][fields]") {
 TEST_CASE("a field of another type is refused", "[cli][fields]") {
     Fields text = Fields::of_body(with_body(R"({"agent": 1})"));
     CHECK(text.text("agent").empty());
-    CHECK(message_of(text) == "agent must be a text");
+    CHECK(message_of(text) == "agent must be a string");
     Fields number = Fields::of_body(with_body(R"({"max": "many"})"));
     CHECK(number.number("max", 7) == 7);
     CHECK(message_of(number) == "max must be a whole number");

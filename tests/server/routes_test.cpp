@@ -41,7 +41,7 @@ std::string complaint_about(const ServedAlone& served, const Route& route,
 }
 
 std::string unknown(std::string_view field) {
-    return "nothing here is called " + std::string(field);
+    return "unknown field " + std::string(field);
 }
 
 // The fields of all rows, and every word in quotes in the sources of the handlers: what a handler
@@ -127,14 +127,13 @@ TEST_CASE("a name may be the word of an action, and may hold slashes", "[cli][ro
 
 TEST_CASE("a field in the wrong place is refused, as one that there is not", "[cli][routes]") {
     const ServedAlone served;
-    CHECK(served.ask("PUT", "/v1/state/x?value=1").message == "value belongs into the body");
-    CHECK(served.ask("GET", "/v1/status", R"({"wait": true})").message ==
-          "nothing here is called wait");
+    CHECK(served.ask("PUT", "/v1/state/x?value=1").message == "value belongs in the body");
+    CHECK(served.ask("GET", "/v1/status", R"({"wait": true})").message == "unknown field wait");
 }
 
 TEST_CASE("a field that stands twice in a query is refused, unless it is a list", "[cli][routes]") {
     const ServedAlone served;
-    CHECK(served.ask("GET", "/v1/state?prefix=a&prefix=b").message == "prefix stands there twice");
+    CHECK(served.ask("GET", "/v1/state?prefix=a&prefix=b").message == "prefix appears twice");
     CHECK(served.ask("GET", "/v1/serve?skill=a&skill=b&slots=x").message ==
           "slots must be a whole number");
 }

@@ -169,7 +169,7 @@ TEST_CASE("a long value is cut in a list, and a text of JSON is pointed out", "[
     CHECK(number_at(list_at(list, "items").at(0), "bytes") == 5002);
     const Value wrapped =
         done(served, "state_set", Value::Map{{"key", "w"}, {"value", "{\"a\": 1}"}});
-    CHECK(has(wrapped, "note", "text with JSON"));
+    CHECK(has(wrapped, "note", "string that contains JSON"));
     const Value plain =
         done(served, "state_set", Value::Map{{"key", "p"}, {"value", Value::Map{{"a", 1}}}});
     CHECK(text_at(plain, "note").empty());
@@ -285,8 +285,8 @@ TEST_CASE("a model's mistakes are answers that say how to go on", "[cli][tools]"
     const Value missing = refused(served, "state_get", Value::Map{});
     CHECK(has(missing, "message", "key is missing"));
     CHECK(has(missing, "next", "key (string, required)"));
-    CHECK(
-        has(refused(served, "state_get", Value::Map{{"key", 5}}), "message", "key must be a text"));
+    CHECK(has(refused(served, "state_get", Value::Map{{"key", 5}}), "message",
+              "key must be a string"));
     CHECK(has(refused(served, "state_list", Value::Map{{"max", 0}}), "message", "from 1 to 200"));
     CHECK(has(refused(served, "state_get", Value("price")), "message", "JSON object"));
     CHECK(has(refused(served, "task_list", Value::Map{{"state", "asleep"}}), "message", "waiting"));

@@ -85,7 +85,8 @@ TEST_CASE("a matrix smaller than the mesh is refused, and nothing changes", "[si
     const auto fits = attach(regions, three, 4);
     REQUIRE(!fits);
     CHECK(fits.error().message ==
-          "far.tsv: has 3 rows, the plan has 4 nodes: regions=1-3 has several share a row");
+          "far.tsv: has 3 rows, but the scenario has 4 nodes: regions=1-3 lets several nodes share "
+          "a row");
     CHECK(regions.matrix == nullptr);
     CHECK(regions.hash == 0);
 }
@@ -101,7 +102,7 @@ TEST_CASE("rows that several nodes share need not be as many as nodes", "[sim][l
 TEST_CASE("a row that a file does not have is refused", "[sim][latency]") {
     Regions regions = regions_of("latency=file:far.tsv regions=4");
     CHECK(attach(regions, three, 2).error().message ==
-          "far.tsv: has 3 rows, the plan's regions name row 4");
+          "far.tsv: has 3 rows, but the scenario's regions name row 4");
 }
 
 TEST_CASE("two places that nobody measured are refused when hosts stand there", "[sim][latency]") {
@@ -125,7 +126,7 @@ TEST_CASE("another file than the one that the plan was made with is refused", "[
     Regions other = again->network.regions;
     CHECK(attach(other, "0\t10\t20\n12\t0\t1\n1\t40\t0\n", 3)
               .error()
-              .message.find("it is another file, or was changed") != std::string::npos);
+              .message.find("it is a different file, or was changed") != std::string::npos);
 }
 
 TEST_CASE("the world's ten regions are as measured, not as symmetry would have them",
@@ -160,7 +161,7 @@ TEST_CASE("what a plan says of regions wrongly is told with its place", "[sim][l
     CHECK(mistake_in("latency=wan11") ==
           "plan:1:19: found \"wan11\", expected a time such as 60us, wan10, or file: and a path");
     CHECK(mistake_in("latency=file:").find("plan:1:19: ") == 0);
-    CHECK(mistake_in("latency=wan10 latency=wan10") == "plan:1:25: latency stands twice");
+    CHECK(mistake_in("latency=wan10 latency=wan10") == "plan:1:25: latency appears twice");
     CHECK(mistake_in("latency=wan10 regions=paris").find("plan:1:33: found \"paris\"") == 0);
     CHECK(mistake_in("latency=wan10 regions=11") == "plan:1:25: regions name row 11, wan10 has 10");
     CHECK(mistake_in("regions=dallas").find("plan:1:11: regions, latency_unit") == 0);
@@ -172,8 +173,8 @@ TEST_CASE("what a plan says of regions wrongly is told with its place", "[sim][l
 }
 
 TEST_CASE("a latency is a time or a place to look, not both", "[sim][latency]") {
-    CHECK(mistake_in("latency=60us latency=wan10").find("stands twice") != std::string::npos);
-    CHECK(mistake_in("latency=wan10 latency=60us").find("stands twice") != std::string::npos);
+    CHECK(mistake_in("latency=60us latency=wan10").find("appears twice") != std::string::npos);
+    CHECK(mistake_in("latency=wan10 latency=60us").find("appears twice") != std::string::npos);
 }
 
 TEST_CASE("a mesh spread over the world converges", "[sim][latency]") {

@@ -70,9 +70,9 @@ TEST_CASE("a plan with a newcomer that votes, or that joins twice, is refused",
           "[sim][newcomers]") {
     CHECK(flaw_with("[at 1s] join node 6").empty());
     CHECK_THAT(flaw_with("[at 1s] join node 5"),
-               Catch::Contains("names node 5, which votes: only nodes from 6 on can join"));
+               Catch::Contains("names node 5, which is a voter: only nodes from 6 on can join"));
     CHECK_THAT(flaw_with("[at 1s] join node 6\n[at 2s] join node 6"),
-               Catch::Contains("names node 6, which joins before"));
+               Catch::Contains("names node 6, which has already joined"));
 }
 
 TEST_CASE("a newcomer that votes in a smaller mesh is there from its beginning",

@@ -197,15 +197,15 @@ TEST_CASE("a wrong section or field is named with its line and column", "[sim][p
         {"[disk] red=1us",
          "1:8: found \"red\", expected a field: journal, sync_min, sync_mean, read, work, pieces, "
          "log, history, event_log"},
-        {"[disk] pieces=0", "1:15: pieces is 0, possible are 1 to 100"},
-        {"[network] latency=1ms linger=61s", "1:30: linger is 61s, possible are 0s to 60s"},
-        {"[process] cores=1025", "1:17: cores is 1025, possible are 0 to 1024"},
-        {"[process] cores=2 wake=2s", "1:24: wake is 2s, possible are 0s to 1s"},
+        {"[disk] pieces=0", "1:15: pieces is 0, expected 1 to 100"},
+        {"[network] latency=1ms linger=61s", "1:30: linger is 61s, expected 0s to 60s"},
+        {"[process] cores=1025", "1:17: cores is 1025, expected 0 to 1024"},
+        {"[process] cores=2 wake=2s", "1:24: wake is 2s, expected 0s to 1s"},
         {"[process] core=2",
          "1:11: found \"core\", expected a field: turn, input, verify, link, exit_min, "
          "exit_mean, cores, wake, doze, rouse, frame"},
-        {"[run]\n# again\n[run]", "3:2: [run] stands on line 1 already"},
-        {"[run] seed=1 seed=1", "1:14: seed stands twice"},
+        {"[run]\n# again\n[run]", "3:2: [run] appears on line 1 already"},
+        {"[run] seed=1 seed=1", "1:14: seed appears twice"},
         {"[run] seed", "1:11: found the end of the line, expected ="},
         {"[run] seed=", "1:12: found the end of the line, expected a whole number such as 42"},
         {"[run] seed=-1", "1:12: found \"-1\", expected a whole number such as 42"},
@@ -256,8 +256,8 @@ TEST_CASE("a wrong fault is named with its line and column", "[sim][plan_text]")
         {"[at 1s] partition {1} {2} for 1s", 23, "found \"{\", expected | between the sides"},
         {"[at 1s] partition {3-1} | {2} for 1s", 20, "found \"3-1\", expected " + node},
         {"[at 1s] partition {1-20000} | {2} for 1s", 20, "found \"1-20000\", expected " + node},
-        {"[at 1s] partition {1,2,1} | {3} for 1s", 24, "node 1 stands twice"},
-        {"[at 1s] partition {1,2} | {3,2} for 1s", 30, "node 2 stands twice"},
+        {"[at 1s] partition {1,2,1} | {3} for 1s", 24, "node 1 appears twice"},
+        {"[at 1s] partition {1,2} | {3,2} for 1s", 30, "node 2 appears twice"},
         {"[at 1s] partition {1} | {2} oneway for 1s", 29,
          "found \"oneway\", expected for and a time"},
     };
@@ -272,25 +272,26 @@ TEST_CASE("a plan that cannot be is an error where its cause stands", "[sim][pla
     const std::string head = "[run] nodes=3 duration=20s healed_at=10s\n";
     const std::pair<const char*, const char*> errors[] = {
         {"[at 10s] break node 1",
-         "2:5: this break begins at 10s, faults begin before healed_at=10s"},
-        {"[at 9s] break node 4", "2:20: this break names node 4, the plan has 3"},
+         "2:5: this break begins at 10s, but faults must begin before healed_at=10s"},
+        {"[at 9s] break node 4", "2:20: this break names node 4, but the scenario has 3"},
         {"[at 2s] break node 3\n[at 1s] crash node 4 for 1s",
-         "3:20: this crash names node 4, the plan has 3"},
+         "3:20: this crash names node 4, but the scenario has 3"},
         {"[at 1s] partition {1} | {2-4} for 1s",
-         "2:19: this partition names node 4, the plan "
+         "2:19: this partition names node 4, but the scenario "
          "has 3"},
         {"[at 1s] crash node 1 for 0s",
-         "2:26: this crash lasts 0s, possible is more than 0s, at most 86400s"},
+         "2:26: this crash lasts 0s, expected more than 0s and at most 86400s"},
         {"[at 1s] crash node 1 for 86400.000000001s",
-         "2:26: this crash lasts 86400.000000001s, possible is more than 0s, at most 86400s"},
+         "2:26: this crash lasts 86400.000000001s, expected more than 0s and at most 86400s"},
         {"[at 5s] restore-disk node 1 4.5s for 1s",
-         "2:29: this restore-disk puts back what was there at 500ms, possible is 1s or later"},
+         "2:29: this restore-disk restores the disk as of 500ms, expected 1s or later"},
         {"[at 5s] restore-disk node 1 0s for 1s",
-         "2:29: this restore-disk has the amount 0s, possible are 1ns to 86400s"},
+         "2:29: this restore-disk has the amount 0s, expected 1ns to 86400s"},
         {"[at 5s] restore-disk node 1 4s for 1s\n[at 6s] lose-disk node 1 for 1s",
-         "3:5: this lose-disk follows another one, a plan loses or puts back one disk at most"},
+         "3:5: this lose-disk follows another one, but a scenario can lose or restore at most one "
+         "disk"},
         {"[at 1s] move node 1 for 1s\n[at 2s] move node 2 for 1s\n[at 3s] move node 3 for 1s",
-         "4:19: this move leaves no node where it is, one has to stay"},
+         "4:19: this move changes the address of every node, but one must keep its address"},
     };
     for (const auto& [text, message] : errors) {
         INFO(text);
@@ -323,21 +324,23 @@ TEST_CASE("a text and its faults are bounded", "[sim][plan_text]") {
     std::string text(plan_text_bytes_max, '\n');
     CHECK(error_of(text).empty());
     text += '\n';
-    CHECK_THAT(error_of(text), Catch::Contains("1048577 bytes, a plan at most 1048576"));
+    CHECK_THAT(error_of(text),
+               Catch::Contains("1048577 bytes, the limit for a scenario file is 1048576"));
 
     text.clear();
     for (std::size_t i = 0; i < plan_text_faults_max; ++i) text += "[at 1s] break node 1\n";
     CHECK(plan_from(text)->faults.size() == plan_text_faults_max);
-    CHECK(error_of(text + "[at 1s] break node 1\n") == "20001:1: a plan has at most 20000 faults");
+    CHECK(error_of(text + "[at 1s] break node 1\n") ==
+          "20001:1: a scenario can have at most 20000 faults");
 }
 
-TEST_CASE("what the sides of a plan's faults name is bounded", "[sim][plan_text]") {
+TEST_CASE("what the sides of a scenario's faults can name is bounded", "[sim][plan_text]") {
     std::string text = "[run] nodes=10000\n";
     const std::string cut = "[at 1s] partition {1-5000} | {5001-10000} for 1s\n";
     for (std::size_t i = 0; i < plan_text_named_max / 10'000; ++i) text += cut;
     CHECK(error_of(text).empty());
     CHECK(error_of(text + cut) ==
-          "1602:1: the sides of a plan's faults name at most 16000000 nodes");
+          "1602:1: the sides of a scenario's faults can name at most 16000000 nodes");
 }
 
 // Any bytes: an error with its place, or a plan that is fine and reads as it prints.
@@ -424,9 +427,9 @@ TEST_CASE("a plan that was changed in memory is checked like one that was read",
         return checked ? std::string() : checked.error().message;
     };
     CHECK(flaw_with([](Plan&) {}).empty());
-    CHECK(flaw_with([](Plan& plan) { plan.nodes = 1; }) == "nodes is 1, possible are 2 to 10000");
+    CHECK(flaw_with([](Plan& plan) { plan.nodes = 1; }) == "nodes is 1, expected 2 to 10000");
     CHECK(flaw_with([](Plan& plan) { plan.network.jitter_mean = -1ns; }) ==
-          "jitter is 9223372036.854775807s, possible are 0s to 60s");
+          "jitter is 9223372036.854775807s, expected 0s to 60s");
     CHECK(flaw_with([](Plan& plan) { plan.faults.front().at = -1ns; }) ==
           "fault 1: this crash begins before the run");
     CHECK(flaw_with([](Plan& plan) {
@@ -443,10 +446,10 @@ TEST_CASE("a plan that was changed in memory is checked like one that was read",
         });
     };
     CHECK(with_losses(3, 1).empty());
-    CHECK(with_losses(2, 1) == "fault 1: this lose-disk needs 3 nodes, the plan has 2");
+    CHECK(with_losses(2, 1) == "fault 1: this lose-disk needs 3 nodes, but the scenario has 2");
     CHECK(with_losses(3, 2) ==
-          "fault 2: this lose-disk follows another one, a plan loses or puts back one disk at "
-          "most");
+          "fault 2: this lose-disk follows another one, but a scenario can lose or restore at most "
+          "one disk");
     const auto with_cut = [&](const auto& change) {
         return flaw_with([&](Plan& plan) {
             change(*std::ranges::find(plan.faults, FaultKind::cut, &Fault::kind));

@@ -54,17 +54,17 @@ TEST_CASE("what broke stands on the page", "[sim][report]") {
     ToldRun told = run_and_tell(small_plan());
     told.report.invariants["members_agree"] = {1, 1, Violation{1s, 0, "planted <here>"}};
     const std::string page = page_of(told, "again");
-    CHECK(contains(page, "an invariant broke"));
+    CHECK(contains(page, "an invariant was violated"));
     CHECK(contains(page, "planted &lt;here&gt;"));
 }
 
-TEST_CASE("what had nothing to look at is named apart from what held", "[sim][report]") {
+TEST_CASE("what had nothing to check is named apart from what held", "[sim][report]") {
     ToldRun told = run_and_tell(small_plan());
     told.report.invariants = {{"members_agree", {3, 0, {}}}, {"replicas_agree", {}}};
     const std::string page = page_of(told, "again");
-    CHECK(contains(page, "3 checks of 1 invariants, 0 violated; 1 had nothing to look at."));
+    CHECK(contains(page, "3 checks of 1 invariants, 0 violated; 1 had nothing to check."));
     CHECK(contains(page, "<td>members_agree</td>"));
-    CHECK(contains(page, "Nothing to look at in this run: replicas_agree."));
+    CHECK(contains(page, "Nothing to check in this run: replicas_agree."));
 }
 
 TEST_CASE("a time is told in three digits", "[sim][report]") {

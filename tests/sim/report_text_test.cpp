@@ -51,7 +51,7 @@ TEST_CASE("a broken invariant is shown with its first violation", "[sim][report_
 TEST_CASE("an invariant that was never looked at is not called ok", "[sim][report_text]") {
     Report report;
     report.invariants["members_agree"] = {};
-    CHECK(contains(text_of(report, 1s), "0 checks  nothing to look at"));
+    CHECK(contains(text_of(report, 1s), "0 checks  nothing to check"));
     report.invariants["members_agree"].checks = 2;
     CHECK(contains(text_of(report, 1s), "2 checks  ok"));
 }

@@ -199,7 +199,7 @@ TEST_CASE("nodes and times of a swarm at their limits make a plan, one past them
     CHECK(swarm_plan(few).error().name == "nodes_out_of_range");
     SwarmOptions brief = options;
     brief.duration = swarm_duration_min - 1ms;
-    CHECK(swarm_plan(brief).error().message == "duration is 29s, possible are 30s to 86400s");
+    CHECK(swarm_plan(brief).error().message == "duration is 29s, expected 30s to 86400s");
     SwarmOptions lengthy = options;
     lengthy.duration = plan_duration_max + 1ms;
     CHECK(swarm_plan(lengthy).error().name == "duration_out_of_range");

@@ -84,9 +84,9 @@ Error quorum_error(const std::string& name, Outcome outcome, const quorum::Regis
     const bool sent = outcome == Outcome::unknown;
     return {ErrorCode::no_quorum, "no_quorum",
             name + ": " + std::to_string(registers.reachable()) + " of " +
-                std::to_string(registers.voters()) + " voters can be reached, " +
+                std::to_string(registers.voters()) + " voters are reachable, " +
                 std::to_string(registers.needed()) + " are needed",
-            "see starling members; try again when a majority of the voters is alive",
+            "check starling members, and retry when a quorum of voters is online",
             sent ? Changed::unknown : Changed::no};
 }
 
@@ -100,28 +100,31 @@ struct Refusal {
 
 constexpr auto refusals = std::to_array<Refusal>({
     {Reason::wrong_content, ErrorCode::invalid,
-     "the name holds something else: a register, a lease or a decision", "use another name"},
-    {Reason::table_full, ErrorCode::overloaded, "the voters have no room for another name",
-     "they keep 256 MiB of registers, leases and decisions; remove some"},
-    {Reason::overloaded, ErrorCode::overloaded, "too many calls wait for the voters",
-     "wait, then try again"},
-    {Reason::deadline, ErrorCode::overloaded, "the voters did not answer in time",
-     "wait, then try again with a longer --timeout"},
-    {Reason::expired, ErrorCode::unknown, "the operation is too old to be settled by its name",
-     "read the register and decide anew"},
-    {Reason::bad_name, ErrorCode::invalid, "a name has 1 to 256 bytes", "use a shorter one"},
-    {Reason::too_large, ErrorCode::invalid, "a value has at most 64 KiB",
-     "store it elsewhere and keep its address here"},
+     "the name is in use by a different kind of object: a register, a lease or a decision",
+     "use another name"},
+    {Reason::table_full, ErrorCode::overloaded, "the voters have no space for another name",
+     "remove some registers, leases or decisions; the limit is 256 MiB"},
+    {Reason::overloaded, ErrorCode::overloaded, "too many requests are waiting for the voters",
+     "wait, then retry"},
+    {Reason::deadline, ErrorCode::overloaded, "the voters did not respond in time",
+     "retry with a longer --timeout"},
+    {Reason::expired, ErrorCode::unknown,
+     "the operation is too old for its outcome to be looked up",
+     "read the register, then retry if needed"},
+    {Reason::bad_name, ErrorCode::invalid, "invalid name: expected 1 to 256 bytes",
+     "use a name of that length"},
+    {Reason::too_large, ErrorCode::invalid, "the value exceeds 64 KiB",
+     "store the data elsewhere and save a reference to it"},
     {Reason::not_found, ErrorCode::not_found, "there is no decision with this name",
      "starling decide ls --all lists the decisions of the last 400 days"},
     {Reason::not_elector, ErrorCode::invalid,
      "neither this node nor the agent is an elector of the decision",
-     "vote as an elector: --as, or through a node that is one: --node"},
+     "vote as an elector with --as, or through an elector node with --node"},
     {Reason::no_such_option, ErrorCode::invalid, "the decision has no such option",
      "starling decide show lists them"},
-    {Reason::invalid, ErrorCode::invalid, "a time, a text or a list is longer than it may be",
-     "a lease lasts 100ms to 1h; a decision at most 24h, with 16 options and 64 electors; names of "
-     "agents and reasons have 256 bytes"},
+    {Reason::invalid, ErrorCode::invalid, "a duration, a string or a list exceeds its limit",
+     "a lease lasts 100ms to 1h; a decision lasts at most 24h and has at most 16 options and 64 "
+     "electors; agent names and reasons have at most 256 bytes"},
 });
 
 }  // namespace
@@ -190,8 +193,8 @@ Result<quorum::SessionId> session_of(const std::string& text) {
     if (text.empty()) return quorum::SessionId{};
     const auto session = quorum::SessionId::from_hex(text);
     if (session && !session->is_zero()) return *session;
-    return failure(ErrorCode::invalid, "session_malformed", "this names no session",
-                   "a session has 32 hexadecimal digits that its program made at random");
+    return failure(ErrorCode::invalid, "session_malformed", "invalid session id",
+                   "pass 32 random hexadecimal digits");
 }
 
 Error error_of(Reason reason, Outcome outcome, const std::string& name,
@@ -217,8 +220,8 @@ void AgreementService::on(CallId call, const RegisterCasAsk& ask, const Turn& tu
         request.operation = quorum::receipt_of(view_of(ask.options.operation));
         request.retried = true;  // a name of the caller's own may have been used before
         if (!request.operation) {
-            turn.out.answer(call, refused("operation_malformed", "this names no operation",
-                                          "give 1 to 64 bytes, or leave it out"));
+            turn.out.answer(call, refused("operation_malformed", "invalid operation name",
+                                          "pass the 1 to 64 bytes of a name, or omit it"));
             return;
         }
     }
@@ -230,8 +233,9 @@ void AgreementService::on(CallId call, const RegisterCasAsk& ask, const Turn& tu
 void AgreementService::on(CallId call, const RegisterSettleAsk& ask, const Turn& turn) {
     const auto receipt = quorum::receipt_of(view_of(ask.operation));
     if (!receipt) {
-        turn.out.answer(call, refused("operation_malformed", "this names no operation",
-                                      "give the operation that the unknown answer carried"));
+        turn.out.answer(
+            call, refused("operation_malformed", "invalid operation name",
+                          "pass the operation name from the response whose outcome was unknown"));
         return;
     }
     quorum_.settle(caller(call, ask.name, ask.timeout, turn), *receipt, turn.now, turn.out);
@@ -275,7 +279,8 @@ void AgreementService::on(CallId call, const DecideProposeAsk& ask, const Turn& 
     const auto status_quo = index_of(proposal.options, proposal.status_quo);
     if (!status_quo) {
         turn.out.answer(call, refused("no_such_option",
-                                      "the status quo \"" + proposal.status_quo + "\" is no option",
+                                      "the status quo \"" + proposal.status_quo +
+                                          "\" is not one of the options",
                                       "name one of the options as --status-quo"));
         return;
     }

@@ -35,9 +35,9 @@ void EventTimes::begin_next(const Turn& turn) {
         auto after = from_hex(query.after);
         if (!after || query.type.ends_with('*')) {
             turn.out.answer(call, Failed{Error{ErrorCode::invalid, "invalid",
-                                               "by time come events of one type, behind the `last` "
-                                               "of a page of them",
-                                               "begin with the first page", Changed::no}});
+                                               "listing by time needs one event type, and `after` "
+                                               "must be the `last` of such a page",
+                                               "start again from the first page", Changed::no}});
             continue;
         }
         if (after->empty() && query.since_ms) {

@@ -14,7 +14,7 @@ namespace {
 
 Result<void> malformed(std::string message) {
     return failure(ErrorCode::invalid, "event_malformed", std::move(message),
-                   "an event has a type such as log.raw, data, and if need be a subject and an id");
+                   "give the event a type such as log.raw and data; subject and id are optional");
 }
 
 std::string take_text(Value::Map& map, std::string_view name) {
@@ -30,16 +30,16 @@ std::string take_text(Value::Map& map, std::string_view name) {
 
 Result<void> check_event(std::string_view type, const Value& contents) {
     if (!crdt::is_key(type) || type.find('*') != std::string_view::npos) {
-        return malformed("'" + std::string(type) + "' is no type of an event");
+        return malformed("'" + std::string(type) + "' is not a valid event type");
     }
     const auto* map = contents.as<Value::Map>();
-    if (map == nullptr) return malformed("an event is a map of its attributes");
+    if (map == nullptr) return malformed("the event is not a map of attributes");
     for (const std::string_view name : {"subject", "id"}) {
         const auto found = map->find(name);
         if (found == map->end()) continue;
         const auto* text = found->second.as<std::string>();
         if (text == nullptr || text->empty() || text->size() > limits::name_bytes) {
-            return malformed(std::string(name) + " must be a text of 1 to 256 bytes");
+            return malformed(std::string(name) + " must be a string of 1 to 256 bytes");
         }
     }
     return {};

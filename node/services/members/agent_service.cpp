@@ -16,7 +16,7 @@ std::size_t size_of(const AttachedAgent& agent) {
 
 Failed too_long() {
     return {Error{ErrorCode::invalid, "text_too_long", "the agent's name or session is too long",
-                  "each has at most 256 bytes", Changed::no}};
+                  "use at most 256 bytes for each", Changed::no}};
 }
 
 }  // namespace
@@ -73,9 +73,9 @@ AgentsTold AgentService::told_here() const {
 void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
     const auto after = ask.after.empty() ? std::optional(NodeId{}) : NodeId::from_hex(ask.after);
     if (!after) {
-        turn.out.answer(
-            call, Failed{Error{ErrorCode::invalid, "node_malformed", "`after` is no id of a node",
-                               "take `last` of the page before", Changed::no}});
+        turn.out.answer(call, Failed{Error{ErrorCode::invalid, "node_malformed",
+                                           "`after` is not a valid node id",
+                                           "pass the `last` of the previous page", Changed::no}});
         return;
     }
     Survey survey;

@@ -40,27 +40,27 @@ MemberMode shown_mode(gossip::Mode mode) {
 Error certificate_refused(gossip::Verdict verdict) {
     const bool foreign = verdict == gossip::Verdict::foreign_mesh;
     return {ErrorCode::invalid, "certificate_refused",
-            foreign ? "the certificate is of another mesh"
+            foreign ? "the certificate belongs to another mesh"
                     : "the certificate is not signed by this mesh's root key, or has expired",
-            "sign the newcomer's token with this mesh's root key: starling mesh admit",
+            "sign the joining node's token with this mesh's root key: starling mesh admit",
             Changed::no};
 }
 
 Error certificate_malformed() {
-    return {ErrorCode::invalid, "certificate_malformed", "these bytes are no certificate",
-            "make one with starling mesh admit", Changed::no};
+    return {ErrorCode::invalid, "certificate_malformed", "the certificate is not valid",
+            "create one with starling mesh admit", Changed::no};
 }
 
 Error not_ready(const gossip::Gossip& gossip) {
     if (gossip.is_unreached()) {
         return {ErrorCode::overloaded, "not_ready",
-                "this node can dial others, but none of them reaches it",
+                "this node can connect to other nodes, but none of them can connect to it",
                 "starling status shows where they dial it: starling node --advertise names another "
                 "address, a port may have to be published or a firewall opened",
                 Changed::no};
     }
     return {ErrorCode::overloaded, "not_ready",
-            gossip.is_alone() ? "this node has not met the others of its mesh yet"
+            gossip.is_alone() ? "this node has not connected to its mesh yet"
                               : "this node does not have the state of its mesh yet",
             "wait again; starling status shows its links and members", Changed::no};
 }

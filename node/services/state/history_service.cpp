@@ -132,8 +132,8 @@ void HistoryService::begin_next(const Turn& turn) {
         const auto after = from_hex(ask.after);
         if (!after) {
             turn.out.answer(call, Failed{Error{ErrorCode::invalid, "invalid",
-                                               "after: no `last` of a page of a history",
-                                               "begin with the first page", Changed::no}});
+                                               "after is not a valid history cursor",
+                                               "start again from the first page", Changed::no}});
             continue;
         }
         const std::uint64_t number = ++last_number_;
