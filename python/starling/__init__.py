@@ -31,6 +31,8 @@ from .errors import Reject as Reject
 from .errors import Retry as Retry
 from .errors import Unknown as Unknown
 from .events import Event as Event
+from .groups import DeadEvent as DeadEvent
+from .groups import GroupInfo as GroupInfo
 from .leases import Lease as Lease
 from .mail import Message as Message
 from .mail import Note as Note

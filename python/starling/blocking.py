@@ -19,40 +19,59 @@ from contextvars import copy_context
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
 
+from . import forks
 from .acts import Act
 from .claims import Claim
-from .errors import Failed
+from .errors import Failed, Invalid
+from .handlers import Handler
 from .leases import Lease
 from .mail import Message
-from .mesh import Handler, Mesh
+from .mesh import Mesh
 from .named_errors import LeaseLost
 from .records import TaskInfo
+from .session import GRACE
+from .supervisor import stop_signals
 from .tracing import Trace
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+CLOSE_WITHIN = 5.0  # seconds; a coroutine that ignores its cancellation keeps the thread alive
 
 
 class _Loop:
     """An event loop in a thread of its own."""
 
     def __init__(self) -> None:
-        started = threading.Event()
-        self._thread = threading.Thread(
-            target=lambda: asyncio.run(self._live(started)), daemon=True, name="starling"
-        )
+        self._generation = forks.count
+        self._is_ending = False
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._live, daemon=True, name="starling")
         self._thread.start()
-        started.wait()
 
-    async def _live(self, started: threading.Event) -> None:
-        self._loop = asyncio.get_running_loop()
-        self._end = asyncio.Event()
-        started.set()
-        await self._end.wait()
+    def _live(self) -> None:
+        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            while not self._is_ending:
+                # asyncio lets these escape from any task, such as one that a handler started.
+                with suppress(SystemExit, KeyboardInterrupt):
+                    runner.get_loop().run_forever()
+
+    def _end(self) -> None:
+        self._is_ending = True
+        self._loop.stop()
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this process is a forked child, in which the thread does not exist."""
+        return self._generation != forks.count
 
     @property
     def is_open(self) -> bool:
-        return self._thread.is_alive()
+        return not self.is_inherited and not self._is_ending and self._thread.is_alive()
+
+    def post(self, call: Callable[..., None], *arguments: Any) -> None:
+        with suppress(RuntimeError):  # the loop was closed
+            self._loop.call_soon_threadsafe(call, *arguments)
 
     def run(self, call: Coroutine[Any, Any, T]) -> T:
         """The result of the call, which sees the caller's context; Ctrl-C cancels it."""
@@ -63,6 +82,11 @@ class _Loop:
             )
         if not self.is_open:
             call.close()
+            if self.is_inherited:
+                raise Invalid(
+                    "this lock, message or stream belongs to the process before the fork",
+                    "use the mesh in the child to get one of its own",
+                )
             raise Failed("this mesh was closed", "connect again")
         answer: Future[T] = Future()
         jobs: list[asyncio.Task[T]] = []
@@ -82,8 +106,8 @@ class _Loop:
 
     def close(self) -> None:
         if self.is_open:
-            self._loop.call_soon_threadsafe(self._end.set)
-            self._thread.join()
+            self.post(self._end)
+            self._thread.join(CLOSE_WITHIN)
 
 
 def _hand_over(job: asyncio.Task[T], answer: Future[T]) -> None:
@@ -157,6 +181,8 @@ class SyncTurn:
         error: BaseException | None,
         at: TracebackType | None,
     ) -> None:
+        if self._loop.is_inherited:
+            return  # the parent still holds it
         lease = SyncLease(self._turn._lease, self._loop)
         try:
             self._loop.run(self._turn.conclude(error))
@@ -209,6 +235,8 @@ class SyncLease:
         error: BaseException | None,
         at: TracebackType | None,
     ) -> None:
+        if self._loop.is_inherited:
+            return  # the parent still holds it
         self._loop.run(self._lease.end())
         if self._lease.why is not None and not isinstance(error, LeaseLost):
             raise self._lease.why from error
@@ -244,13 +272,23 @@ class SyncMesh:
 
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
-        self._loop = _Loop()
+        self._loops = {forks.count: _Loop()}  # a forked child starts its own
         try:
             self._loop.run(mesh.__aenter__())
         except BaseException:
             self._loop.close()
             raise
         atexit.register(self.close)
+
+    @property
+    def _loop(self) -> _Loop:
+        if forks.count not in self._loops:
+            if self._mesh._node.is_closed:
+                raise Failed("this mesh was closed", "connect again")
+            loop = _Loop()
+            if self._loops.setdefault(forks.count, loop) is not loop:  # another thread was faster
+                loop.close()
+        return self._loops[forks.count]
 
     def __repr__(self) -> str:
         return repr(self._mesh)
@@ -269,7 +307,9 @@ class SyncMesh:
     def close(self) -> None:
         """Stops skills, streams, connections and the background thread."""
         atexit.unregister(self.close)
-        if self._loop.is_open:
+        if forks.count not in self._loops:  # a forked child that has opened nothing
+            self._mesh._node.is_closed = True
+        elif self._loop.is_open:
             self._loop.run(self._mesh.close())
             self._loop.close()
 
@@ -297,6 +337,12 @@ class SyncMesh:
 
     publish = _blocking(Mesh.publish)
     events = _iterating(Mesh.events)
+    groups = _blocking(Mesh.groups)
+    reset_group = _blocking(Mesh.reset_group)
+    remove_group = _blocking(Mesh.remove_group)
+    dead_events = _blocking(Mesh.dead_events)
+    requeue_events = _blocking(Mesh.requeue_events)
+    drop_dead_event = _blocking(Mesh.drop_dead_event)
 
     send = _blocking(Mesh.send)
 
@@ -387,10 +433,9 @@ class SyncMesh:
         return serve
 
     def run(self) -> None:
-        """Runs the handlers until Ctrl-C."""
-        with suppress(KeyboardInterrupt):
-            self.ready()
-            threading.Event().wait()
+        loop = self._loop
+        with stop_signals(lambda number: loop.post(self._mesh._on_signal, number)):
+            loop.run(self._mesh._run())
 
     def act(self, key: str, what: str, *, within: float = 30.0) -> SyncTurn:
         """Opens an exclusive section on a strict key: `with mesh.act("customer/a", "call") as
@@ -426,16 +471,16 @@ class SyncMesh:
         return self._mesh.trace(reason)
 
 
-for _name in ("offer", "on", "skill", "tools", "trace"):
+for _name in ("offer", "on", "run", "skill", "tools", "trace"):
     functools.update_wrapper(getattr(SyncMesh, _name), getattr(Mesh, _name))  # for help()
 
 
 def connect_sync(
-    agent: str = "", *, node: str | int | None = None, timeout: float = 5.0
+    agent: str = "", *, node: str | int | None = None, timeout: float = 5.0, grace: float = GRACE
 ) -> SyncMesh:
     """Connects an agent with the blocking client: `with starling.connect_sync() as mesh:`.
 
     Without `with`, as in a notebook, the connection lasts until close() or until the program exits.
     The parameters are those of connect().
     """
-    return SyncMesh(Mesh(agent, node, timeout))
+    return SyncMesh(Mesh(agent, node, timeout, grace))

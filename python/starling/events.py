@@ -11,10 +11,11 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, TypeAlias
 
-from .errors import Error, Invalid, error_of
-from .handlers import in_thread, is_async
+from .errors import Invalid, error_of
 from .local_node import log
 from .records import Document, shown
+from .runs import Run
+from .serving import Serving
 from .session import Session
 from .tracing import follow
 from .values import snapshot
@@ -42,6 +43,7 @@ class Event:
     behind: bool = False  # it rests on state that this node does not have yet
     document: Document = field(default_factory=dict, compare=False)
     _sets: dict[str, Any] | None = field(default=None, compare=False)  # while its handler runs
+    stopped: str = field(default="", compare=False)  # why the handler must stop, such as timeout
 
     @classmethod
     def of(cls, document: Document, attempt: int = 1) -> Event:
@@ -195,49 +197,52 @@ class _Stream:
         await self._events.aclose()
 
 
-class Subscriber:
+class Subscriber(Serving):
     """A handler that gets every event of a type, one after the other."""
 
     def __init__(
         self, session: Session, type: str, since: Since, handler: Callable[..., Any]
     ) -> None:
-        self.name = f"on {type}"
-        self.ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._node = session._node
-        self._handler = handler
-        self._is_async = is_async(handler)
+        super().__init__(session, f"on {type}", handler, slots=1)
         self._stream = _Stream(session, type, since)
 
-    async def serve(self) -> None:
-        """Until it is cancelled, over restarts of the node."""
+    async def _read(self) -> None:
+        # The handler gets a task of its own, which it may cancel without ending the subscription.
+        job = self._loop.create_task(self._handle_all())
         try:
-            while True:
+            await asyncio.shield(job)
+        finally:
+            if not self._runs:
+                job.cancel()
+                await asyncio.wait([job])
+
+    async def close(self, patience: float) -> bool:
+        self._jobs |= {run.job for run in self._runs if run.job is not None}
+        return await super().close(patience)
+
+    async def _handle_all(self) -> None:
+        try:
+            while not self._is_draining and not self._is_closing:
                 event = await self._stream.next()
-                if event is not None:
+                if event is None:
+                    self._on_opened()
+                elif why := event.document.get("brokencontract"):
+                    log.warning("%s: event %s is skipped: %s", self.name, event.id, why)
+                elif not self._is_draining:
                     await self._handle(event)
-                elif not self.ready.done():
-                    self.ready.set_result(None)
-        except Error as refusal:
-            if not self._node.is_closed:
-                log.error("%s: %s", self.name, refusal)
-            if not self.ready.done():
-                self.ready.set_exception(refusal)
-                self.ready.exception()  # told in the log: nobody has to wait for it
         finally:
             await self._stream.close()
 
     async def _handle(self, event: Event) -> None:
-        if why := event.document.get("brokencontract"):
-            log.warning("%s: event %s is left out: %s", self.name, event.id, why)
-            return
         follow(event._trace)
+        run = Run(f"event {event.id}", event, job=asyncio.current_task())
+        self._runs.add(run)
         try:
-            if self._is_async:
-                await self._handler(event)
-            else:
-                await in_thread(self._handler, event)
-        except Exception:
-            log.exception("%s: the handler failed on event %s", self.name, event.id)
-
-    async def close(self) -> None:
-        """Nothing of it has to be told to anybody."""
+            outcome = await self._execute(run, (event,))
+        finally:
+            self._runs.discard(run)
+        if outcome.end in ("retry", "reject"):
+            log.error(
+                "%s: the handler raised %s for %s, which has no effect without group=",
+                *(self.name, outcome.end.title(), run.id),
+            )

@@ -1,152 +1,303 @@
-"""Consumer groups: each event of a type is handled by one member.
+"""Consumer groups: each event of a type is handled by one consumer.
 
-    work ──handler──> output ──report──> counts, together with how far the group is
-      │
-      member killed, or too slow: others handle its events again
+    delivery ──handler──> done | retry | reject | failed ──report──> the node decides what follows
+        └── stop ──> the handler is stopped; the report, once it has ended, frees the slot
 
-What a handler returns is given out as an event, once, however often the handler ran.
+The node counts attempts, backs off, times handlers out and splits failing batches. This module only
+reports what happened.
 """
 
 from __future__ import annotations
 
-import asyncio
+import math
 from collections.abc import Callable
+from contextlib import aclosing
+from dataclasses import dataclass, field
 from typing import Any
 
-from .errors import Error, Reject, Retry, error_of
-from .events import Event, Since, moment
-from .handlers import in_thread, is_async
-from .local_node import LAST_PAUSE, log
-from .named_errors import ConnectionLost, NodeUnreachable, NotReady
-from .records import Document
+from .errors import Error, Invalid, error_of
+from .events import Event, Since, Subscriber, moment
+from .handlers import SLOTS_MAX, Handler, check_handler
+from .local_node import log
+from .records import Document, seconds
+from .runs import CLOSED, Outcome, Run, reason_of
+from .serving import PASSING, Serving
 from .session import Session
+from .supervisor import Supervisor
 from .tracing import follow
-from .values import UNFIT
 from .wire import path_of, query_of
 
-FAILURES_MAX = 8  # then an event is a dead letter
-FAILED_PAUSE = 0.1  # seconds before the second attempt; it doubles
-REASON_BYTES = 256
+BATCH_MAX = 256
+SLOTS = 4  # by default, as in the node
+BUSY_MS = 250  # delay of a delivery that cannot start, because an earlier run still goes on
 
 
-class Member:
-    """A handler that shares the events of a type with others of its group."""
+@dataclass(slots=True)
+class GroupInfo:
+    """A consumer group and its progress, as this node sees it."""
+
+    group: str
+    type: str
+    lag: int  # events that are not acknowledged yet
+    oldest: float | None  # the age of the oldest of them
+    members: int  # consumers
+    dead: int  # dead letters
+    ordered: bool
+    document: Document = field(repr=False, compare=False)
+
+    @classmethod
+    def of(cls, document: Document) -> GroupInfo:
+        return cls(
+            document["group"],
+            document["type"],
+            document["lag"],
+            seconds(document.get("oldest_ms")),
+            document["members"],
+            document["dead"],
+            document.get("ordered") is not False,
+            document,
+        )
+
+
+@dataclass(slots=True)
+class DeadEvent:
+    """An event that a consumer group has dead-lettered."""
+
+    group: str
+    reason: str
+    event: Event
+
+
+class Consumer(Serving):
+    """A handler that shares the events of a type with the other consumers of its group."""
 
     def __init__(
-        self,
-        session: Session,
-        type: str,
-        handler: Callable[..., Any],
-        group: str,
-        out: str,
-        batch: int | None,
-        since: Since,
-        limit: float,
+        self, session: Session, group: str, handler: Callable[..., Any], options: Document
     ) -> None:
-        self.name = f"group {group}"
-        self.ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._node = session._node
-        self._handler = handler
-        self._is_async = is_async(handler)
-        self._takes_many = batch is not None
-        self._limit = limit
+        """`options` are fields of the request; None leaves one to the node."""
+        super().__init__(session, f"group {group}", handler, options["slots"] or SLOTS)
         self._group = group
-        self._path = path_of("groups", group, "serve") + query_of(
-            {
-                "type": type,
-                "agent": session.agent,
-                "out": out,
-                "batch": batch or 1,
-                "from": moment(since),
-                "limit_ms": round(limit * 1000),
-            }
-        )
-        self._running: set[asyncio.Task[None]] = set()
-        self._is_closing = False
+        self._options = options
+        fields = {**options, "agent": session.agent, "grace_ms": max(1, round(self._grace * 1000))}
+        given = {name: str(value) for name, value in fields.items() if value is not None}
+        self._path = path_of("groups", group, "serve") + query_of(given)
+        self._report_path = path_of("groups", group, "report")
+        self._consumer = ""  # the node's id of this stream
+        self._deliveries: dict[str, Run] = {}
 
-    async def serve(self) -> None:
-        """Takes events until it is cancelled, over restarts of the node."""
-        stream = self._node.events(self._path)
-        try:
+    async def _read(self) -> None:
+        async with aclosing(self._node.events(self._path)) as stream:
             async for name, document in stream:
-                if name == "work" and not self._is_closing:
-                    job = asyncio.get_running_loop().create_task(self._do(document))
-                    self._running.add(job)
-                    job.add_done_callback(self._running.discard)
-                elif name == "member" and not self.ready.done():
-                    self.ready.set_result(None)
+                if name == "work":
+                    self._take(document)
+                elif name == "stop" and document["id"] in self._deliveries:
+                    why = "timeout" if document.get("timed_out") else "lost"
+                    self._stop(self._deliveries[document["id"]], why)
+                elif name == "member":
+                    self._consumer = document.get("consumer") or ""
+                    self._on_opened()
                 elif name == "error":
                     raise error_of(400, document)
-        except Error as refusal:
-            if self._is_closing:
-                return
-            log.error("%s: %s", self.name, refusal)
-            if not self.ready.done():
-                self.ready.set_exception(refusal)
-                self.ready.exception()  # told in the log: nobody has to wait for it
-        finally:
-            await stream.aclose()
 
-    async def close(self) -> None:
-        """Cancels what runs: others handle its events."""
-        self._is_closing = True
-        running = list(self._running)
-        for job in running:
-            job.cancel()
-        await asyncio.gather(*running, return_exceptions=True)
+    def _on_opened(self) -> None:
+        """The node delivers the events of earlier runs again, and does not time those runs."""
+        super()._on_opened()
+        for run in self._unknown:
+            if run.is_cancellable and not run.has_slot:
+                self._stop(run, "lost")
+            elif run.has_slot and run.timer is None and self._options["limit_ms"]:
+                limit = self._options["limit_ms"] / 1000
+                run.timer = self._loop.call_later(limit, self._stop, run, "timeout")
 
-    async def _do(self, work: Document) -> None:
+    async def _announce_stop(self) -> None:
+        path = path_of("groups", self._group, "drain")
+        await self._node.call("POST", path, {"consumer": self._consumer}, safe=True)
+
+    def _take(self, work: Document) -> None:
+        if self._is_closing:
+            return
         attempt = work.get("attempt") or 1
         events = [Event.of({"attempt": attempt, **each}, attempt) for each in work["events"]]
-        try:
-            await self._report({"id": work["id"], **await self._outcome(events, attempt)})
-        except Error as error:
-            log.error("%s: event %s was not reported: %s", self.name, events[0].id, error)
+        is_ordered = self._options["ordered"] is None
+        subjects = {each.subject or is_ordered or (each.source, each.id) for each in events}
+        run = Run(f"event {events[0].id}", events, tuple((self._group, each) for each in subjects))
+        self._deliveries[work["id"]] = run
+        self._begin(run, self._do(run, work["id"]))
 
-    async def _outcome(self, events: list[Event], attempt: int) -> Document:
-        """Runs the handler. Its return value or its error makes the report."""
+    async def _do(self, run: Run, id: str) -> None:
+        try:
+            fields = await self._handle(run, run.item)
+            if run.stopped != CLOSED:  # else the node releases the events when the stream ends
+                await self._report({"id": id, **fields})
+        except Error as error:
+            log.error("%s: the outcome of %s: %s", self.name, run.id, error)
+        finally:
+            self._runs.discard(run)
+            self._deliveries.pop(id, None)
+
+    async def _handle(self, run: Run, events: list[Event]) -> Document:
+        if self._is_draining:  # it was delivered before the node knew
+            return {"end": "released"}
+        if self._options["limit_ms"] and self._take_slot(run) is not None:
+            return {"end": "retry", "after_ms": BUSY_MS}  # waiting here would use up its timeout
         follow(events[0]._trace)
-        given = events if self._takes_many else events[0]
         sets: dict[str, Any] = {}
         for event in events:
             event._sets = sets
-        try:
-            async with asyncio.timeout(self._limit):
-                if self._is_async:
-                    output = await self._handler(given)
-                else:
-                    output = await in_thread(self._handler, given)
+        outcome = await self._execute(run, (events if self._options["batch"] else events[0],))
+        for event in events:
+            event._sets = None
+        return self._report_of(outcome, sets)
+
+    def _report_of(self, outcome: Outcome, sets: Document) -> Document:
+        if outcome.end == "done":
             done: Document = {"end": "done", "set": sets} if sets else {"end": "done"}
-            return done if output is None else {**done, "output": output}
-        except Retry as later:
-            return {"end": "retry", "after_ms": round(later.after * 1000)}
-        except Reject as never:
-            return _rejected(never.why or "rejected")
-        except Exception as error:
-            log.exception("%s: the handler failed on event %s", self.name, events[0].id)
-            if attempt >= FAILURES_MAX:
-                return _rejected(f"{type(error).__name__}: {error}")
-            return {"end": "retry", "after_ms": round(FAILED_PAUSE * 2**attempt * 1000)}
-        finally:
-            for event in events:
-                event._sets = None
+            if outcome.value is not None and self._options["out"]:
+                done["output"] = outcome.value
+            return done
+        if outcome.end == "retry":
+            return {"end": "retry", "after_ms": outcome.after_ms}
+        if outcome.end == "stopped":
+            return {"end": "released"}
+        return {"end": outcome.end, "reason": outcome.reason}
 
     async def _report(self, fields: Document) -> None:
-        """Until the node has it. A node that restarted meanwhile gives the events to others."""
-        path = path_of("groups", self._group, "report")
-        while True:
-            try:
-                await self._node.call("POST", path, fields, safe=True)
-                return
-            except (NodeUnreachable, ConnectionLost, NotReady):
-                if self._is_closing:
-                    raise
-                await asyncio.sleep(LAST_PAUSE)
-            except UNFIT as unfit:
-                log.error("%s: what the handler returned: %s", self.name, unfit)
-                fields = {"id": fields["id"], **_rejected(f"the output is unfit: {unfit}")}
+        """An output that cannot be sent rejects the events."""
+        try:
+            await self._post(self._report_path, fields)
+        except PASSING:
+            raise
+        except Exception as error:
+            if fields["end"] != "done" or getattr(error, "changed", "no") == "yes":
+                raise  # with "yes", the node has dead-lettered the events itself
+            log.error("%s: the handler's output cannot be stored: %s", self.name, error)
+            reason = reason_of(f"the output cannot be stored: {reason_of(error)}")
+            await self._report({"id": fields["id"], "end": "reject", "reason": reason})
 
 
-def _rejected(why: str) -> Document:
-    reason = why.encode(errors="backslashreplace")[:REASON_BYTES].decode(errors="ignore")
-    return {"end": "reject", "reason": reason}
+def _check_options(type: str, group: str, options: Document) -> None:
+    if not isinstance(type, str) or not type:
+        given = "a function" if callable(type) else repr(type)
+        raise Invalid(
+            f"mesh.on() needs an event type, got {given}",
+            'write @mesh.on("order.paid"), once for each type or pattern',
+        )
+    ranges = {
+        "batch": (int, 1, BATCH_MAX, f"use 1 to {BATCH_MAX}"),
+        "slots": (int, 1, SLOTS_MAX, f"use 1 to {SLOTS_MAX}"),
+        "attempts": (int, 0, math.inf, "use a whole number; 0 never dead-letters"),
+        "limit": (int | float, 0.001, 1e9, "use at least 0.001 seconds, or None"),
+        "backoff": (int | float, 0, 1e9, "use a number of seconds, 0 or more"),
+        "ordered": (bool, False, True, "use True or False"),
+    }
+    for name, value in options.items():
+        if value is not None and not group:
+            raise Invalid(
+                f"mesh.on({type!r}): {name}= has no effect without group=",
+                f'add group="NAME", or remove {name}=',
+            )
+        if value is not None and name in ranges:
+            kind, least, most, hint = ranges[name]
+            if not isinstance(value, kind) or not least <= value <= most:  # type: ignore[arg-type]
+                raise Invalid(f"mesh.on({type!r}): invalid {name}={value!r}", hint)
+
+
+def _milliseconds(duration: float | None) -> int | None:
+    return None if duration is None else round(duration * 1000)
+
+
+class Groups(Supervisor):
+    """Handlers of events, and the administration of consumer groups."""
+
+    def on(
+        self,
+        type: str,
+        *,
+        group: str = "",
+        out: str = "",
+        batch: int | None = None,
+        since: Since = None,
+        limit: float | None = None,
+        attempts: int | None = None,
+        backoff: float | None = None,
+        slots: int | None = None,
+        ordered: bool = True,
+    ) -> Callable[[Handler], Handler]:
+        """Registers a function as the handler of an event type: `@mesh.on("order.paid")`.
+
+        `log.*` matches all types with that prefix. Without a group, the handler receives every
+        event in order, starting now or `since` a time such as "10:00". An event on which it fails
+        is not redelivered. A function that is not a coroutine runs in a thread.
+
+        The consumers of a `group` divide the events: each event goes to one consumer, and events
+        with the same subject are handled in order. So are events without a subject, unless the
+        group has `ordered=False`. The return value is published exactly once as an event of type
+        `out`. A consumer runs up to `slots` handlers at a time (default 4). With `batch=20`, the
+        handler receives a list of up to 20 events.
+
+        The handler may raise Retry(after=20), which uses up no attempt, or Reject("why"). Any other
+        exception is a failed attempt, and so is running for more than `limit` seconds (default: no
+        timeout). The event is redelivered after `backoff` seconds (default 0.2, doubling), and
+        dead-lettered after `attempts` failures (default 8; 0: never). All options except `since`
+        require a group.
+        """
+        given = {"out": out or None, "batch": batch, "limit": limit, "attempts": attempts}
+        given |= {
+            "backoff": backoff,
+            "slots": slots,
+            "ordered": None if ordered is True else ordered,
+        }
+        _check_options(type, group, given)
+        options = {
+            "type": type,
+            "out": out,
+            "batch": batch,
+            "slots": slots,
+            "from": moment(since),
+            "limit_ms": _milliseconds(limit),
+            "max_attempts": attempts,
+            "backoff_ms": _milliseconds(backoff),
+            "ordered": None if ordered else "false",
+        }
+
+        def listen(handler: Handler) -> Handler:
+            check_handler(handler)
+            if group:
+                self._begin(lambda: Consumer(self, group, handler, options))
+            else:
+                self._begin(lambda: Subscriber(self, type, since, handler))
+            return handler
+
+        return listen
+
+    async def groups(self) -> list[GroupInfo]:
+        """Returns the consumer groups and their progress."""
+        return list(map(GroupInfo.of, (await self._node.call("GET", "/v1/groups"))["items"]))
+
+    async def reset_group(self, group: str, since: Since = "start") -> None:
+        """Replays events to a group, from the start or a time. Its outputs are new events."""
+        await self._node.call("POST", path_of("groups", group, "reset"), {"from": moment(since)})
+
+    async def remove_group(self, group: str) -> None:
+        """Removes a group with its checkpoint and dead letters. It must have no consumers."""
+        await self._node.call("DELETE", path_of("groups", group))
+
+    async def dead_events(self, group: str | None = None) -> list[DeadEvent]:
+        """Returns the dead-lettered events of one group, or of all groups."""
+        return [
+            DeadEvent(each["group"], each["reason"] or "", Event.of(each["event"]))
+            async for page in self._pages("/v1/dead-events", "last")
+            for each in page["items"]
+            if group in (None, each["group"])
+        ]
+
+    async def requeue_events(self, group: str, event: DeadEvent | None = None) -> int:
+        """Redelivers all dead letters of a group, or one from dead_events(). Returns how many."""
+        fields = None if event is None else {"place": event.event.document["place"]}
+        answer = await self._node.call("POST", path_of("groups", group, "requeue"), fields)
+        return int(answer["events"])
+
+    async def drop_dead_event(self, event: DeadEvent) -> None:
+        """Discards a dead letter that dead_events() returned."""
+        place = event.event.document["place"]
+        await self._node.call("DELETE", path_of("groups", event.group, "dead-events", place))

@@ -1,4 +1,4 @@
-"""Calling a handler: with the data, the task itself, or both; as a coroutine or in a thread.
+"""The signature of a handler: it takes the data, the task itself, or both.
 
     def upper(text)                   gets the data of the task
     async def migrate(task)           gets the task: a parameter with this name asks for it
@@ -9,15 +9,15 @@ Nothing here knows the mesh.
 
 from __future__ import annotations
 
-import asyncio
 import inspect
-import threading
 from collections.abc import Callable
-from contextvars import copy_context
-from typing import Any
+from typing import Any, TypeVar
 
 from .errors import Invalid
 
+SLOTS_MAX = 256
+
+Handler = TypeVar("Handler", bound=Callable[..., Any])
 Arguments = Callable[[Any, Any], tuple[Any, ...]]
 
 _AT_PLACE = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
@@ -67,33 +67,3 @@ def is_async(handler: Callable[..., Any]) -> bool:
     return inspect.iscoroutinefunction(handler) or inspect.iscoroutinefunction(
         getattr(handler, "__call__", None)  # noqa: B004 - an object may have an async __call__
     )
-
-
-async def in_thread(handler: Callable[..., Any], *arguments: Any) -> Any:
-    """Runs a function that may block, in a thread that keeps no program from ending."""
-    loop = asyncio.get_running_loop()
-    answer: asyncio.Future[Any] = loop.create_future()
-
-    def settle(result: Any, error: BaseException | None) -> None:
-        if answer.done():
-            return
-        if error is None:
-            answer.set_result(result)
-        else:
-            answer.set_exception(error)
-
-    def run() -> None:
-        result: Any = None
-        error: BaseException | None = None
-        try:
-            result = handler(*arguments)
-        except StopIteration as stop:  # a future cannot carry it
-            error = RuntimeError(f"the handler raised {stop!r}")
-        except BaseException as raised:
-            error = raised
-        if not loop.is_closed():
-            loop.call_soon_threadsafe(settle, result, error)
-
-    context = copy_context()
-    threading.Thread(target=context.run, args=(run,), daemon=True, name="starling-handler").start()
-    return await answer

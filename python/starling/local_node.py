@@ -4,7 +4,8 @@
       ^──── the node is gone: wait for it, then ask again if that is safe
 
 A request is repeated when its answer got lost only if that cannot do a thing twice. Otherwise the
-error says that it may have happened. Not thread safe: everything in one event loop.
+error says that it may have happened. Not thread safe: a call from another event loop, or from a
+forked child, is refused before anything is sent.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from collections import deque
 from collections.abc import AsyncGenerator, Callable
 from typing import Any
 
-from .errors import Error, Overloaded
+from . import forks
+from .errors import Error, Invalid, Overloaded
 from .named_errors import (
     ConnectionLost,
     NodeUnreachable,
@@ -48,18 +50,49 @@ GRACE = 0.5  # more than the node takes for a call that has this timeout
 
 
 class LocalNode:
-    def __init__(self, path: str, timeout: float) -> None:
+    def __init__(self, path: str, timeout: float, parent: LocalNode | None = None) -> None:
+        """`parent` is the object that a forked child inherited. The child needs no loop yet."""
         self.path = path
         self.timeout = timeout
-        self._loop = asyncio.get_running_loop()
+        self._generation = forks.count
+        self._parent = parent  # kept, so that the child never finalizes the parent's transports
+        self._bind(parent._loop if parent else asyncio.get_running_loop())
+        self._is_bound = parent is None
+        self._unknown: set[str] = set()  # fields that this node has refused
+        self.is_closed: bool = parent is not None and parent.is_closed
+
+    def _bind(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop: asyncio.AbstractEventLoop = loop
+        self._is_bound = True
         self._idle: list[tuple[Connection, float]] = []  # with the time since when
         self._line: deque[asyncio.Future[None]] = deque()  # for one of CONNECTIONS_MAX
         self._busy = 0
         self._connections: set[Connection] = set()
         self._streams: set[EventStream] = set()
         self._looks: asyncio.TimerHandle | None = None  # the next look at deadlines
-        self._unknown: set[str] = set()  # fields that this node has refused
-        self.is_closed = False
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this process is a forked child of the one that made this object."""
+        return self._generation != forks.count
+
+    def check_caller(self) -> None:
+        """Raises Invalid unless the caller runs in the process and loop of these connections."""
+        if self._generation != forks.count:
+            raise Invalid(
+                "this lock, task, message or stream belongs to the process before the fork",
+                "use the mesh in the child to get one of its own",
+            )
+        loop = asyncio.get_running_loop()
+        if loop is self._loop:
+            return
+        if self._parent is None or (self._is_bound and not self._loop.is_closed()):
+            raise Invalid(
+                "this mesh was connected in another event loop; nothing was sent",
+                "in a thread, use starling.connect_sync(), or pass the call to the mesh's loop "
+                "with asyncio.run_coroutine_threadsafe()",
+            )
+        self._bind(loop)  # a pool's child calls asyncio.run() once for each job
 
     async def meet(self, patience: float) -> None:
         """Sees that the node is there, or comes within its `patience`."""
@@ -84,6 +117,7 @@ class LocalNode:
         have no answer yet; such a request has a connection besides CONNECTIONS_MAX.
         Once a response was lost, no error of the call says that nothing changed.
         """
+        self.check_caller()
         request = request_bytes(method, path, fields)
         losses: list[ConnectionLost] = []
         try:
@@ -216,7 +250,8 @@ class LocalNode:
             raise self.closed()
         try:
             _, connection = await self._loop.create_unix_connection(
-                lambda: Connection(self._loop, self._connections.discard), self.path
+                lambda: Connection(self._loop, self._connections.discard),
+                sock=forks.connect(self.path),
             )
         except OSError as cause:
             raise unreachable(self.path, cause) from None
@@ -249,18 +284,21 @@ class LocalNode:
             await asyncio.sleep(pause)
             pause = min(2 * pause, LAST_PAUSE)
 
-    async def open_stream(self, path: str) -> EventStream:
-        """A stream that ends with its connection. Whoever opens it closes it."""
+    async def open_stream(self, path: str, fields: dict[str, Any] | None = None) -> EventStream:
+        """Opens a stream, with a POST if there are `fields`. The caller closes it."""
+        self.check_caller()
+        request = request_bytes("GET" if fields is None else "POST", path, fields)
         if self.is_closed:
             raise self.closed()
         try:
             _, stream = await self._loop.create_unix_connection(
-                lambda: EventStream(self._loop, self._streams.discard), self.path
+                lambda: EventStream(self._loop, self._streams.discard),
+                sock=forks.connect(self.path),
             )
         except OSError as cause:
             raise unreachable(self.path, cause) from None
         self._streams.add(stream)
-        stream.open(path)
+        stream.open(request)
         return stream
 
     def closed(self) -> NodeUnreachable:

@@ -3,51 +3,48 @@
 from __future__ import annotations
 
 import asyncio
-import signal
-import threading
+import math
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable
 from types import TracebackType
-from typing import Any, TypeAlias, TypeVar, overload
+from typing import Any, overload
 
 from .acts import Act
 from .agreement import Agreement
 from .claims import Claim
 from .contracts import Contracts
 from .errors import Invalid
-from .events import Events, Since, Subscriber
-from .groups import Member as GroupMember
-from .handlers import check_handler, skill_name_of
+from .events import Events
+from .groups import Groups
+from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
 from .leases import Lease
 from .local_node import LocalNode
 from .mail import Mail
 from .places import node_place
 from .records import Agent, Member, Status
+from .session import GRACE
 from .skills import Skill
 from .state import State
 from .tools import Tools
 from .tracing import Trace
 from .work import Work
 
-Handler = TypeVar("Handler", bound=Callable[..., Any])
-Serving: TypeAlias = Skill | Subscriber | GroupMember
 
-SLOTS_MAX = 256
-BATCH_MAX = 256
-HANDLER_LIMIT = 60.0  # seconds
-
-
-class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
+class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
     """An agent's asyncio connection to the mesh. Durations are in seconds.
 
     The agent is connected through one node. If that node restarts, streams and skills resume
     automatically, and calls wait for it for up to `timeout`.
     """
 
-    def __init__(self, agent: str, node: str | int | None, timeout: float) -> None:
+    def __init__(
+        self, agent: str, node: str | int | None, timeout: float, grace: float = GRACE
+    ) -> None:
         super().__init__(agent)
+        if not isinstance(grace, int | float) or not 0 <= grace < math.inf:
+            raise Invalid(f"invalid grace={grace!r}", "pass a number of seconds, 0 or more")
+        self._grace = grace
         self._where = node
         self._timeout = timeout
-        self._handlers: dict[Serving, asyncio.Task[None]] = {}
         self._attached: asyncio.Task[None] | None = None
 
     def __repr__(self) -> str:
@@ -83,19 +80,21 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
     async def close(self) -> None:
         """Stops handlers, streams and connections.
 
-        Values and submitted tasks remain in the mesh.
+        Running handlers are cancelled, and their work goes to other workers without using up an
+        attempt. Values and submitted tasks remain in the mesh.
         """
-        if self._connected is None:
+        if self._connected is None or self._node.is_closed:
             return
-        handlers, self._handlers = self._handlers, {}
-        await asyncio.gather(*(handler.close() for handler in handlers))
-        for serving in handlers.values():
-            serving.cancel()
+        self._node.check_caller()
+        await self._close_handlers(self._grace)
         if self._attached is not None:
             self._attached.cancel()
-        await asyncio.gather(*handlers.values(), return_exceptions=True)
         await self._end_receipts()
-        await self._connected.close()
+        await self._node.close()
+
+    def _after_fork(self) -> None:
+        super()._after_fork()
+        self._attached = None
 
     # ---- handlers
 
@@ -123,88 +122,10 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
 
         def serve(handler: Handler) -> Handler:
             check_handler(handler)
-            self._begin(Skill(self, name or skill_name_of(handler), slots, handler))
+            self._begin(lambda: Skill(self, name or skill_name_of(handler), slots, handler))
             return handler
 
         return serve
-
-    def on(
-        self,
-        type: str,
-        *,
-        group: str = "",
-        out: str = "",
-        batch: int | None = None,
-        since: Since = None,
-        limit: float | None = None,
-    ) -> Callable[[Handler], Handler]:
-        """Registers a function as the handler of an event type: `@mesh.on("order.paid")`.
-
-        `log.*` matches all types with that prefix. Without a group, the handler receives every
-        event in order, starting now or `since` a time such as "10:00". An event on which it fails
-        is not redelivered.
-
-        The consumers of a `group` divide the events: each event goes to one consumer, and events
-        with the same subject are handled in order. The return value is published exactly once as an
-        event of type `out`, even if a consumer fails and another handles the event again. The
-        handler may raise Retry(after=20), which does not block other subjects, or Reject("why").
-        With `batch=20`, it receives a list of up to 20 events. `limit` is its timeout in seconds,
-        60 by default. `out`, `batch` and `limit` require a group. A function that is not a
-        coroutine runs in a thread.
-        """
-        if not isinstance(type, str) or not type:
-            given = "a function" if callable(type) else repr(type)
-            raise Invalid(
-                f"mesh.on() needs an event type, got {given}",
-                'write @mesh.on("order.paid"), once for each type or pattern',
-            )
-        for option, value in (("out", out or None), ("batch", batch), ("limit", limit)):
-            if value is not None and not group:
-                raise Invalid(
-                    f"mesh.on({type!r}): {option}= has no effect without group=",
-                    f'add group="NAME", or remove {option}=',
-                )
-        if batch is not None and not 1 <= batch <= BATCH_MAX:
-            raise Invalid(f"mesh.on({type!r}): invalid batch={batch}", f"use 1 to {BATCH_MAX}")
-        seconds = HANDLER_LIMIT if limit is None else limit
-        if seconds < 0.001:
-            raise Invalid(f"mesh.on({type!r}): invalid limit={limit}", "use at least 0.001 seconds")
-
-        def listen(handler: Handler) -> Handler:
-            check_handler(handler)
-            if group:
-                member = GroupMember(self, type, handler, group, out, batch, since, seconds)
-                self._begin(member)
-            else:
-                self._begin(Subscriber(self, type, since, handler))
-            return handler
-
-        return listen
-
-    def _begin(self, handler: Serving) -> None:
-        self._handlers[handler] = asyncio.get_running_loop().create_task(handler.serve())
-
-    async def ready(self) -> None:
-        """Waits until the node has registered all handlers. Raises if the node rejects one."""
-        for handler in list(self._handlers):
-            await asyncio.shield(handler.ready)
-
-    async def run(self) -> None:
-        """Runs the handlers until Ctrl-C or SIGTERM, or until this call is cancelled."""
-        await self.ready()
-        stop = asyncio.Event()
-        loop = asyncio.get_running_loop()
-        is_main = threading.current_thread() is threading.main_thread()
-        signals = [signal.SIGINT, signal.SIGTERM] if is_main else []
-        before = [signal.getsignal(each) for each in signals]
-        for each in signals:
-            loop.add_signal_handler(each, stop.set)
-        try:
-            await stop.wait()
-        finally:
-            for each, handler in zip(signals, before, strict=True):
-                loop.remove_signal_handler(each)
-                signal.signal(each, handler)
 
     # ---- leases and traces
 
@@ -292,12 +213,15 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools):
         return await self._node.call(method, path, fields)
 
 
-def connect(agent: str = "", *, node: str | int | None = None, timeout: float = 5.0) -> Mesh:
+def connect(
+    agent: str = "", *, node: str | int | None = None, timeout: float = 5.0, grace: float = GRACE
+) -> Mesh:
     """Connects an agent to the mesh: `async with starling.connect("sales") as mesh:`.
 
     `agent` is the name under which its actions are recorded. `node` is a node of `starling dev`
     (dev-2 or 2) or unix:PATH. It defaults to STARLING_NODE, and then to the first node of the
     running `starling dev`. `timeout` is how many seconds a call waits for its response, including
-    across a node restart.
+    across a node restart. `grace` is how many seconds running handlers get to finish after SIGTERM,
+    and to end after they were told to stop.
     """
-    return Mesh(agent, node, timeout)
+    return Mesh(agent, node, timeout, grace)

@@ -11,6 +11,8 @@ from .local_node import LocalNode, log
 from .tracing import current_trace
 from .wire import query_of
 
+GRACE = 30.0  # seconds that running handlers get after SIGTERM, and stopped ones to end
+
 
 class Session:
     """An agent at its node: two programs of one name are two sessions."""
@@ -19,6 +21,7 @@ class Session:
         self.agent = agent
         self._session = secrets.token_hex(16)
         self._connected: LocalNode | None = None
+        self._grace = GRACE
 
     @property
     def _node(self) -> LocalNode:
@@ -27,7 +30,15 @@ class Session:
                 "this mesh is not connected",
                 "async with starling.connect() as mesh:, or mesh = await starling.connect()",
             )
+        if self._connected.is_inherited:
+            parent = self._connected
+            self._connected = LocalNode(parent.path, parent.timeout, parent)
+            self._after_fork()
         return self._connected
+
+    def _after_fork(self) -> None:
+        """Runs when a forked child first uses the mesh. Subclasses drop the parent's state."""
+        self._session = secrets.token_hex(16)
 
     async def _attach(self) -> None:
         """Keeps the agent attached, so that `starling agents` lists it, until it is cancelled."""

@@ -168,11 +168,10 @@ class EventStream(asyncio.Protocol):
         self._over: Exception | None = None
         self._wake: asyncio.Future[None] | None = None
 
-    def open(self, path: str) -> None:
-        """Asks for the stream. Its first event, "opened", is this package's."""
+    def open(self, request: bytes) -> None:
+        """Requests the stream. Its first event, "opened", comes from this package."""
         assert self._transport is not None
-        head = f"GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
-        self._transport.write(head.encode())
+        self._transport.write(request.replace(b"\r\n", b"\r\nConnection: close\r\n", 1))
 
     async def next(self) -> Event:
         """The next event; Broken or the node's error when the stream is over."""

@@ -12,7 +12,8 @@ from typing import Any
 Asked = tuple[str, str, Any]  # method, path, fields
 DROP = "drop"  # ends the connection instead of answering
 HANG = "hang"  # never answers
-CONNECTING: dict[str, Any] = {"/v1/status": {}, "/v1/session": []}  # what connect() asks
+# What connect() and close() ask.
+CONNECTING: dict[str, Any] = {"/v1/status": {}, "/v1/session": [], "/v1/session/drain": {}}
 
 
 class FakeNode:

@@ -1,0 +1,227 @@
+"""One call of a user's handler, and the ways in which it can end.
+
+    waiting for a slot ──> running ──> done | retry | reject | failed
+            └────────stop()───┴──> stopped, once the code has really ended
+
+A coroutine is cancelled when its run is stopped. A thread cannot be interrupted: it sees the flag
+`stopped` of its task or event, and its run lasts until it returns.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+import threading
+import traceback
+from collections.abc import Awaitable, Callable, Hashable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar, copy_context
+from dataclasses import dataclass
+from types import AsyncGeneratorType, GeneratorType
+from typing import Any, Literal
+
+from . import forks
+from .errors import Reject, Retry
+
+REASON_BYTES = 256
+AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
+CLOSED = "closed"  # why a run is stopped when its own client stops
+
+current_run: ContextVar[Run | None] = ContextVar("starling_run", default=None)
+
+
+@dataclass(slots=True)
+class Outcome:
+    end: Literal["done", "retry", "reject", "failed", "stopped"]
+    value: Any = None  # of done
+    reason: str = ""
+    after_ms: int = 0  # of retry
+    error: BaseException | None = None  # of failed
+
+
+@dataclass(slots=True, eq=False)
+class Run:
+    """A task, event or batch that a handler processes, from its arrival until it is reported."""
+
+    id: str
+    item: Any  # the task, or the list of events
+    keys: tuple[Hashable, ...] = ()  # runs that share a key never overlap
+    job: asyncio.Task[Any] | None = None
+    stopped: str = ""  # why it must stop
+    has_slot: bool = False  # its code has begun and has not ended
+    is_cancellable: bool = False
+    is_in_thread: bool = False
+    is_stuck: bool = False  # it did not stop within the grace period
+    waits: int = 0  # subtasks that it waits for
+    timer: asyncio.TimerHandle | None = None
+
+    def stop(self, why: str) -> None:
+        """Tells the code to stop. Only CLOSED also ends the wait for a thread."""
+        is_first = not self.stopped
+        if is_first or why == CLOSED:
+            self.stopped = why
+        for each in self.item if isinstance(self.item, list) else [self.item]:
+            each.stopped = each.stopped or why
+        if self.job and self.is_cancellable and (why == CLOSED if self.is_in_thread else is_first):
+            self.job.cancel()
+
+    async def call(self, handler: Callable[..., Any], is_async: bool, arguments: Any) -> Any:
+        """Returns the handler's result. A decorator may hide a coroutine, so that is awaited."""
+        generation = forks.count
+        try:
+            if is_async:
+                value = await handler(*arguments)
+            else:
+                value = await self._in_thread(handler, arguments)
+            while isinstance(value, Awaitable):
+                value = await value
+        except BaseException as error:
+            _end_forked_child(generation, error)
+            raise
+        _end_forked_child(generation, None)
+        if isinstance(value, GeneratorType | AsyncGeneratorType):
+            raise TypeError("the handler returned a generator, which never ran; use return")
+        return value
+
+    async def _in_thread(self, handler: Callable[..., Any], arguments: Any) -> Any:
+        """The thread is a daemon, so that a handler that hangs cannot keep the process alive."""
+        loop = asyncio.get_running_loop()
+        ended: asyncio.Future[tuple[Any, BaseException | None]] = loop.create_future()
+        generation = forks.count
+
+        def settle(result: Any, error: BaseException | None) -> None:
+            if not ended.done():
+                ended.set_result((result, error))
+
+        def run() -> None:
+            result, error = None, None
+            try:
+                result = handler(*arguments)
+            except BaseException as raised:
+                error = raised
+            _end_forked_child(generation, error)
+            self.is_in_thread = False
+            with suppress(RuntimeError):  # the loop was closed meanwhile
+                loop.call_soon_threadsafe(settle, result, error)
+
+        thread = threading.Thread(
+            target=copy_context().run, args=(run,), daemon=True, name="starling-handler"
+        )
+        self.is_in_thread = True
+        try:
+            thread.start()
+        except RuntimeError:
+            self.is_in_thread = False
+            raise
+        result, error = await ended
+        if isinstance(error, KeyboardInterrupt):  # Ctrl-C reaches only the main thread
+            raise RuntimeError("the handler raised KeyboardInterrupt") from error
+        if error is not None:
+            raise error
+        return result
+
+
+class Keys:
+    """The keys of the runs whose code runs. Thread safe."""
+
+    def __init__(self) -> None:
+        self.clear()
+
+    def clear(self) -> None:
+        self._lock = threading.Lock()
+        self._holders: dict[Hashable, Run] = {}
+
+    def take(self, run: Run) -> Run | None:
+        """Gives the run its slot and all of its keys, or returns a run that holds one of them."""
+        with self._lock:
+            for key in run.keys:
+                holder = self._holders.get(key)
+                if holder is not None and (holder.has_slot or holder.is_in_thread):
+                    return holder
+            for key in run.keys:
+                self._holders[key] = run
+            run.has_slot = True
+        return None
+
+    def release(self, run: Run) -> None:
+        """A thread that outlives its client keeps its keys until it returns."""
+        with self._lock:
+            if run.has_slot and not run.is_in_thread:
+                for key in run.keys:
+                    self._holders.pop(key, None)
+            run.has_slot = False
+
+
+keys = Keys()  # of the whole process, which may have several clients
+os.register_at_fork(after_in_child=keys.clear)
+
+
+@contextmanager
+def lending_slot() -> Iterator[None]:
+    """Marks the current run, if any, as waiting for a subtask, which may use its slot."""
+    run = current_run.get()
+    if run is not None:
+        run.waits += 1
+    try:
+        yield
+    finally:
+        if run is not None:
+            run.waits -= 1
+
+
+def outcome_of(error: BaseException) -> Outcome:
+    """The outcome of a handler that raised."""
+    cause = error
+    while isinstance(cause, BaseExceptionGroup) and len(cause.exceptions) == 1:
+        cause = cause.exceptions[0]  # from a TaskGroup
+    if isinstance(cause, Reject):
+        return Outcome("reject", reason=reason_of(getattr(cause, "why", "") or "rejected"))
+    if isinstance(cause, Retry):
+        after = getattr(cause, "after", 0.0)
+        if isinstance(after, int | float) and after == after:
+            after_ms = round(1000 * min(max(after, 0.0), AFTER_MAX))
+            reason = reason_of(getattr(cause, "why", "") or "not now")
+            return Outcome("retry", reason=reason, after_ms=after_ms)
+        reason = f"invalid Retry(after={after!r}): expected a number of seconds"
+        return Outcome("failed", reason=reason_of(reason), error=error)
+    reason = f"{type(cause).__name__}: {reason_of(cause)}".removesuffix(": ")
+    return Outcome("failed", reason=reason_of(reason), error=error)
+
+
+def reason_of(cause: object) -> str:
+    """A text that the node accepts as a reason, whatever the object is."""
+    try:
+        text = str(cause)
+    except Exception:
+        text = "(its __str__ raised)"
+    return text.encode(errors="backslashreplace")[:REASON_BYTES].decode(errors="ignore")
+
+
+def is_ctrl_c(error: BaseException) -> bool:
+    """Whether Python's own SIGINT handler may have raised this. It must end the program then."""
+    return (
+        isinstance(error, KeyboardInterrupt)
+        and threading.current_thread() is threading.main_thread()
+        and signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    )
+
+
+def _end_forked_child(generation: int, error: BaseException | None) -> None:
+    """A child that a handler forked exits when it leaves the handler: it is not the worker."""
+    if generation == forks.count or isinstance(error, GeneratorExit):
+        return
+    if isinstance(error, SystemExit):
+        exit_now(error.code if isinstance(error.code, int) else int(error.code is not None))
+    if error is not None:
+        traceback.print_exception(error)
+    exit_now(int(error is not None))
+
+
+def exit_now(code: int) -> None:
+    """Ends the process without waiting for its threads and coroutines."""
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(Exception):
+            stream.flush()
+    os._exit(code)

@@ -1,0 +1,229 @@
+"""The common part of skills, subscribers and consumers of a group: it runs the user's handler.
+
+    serving ──drain()──> draining: no new runs ──close()──> closed: runs are stopped
+       └── the node refuses it, or every slot is stuck ──> failed
+
+Invariants:
+  I1  Every way out of the handler becomes an Outcome, and serving continues.
+  I2  A run keeps its slot and its keys until its code has ended, even after it was stopped.
+  I3  A handler that cannot serve any more calls `on_failure`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from typing import Any
+
+from .errors import Error, Failed, Overloaded
+from .handlers import is_async
+from .local_node import LAST_PAUSE, log
+from .named_errors import ConnectionLost, NodeClosed, NodeUnreachable, NotReady, TimedOut
+from .records import Document
+from .runs import CLOSED, Outcome, Run, current_run, is_ctrl_c, keys, outcome_of
+from .session import Session
+
+SLOT_LOOK = 0.02  # seconds between two checks of a run that waits for a slot
+FAREWELL = 1.0  # seconds that a stopping client waits for a node that does not respond
+
+PASSING = (NodeUnreachable, ConnectionLost, NotReady, NodeClosed, TimedOut, Overloaded)
+
+
+class Serving:
+    """A registered handler and its runs. Subclasses read the node's stream and report outcomes."""
+
+    def __init__(
+        self, session: Session, name: str, handler: Callable[..., Any], slots: int
+    ) -> None:
+        self.name = name
+        self._loop = asyncio.get_running_loop()
+        self.ready: asyncio.Future[None] = self._loop.create_future()  # or why it does not serve
+        self._node = session._node
+        self._grace = session._grace
+        self._handler = handler
+        self._is_async = is_async(handler)
+        self._slots = slots
+        self._runs: set[Run] = set()
+        self._unknown: set[Run] = set()  # runs that the node does not count
+        self._jobs: set[asyncio.Task[None]] = set()
+        self._is_draining = False
+        self._is_closed = False
+
+    # ---- for subclasses to define
+
+    async def _read(self) -> None:
+        """Takes work from the node until it is cancelled, also across restarts of the node."""
+        raise NotImplementedError
+
+    async def _announce_stop(self) -> None:
+        """Tells the node that this handler stops cleanly and wants no new work."""
+
+    # ---- life cycle
+
+    def start(self, on_failure: Callable[[Exception], None]) -> None:
+        self._on_failure = on_failure
+        self._reader = self._loop.create_task(self._serve())
+
+    async def _serve(self) -> None:
+        try:
+            await self._read()
+        except Exception as error:
+            if not self._is_closing and not self._node.is_closed:
+                self._fail(error)
+
+    def _fail(self, error: Exception) -> None:
+        unexpected = None if isinstance(error, Error) else error
+        log.error("%s is not served: %s", self.name, error, exc_info=unexpected)
+        if self.ready.done():
+            self.ready = self._loop.create_future()
+        self.ready.set_exception(error)
+        self.ready.exception()  # it was logged, so nobody has to await it
+        self._on_failure(error)
+
+    def _on_opened(self) -> None:
+        """The node has accepted the stream. It knows nothing of earlier runs, or of a drain."""
+        self._unknown = set(self._runs)
+        if self._is_draining:
+            self._spawn(self._say_farewell())
+        if not self.ready.done():
+            self.ready.set_result(None)
+
+    @property
+    def _is_closing(self) -> bool:
+        """asyncio.run() cancels all tasks at its end, which is a close() too."""
+        return self._is_closed or self._reader.cancelling() > 0
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether nothing is left that a drain should wait for."""
+        return all(run.is_stuck for run in self._runs)
+
+    async def drain(self) -> None:
+        """Takes no new work from now on. Running work continues."""
+        if self._is_draining:
+            return
+        self._is_draining = True
+        if self.ready.done() and not self._reader.done():
+            await self._say_farewell()
+
+    async def _say_farewell(self) -> None:
+        with suppress(Error, TimeoutError):  # an older node takes the stop for a crash
+            async with asyncio.timeout(FAREWELL):
+                await self._announce_stop()
+
+    async def close(self, patience: float) -> bool:
+        """Stops all runs, and gives coroutines `patience` seconds to clean up.
+
+        The node gives their work to other workers. Results that are ready are still reported.
+        Returns False if a coroutine is still running.
+        """
+        self._is_closed = True
+        own = current_run.get()  # a handler may close its own mesh
+        spared = {run.job for run in self._runs if run is own or run.is_stuck}
+        for run in self._runs - {own}:
+            run.stop(CLOSED)
+        try:
+            await self.drain()
+            if jobs := self._jobs - spared:
+                await asyncio.wait(jobs, timeout=patience)
+        finally:
+            self._reader.cancel()
+        await asyncio.wait([self._reader])
+        return not any(run.has_slot and not run.is_in_thread for run in self._runs - {own})
+
+    # ---- runs
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        job = self._loop.create_task(work)
+        self._jobs.add(job)
+        job.add_done_callback(self._jobs.discard)
+        return job
+
+    def _begin(self, run: Run, work: Coroutine[Any, Any, None]) -> None:
+        """`work` must remove the run from `_runs` when it ends."""
+        self._runs.add(run)
+        run.job = self._spawn(work)
+
+    async def _execute(self, run: Run, arguments: tuple[Any, ...]) -> Outcome:
+        """Calls the handler as soon as the run has a slot (I1, I2)."""
+        current_run.set(run)
+        run.is_cancellable = True
+        try:
+            while not run.stopped and not run.has_slot and self._take_slot(run) is not None:
+                await asyncio.sleep(SLOT_LOOK)
+            value = (
+                None if run.stopped else await run.call(self._handler, self._is_async, arguments)
+            )
+            outcome = Outcome("done", value)
+        except BaseException as error:
+            is_collected = self._node.is_inherited or not self._loop.is_running()
+            if is_collected or is_ctrl_c(error):
+                raise
+            is_cancelled = isinstance(error, asyncio.CancelledError)
+            if is_cancelled and self._is_closing:
+                run.stopped = CLOSED
+            outcome = outcome_of(error)
+            if outcome.end == "failed" and not (is_cancelled and run.stopped):
+                log.error("%s: the handler failed on %s", self.name, run.id, exc_info=error)
+        finally:
+            run.is_cancellable = False
+            keys.release(run)
+            if run.timer is not None:
+                run.timer.cancel()
+        if run.job is not None and run.job.cancelling():
+            with suppress(asyncio.CancelledError):  # one may be pending; it must not hit the report
+                await asyncio.sleep(0)
+            while run.job.uncancel():
+                pass
+        # A stopped handler may have returned early, so its value is not a result.
+        return Outcome("stopped", reason=run.stopped) if run.stopped else outcome
+
+    def _take_slot(self, run: Run) -> Run | None:
+        """Gives the run a slot, or returns a run that is in its way.
+
+        The node limits the runs that it knows of, and lends the slots of waiting ones. The client
+        counts only while it has runs that the node has forgotten.
+        """
+        self._unknown &= self._runs
+        if self._unknown:
+            busy = [each for each in self._runs if each.has_slot and not each.waits]
+            if len(busy) >= self._slots:
+                return busy[0]
+        return keys.take(run)
+
+    def _stop(self, run: Run, why: str) -> None:
+        if run.stopped:
+            return
+        run.stop(why)
+        if run.has_slot:
+            run.timer = self._loop.call_later(self._grace, self._give_up, run)
+
+    def _give_up(self, run: Run) -> None:
+        if self._is_closing:
+            return
+        run.is_stuck = True
+        log.error(
+            "%s: the handler of %s has not stopped %g s after it was told to (%s)",
+            *(self.name, run.id, self._grace, run.stopped),
+        )
+        if sum(each.is_stuck and each.has_slot for each in self._runs) >= self._slots:
+            self._fail(
+                Failed(
+                    f"{self.name} has no slot left: {self._slots} of {self._slots} handlers have "
+                    f"not stopped within {self._grace:g} s",
+                    "give blocking calls a timeout, check `stopped` of the task or event, or raise "
+                    "connect(grace=)",
+                    stuck=True,
+                )
+            )
+
+    async def _post(self, path: str, fields: Document) -> bool:
+        """Sends a report until the node responds. Returns whether the report was accepted."""
+        while True:
+            try:
+                return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
+            except PASSING:
+                if self._is_closing:
+                    raise
+                await asyncio.sleep(LAST_PAUSE)
