@@ -52,6 +52,7 @@ target_sources(starling_cli PRIVATE
   exec/results.cpp
   exec/run.cpp
   exec/run_events.cpp
+  exec/runner.cpp
   exec/worker.cpp
   guesses.cpp
   help/commands.cpp

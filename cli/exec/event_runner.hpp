@@ -5,13 +5,15 @@
 // Invariants:
 //   I1  At most `slots` programs run at a time. The node can deliver more than that, because it
 //       forgets what is in flight when it restarts or the group is reset. Those deliveries wait.
-//   I2  Every delivery that starts is reported, unless the runner is being destroyed. The node does
-//       not time deliveries out, so an unreported one would block its subject.
+//   I2  Two programs never run for one subject at the same time, for the same reason.
+//   I3  Every delivery is reported, a stopped one when its program has ended. The node decides
+//       about attempts and backoff. After halt() or kill(), the end of the stream releases them.
 //
 // Thread safe.
 #pragma once
 
 #include "cli/exec/programs.hpp"
+#include "cli/exec/runner.hpp"
 #include "cli/terminal.hpp"
 #include "server/http/client.hpp"
 #include <starling/value.hpp>
@@ -21,7 +23,9 @@
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
+#include <list>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -31,47 +35,69 @@ namespace starling::cli {
 
 class KeptProgram;
 
-class EventRunner {
+class EventRunner final : public Runner {
 public:
     struct Setup {
         std::vector<std::string> words;  // the program and its arguments
-        std::string report_path;
+        std::string path;                // of the group or the inbox
         bool is_mail = false;
         bool keep = false;  // one long-running program per slot
         std::size_t slots = 1;
         std::chrono::milliseconds limit{};  // per delivery; zero: none
+        bool has_output = false;
+        bool is_ordered = true;
+        bool retries_exit_codes = false;  // otherwise they dead-letter the event
     };
 
     EventRunner(const HttpClient& client, Setup setup, Terminal& terminal);
-    EventRunner(const EventRunner&) = delete;
-    EventRunner& operator=(const EventRunner&) = delete;
-    ~EventRunner();  // kills running programs
+    ~EventRunner() override;  // kills running programs
 
-    void submit(Value delivery);
-
-    // Drops waiting deliveries: the node that made them is gone and will make them again.
-    void drop_waiting();
-
-    void note(std::string_view text);
+    void take(std::string_view event, const Value& document) override;
+    void on_node_lost() override;
+    void drain(const HttpClient& client) override;
+    void halt() override;
+    void kill() override;
+    [[nodiscard]] std::size_t running() const override;
+    void note(std::string_view text) override;
 
 private:
-    void serve();
-    [[nodiscard]] ProgramEnd run(const Value& event, KeptProgram& kept);
-    void handle(const Value& delivery, KeptProgram& kept);
-    [[nodiscard]] Result<Value> post(const Value& delivery, const Value::Map& report) const;
+    struct Delivery {
+        std::string id;   // for the report
+        Value event;      // or the message
+        std::string key;  // deliveries with the same key never overlap
+    };
+
+    struct Slot {
+        std::optional<Delivery> delivery{};
+        bool is_running = false;        // its program; afterwards the delivery is being reported
+        const char* stopped = nullptr;  // why
+        Halt halt{};
+        std::thread thread{};
+    };
+
+    void submit(Delivery delivery);
+    void stop(const std::string& id, const char* why);
+    void give_back(const Delivery& delivery, Value::Map report) const;
+    [[nodiscard]] bool is_blocked(const Delivery& delivery) const;  // the lock is held
+    void serve(Slot& slot);
+    [[nodiscard]] ProgramEnd run(const Slot& slot, KeptProgram& kept);
+    void handle(Slot& slot, KeptProgram& kept);
+    [[nodiscard]] Result<Value> post(const std::string& id, Value::Map report) const;
+    [[nodiscard]] Result<Value> deliver(const std::string& id, const Value::Map& report) const;
 
     const HttpClient& client_;
     const Setup setup_;
     Programs programs_;
-    Halt halt_;
     Terminal& terminal_;
     std::atomic<bool> ending_{false};
+    std::atomic<bool> is_killed_{false};
 
-    std::mutex lock_;  // guards everything below, and the terminal
+    mutable std::mutex lock_;  // guards everything below, and the terminal
     std::condition_variable changed_;
-    std::deque<Value> waiting_;
-    std::vector<std::thread> threads_;
-    std::size_t idle_ = 0;  // threads without a delivery
+    std::deque<Delivery> waiting_;
+    std::list<Slot> slots_;
+    std::string consumer_;  // the node's id of the stream
+    bool is_draining_ = false;
 };
 
 }  // namespace starling::cli

@@ -2,6 +2,7 @@
 
 #include "cli/exec/child_end.hpp"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/wait.h>
@@ -49,7 +50,10 @@ bool KeptProgram::start() {
     ::setpgid(pid_, pid_);
     to_ = std::move(in->in);
     from_ = std::move(out->out);
+    // A pipe of one page is writable only when it is empty, which shows that the program has read.
+    ::fcntl(to_.get(), F_SETPIPE_SZ, PIPE_BUF);
     came_.clear();
+    has_answered_ = false;
     return true;
 }
 
@@ -61,33 +65,70 @@ bool KeptProgram::read() {
 }
 
 std::size_t KeptProgram::discard_output() {
-    if (pid_ == 0) return 0;
+    if (pid_ == 0 || !has_answered_) return 0;
     const std::size_t pending = came_.size() + bytes_in_pipe(from_);
     if (pending > 0) static_cast<void>(reap());
     return pending;
 }
 
-std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view& input,
+std::optional<ProgramEnd::How> KeptProgram::exchange(std::string_view input, bool wants_line,
                                                      Clock::time_point deadline) {
     constexpr std::int64_t poll_max_ms = 3'600'000;
-    while (!input.empty() || came_.find('\n') == std::string::npos) {
+    bool is_polled_by_time = false;  // the pipe is writable although it is not empty
+    while (true) {
+        const bool has_line = came_.find('\n') != std::string::npos;
+        if (!wants_line && has_line && has_answered_) return std::nullopt;  // a stray line
+        if (input.empty() && (wants_line ? has_line : bytes_in_pipe(to_) == 0)) return std::nullopt;
         if (came_.size() > line_max_) return ProgramEnd::How::output_too_long;
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
         if (left.count() <= 0) return ProgramEnd::How::over_limit;
+        const bool watches_input = !input.empty() || (!wants_line && !is_polled_by_time);
         std::array<pollfd, 3> polled{{{halt_.fd(), POLLIN, 0},
                                       {from_.get(), POLLIN, 0},
-                                      {input.empty() ? -1 : to_.get(), POLLOUT, 0}}};
-        ::poll(polled.data(), polled.size(),
-               static_cast<int>(std::min<std::int64_t>(left.count(), poll_max_ms)));
+                                      {watches_input ? to_.get() : -1, POLLOUT, 0}}};
+        const auto wait_ms = is_polled_by_time ? 1 : std::min(left.count(), poll_max_ms);
+        ::poll(polled.data(), polled.size(), static_cast<int>(wait_ms));
         if (polled[0].revents != 0) return ProgramEnd::How::halted;
         if (polled[1].revents != 0 && !read()) return ProgramEnd::How::exited;
         if (polled[2].revents == 0) continue;
+        is_polled_by_time = input.empty();
+        if (input.empty()) continue;
         // At most PIPE_BUF bytes, so that the write does not block.
         const auto count = ::write(to_.get(), input.data(), std::min(input.size(), PIPE_BUF * 1UL));
         if (count < 0 && errno != EINTR) return ProgramEnd::How::exited;
         if (count > 0) input.remove_prefix(static_cast<std::size_t>(count));
     }
-    return std::nullopt;
+}
+
+// An unfinished line stays: a filter such as cat has begun its answer with the first byte.
+bool KeptProgram::drop_lines() {
+    while (came_.size() <= line_max_ && bytes_in_pipe(from_) > 0 && read()) {
+    }
+    const std::size_t last = came_.rfind('\n');
+    if (last != std::string::npos) came_.erase(0, last + 1);
+    return last != std::string::npos;
+}
+
+// How an exchange that was cut short ends the program.
+ProgramEnd KeptProgram::end_of(ProgramEnd::How how) {
+    if (how == ProgramEnd::How::halted || how == ProgramEnd::How::over_limit) {
+        ::kill(-pid_, SIGTERM);
+        const ChildEnd end(pid_);
+        const auto until = Clock::now() + Programs::grace;
+        while (!is_killed_ && Clock::now() < until) {
+            constexpr int look_ms = 20;
+            pollfd awaited = end.awaited();
+            ::poll(&awaited, 1, look_ms);
+            if (end.has_ended(awaited)) break;
+        }
+    }
+    ProgramEnd ended = reap();
+    if (how != ProgramEnd::How::exited) return {how};
+    // It ended before it answered, whatever it says.
+    if (ended.how == ProgramEnd::How::exited && ended.number == 0) {
+        ended.how = ProgramEnd::How::halted;
+    }
+    return ended;
 }
 
 ProgramEnd KeptProgram::reap() {
@@ -110,32 +151,32 @@ ProgramEnd KeptProgram::reap() {
 }
 
 ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds limit) {
-    const bool was_running = pid_ > 0;
-    if (!was_running && !start()) return {ProgramEnd::How::not_started, errno};
+    if (pid_ == 0 && !start()) return {ProgramEnd::How::not_started, errno};
     const std::string whole = line + '\n';
-    std::string_view input = whole;
-    const auto stopped =
-        exchange(input, limit.count() > 0 ? Clock::now() + limit : Clock::time_point::max());
-    const bool is_unread = input.size() + bytes_in_pipe(to_) >= whole.size();
-    if (!stopped && !is_unread && came_.find('\n') + 1 == came_.size()) {
-        came_.pop_back();
-        return {ProgramEnd::How::exited, 0, std::exchange(came_, {})};
+    const auto deadline = limit.count() > 0 ? Clock::now() + limit : Clock::time_point::max();
+    auto stopped = exchange(std::string_view(whole).substr(0, 1), false, deadline);  // I4
+    const bool had_lines = drop_lines();
+    if (had_lines) {
+        warnings_.emplace_back(
+            has_answered_ ? "the program printed another line after its answer, so the previous "
+                            "result may be wrong; restarting it"
+                          : "the program printed a line before it read its input; ignoring it");
     }
-    ProgramEnd ended = reap();
-    if (!stopped) {  // I3
-        // An early line is left over from a previous input, if there was one, so this is retried.
-        return {is_unread && was_running ? ProgramEnd::How::halted : ProgramEnd::How::exited, 1, "",
-                is_unread ? "the program printed a line before it read its input"
-                          : "the program printed more than one line"};
+    // What it did after its previous answer says nothing about this input.
+    if (has_answered_ && (had_lines || stopped == ProgramEnd::How::exited)) {
+        static_cast<void>(reap());
+        return ask(line, limit);
     }
-    if (*stopped != ProgramEnd::How::exited) return {*stopped};
-    // It exited after its previous answer, so its exit code says nothing about this line.
-    if (was_running && is_unread) return ask(line, limit);
-    // It ended before it answered, whatever it says.
-    if (ended.how == ProgramEnd::How::exited && ended.number == 0) {
-        ended.how = ProgramEnd::How::halted;
+    if (!stopped) stopped = exchange(std::string_view(whole).substr(1), true, deadline);
+    if (stopped) return end_of(*stopped);
+    if (came_.find('\n') + 1 != came_.size()) {  // I3
+        static_cast<void>(reap());
+        warnings_.emplace_back("the program printed more than one line; restarting it");
+        return {ProgramEnd::How::exited, 1, "", "the program printed more than one line"};
     }
-    return ended;
+    has_answered_ = true;
+    came_.pop_back();
+    return {ProgramEnd::How::exited, 0, std::exchange(came_, {})};
 }
 
 }  // namespace starling::cli

@@ -8,6 +8,9 @@
 //   I2  A program that misses its time limit is killed, so its late answer cannot be taken for the
 //       answer to the next line.
 //   I3  A program that is seen to print a stray line is killed, for the same reason.
+//   I4  A line is an answer only if it was printed after the program began to read that input. The
+//       first byte is sent alone, and the rest follows once the program has taken it. So a program
+//       that answers before it reads on never has its results shifted onto later inputs.
 //
 // REQUIRES: SIGPIPE is ignored.  Not thread safe: one thread makes all calls.
 #pragma once
@@ -17,6 +20,7 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <optional>
@@ -29,32 +33,40 @@ namespace starling::cli {
 
 class KeptProgram {
 public:
-    // `halt` interrupts ask() from another thread, and must outlive this object.
+    // `halt` interrupts ask() from another thread. The program then gets SIGTERM and a grace period,
+    // unless `is_killed`. Both must outlive this object.
     KeptProgram(std::vector<std::string> words, std::vector<std::string> variables,
-                std::size_t line_max, const Halt& halt)
+                std::size_t line_max, const Halt& halt, const std::atomic<bool>& is_killed)
         : words_(std::move(words)),
           variables_(std::move(variables)),
           line_max_(line_max),
-          halt_(halt) {}
+          halt_(halt),
+          is_killed_(is_killed) {}
 
     KeptProgram(const KeptProgram&) = delete;
     KeptProgram& operator=(const KeptProgram&) = delete;
     ~KeptProgram();
 
     // Blocks until the program answers (reported as exit code 0 with the line as output), exits or
-    // exceeds `limit`. A zero limit is none. `last_words` is set only to describe stray output.
+    // exceeds `limit`. A zero limit is none.
     [[nodiscard]] ProgramEnd ask(const std::string& line, std::chrono::milliseconds limit);
 
     // Kills the program if it has printed since its last answer. Returns the number of bytes.
     [[nodiscard]] std::size_t discard_output();
 
+    // Descriptions of the stray output that ask() has seen since the last call.
+    [[nodiscard]] std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
+
 private:
     using Clock = std::chrono::steady_clock;
 
     [[nodiscard]] bool start();
-    // Writes `input` and reads until a whole line is there. Otherwise returns why it stopped.
-    [[nodiscard]] std::optional<ProgramEnd::How> exchange(std::string_view& input,
+    // Writes `input`, and reads until the program has taken it or, if `wants_line`, has printed a
+    // whole line. Otherwise returns why it stopped.
+    [[nodiscard]] std::optional<ProgramEnd::How> exchange(std::string_view input, bool wants_line,
                                                           Clock::time_point deadline);
+    [[nodiscard]] bool drop_lines();  // whether there were any
+    [[nodiscard]] ProgramEnd end_of(ProgramEnd::How how);
     // False at the end of the output.
     [[nodiscard]] bool read();
     [[nodiscard]] ProgramEnd reap();
@@ -63,10 +75,13 @@ private:
     const std::vector<std::string> variables_;
     const std::size_t line_max_;
     const Halt& halt_;
+    const std::atomic<bool>& is_killed_;
     pid_t pid_ = 0;
+    bool has_answered_ = false;  // since it was started
     Descriptor to_;
     Descriptor from_;
     std::string came_;  // and was not taken
+    std::vector<std::string> warnings_;
 };
 
 }  // namespace starling::cli

@@ -166,6 +166,11 @@ void Halt::ask() {
     if (::write(wake_.get(), &one, sizeof one) < 0) return;
 }
 
+void Halt::reset() {
+    ::eventfd_t asked = 0;
+    static_cast<void>(::eventfd_read(wake_.get(), &asked));
+}
+
 Result<std::vector<std::string>> Programs::check(std::vector<std::string> words) {
     const std::string& program = words.front();
     bool found = program.find('/') != std::string::npos && is_executable(program);
@@ -175,7 +180,7 @@ Result<std::vector<std::string>> Programs::check(std::vector<std::string> words)
     }
     if (found) return words;
     return failure(ErrorCode::invalid, "program_missing",
-                   printable(program) + " is no executable, here or on PATH",
+                   printable(program) + " is not an executable file, here or on PATH",
                    "check the path and its mode");
 }
 
@@ -228,7 +233,7 @@ ProgramEnd Programs::run(const std::string& input, const std::vector<std::string
     Conversation conversation(std::move(in->in), std::move(out->out), input, output_max_,
                               last_words);
     const Pause pause = conversation.hold(child, deadline, halt == nullptr ? -1 : halt->fd());
-    if (pause == Pause::halted) {
+    if (pause == Pause::halted || pause == Pause::late) {
         ::kill(-pid, SIGTERM);
         static_cast<void>(conversation.hold(child, Clock::now() + grace, -1));
     }

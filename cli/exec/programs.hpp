@@ -1,7 +1,7 @@
 // Runs one program many times: input on its standard input, what it prints taken up to a bound.
 //
-//   run() ──fork, exec──> child in its own process group ──exit, limit, stop()──> ProgramEnd
-//                                            └─ Halt::ask(): SIGTERM ──grace──> SIGKILL ─┘
+//   run() ──fork, exec──> child in its own process group ──exit, stop()──> ProgramEnd
+//                          └─ limit, Halt::ask(): SIGTERM ──grace──> SIGKILL ──┘
 //
 // Invariants:
 //   I1  No shell: the words are the program and its arguments as they stand.
@@ -53,13 +53,14 @@ struct ProgramEnd {
     std::string last_words{};  // the last line on its standard error
 };
 
-// Asks one run of a program to end, from another thread, at most once.
+// Asks one run of a program to end, from another thread.
 class Halt {
 public:
     // Descriptors were used up: ask() does nothing then.
     Halt();
 
     void ask();
+    void reset();  // for the next run
 
     [[nodiscard]] int fd() const { return wake_.get(); }  // readable once asked
 

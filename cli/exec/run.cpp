@@ -5,6 +5,7 @@
 #include "cli/commands.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/exec/run_events.hpp"
+#include "cli/exec/runner.hpp"
 #include "cli/exec/worker.hpp"
 #include "cli/signals.hpp"
 #include "cli/typed.hpp"
@@ -12,22 +13,16 @@
 #include "server/common/places.hpp"
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
-#include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
-#include "server/http/server.hpp"
 
 #include <fmt/format.h>
 
 #include <csignal>
-#include <memory>
-#include <optional>
 #include <utility>
 #include <vector>
 
 namespace starling::cli {
 namespace {
-
-using std::chrono::milliseconds;
 
 constexpr int retry_later = 75;
 constexpr std::size_t output_max = 6 * limits::long_result_value_bytes;  // JSON escapes take room
@@ -72,7 +67,7 @@ Report report_of(ProgramEnd end) {
         case ProgramEnd::How::output_too_long:
             return too_long(fmt::format("over {}", output_max));
         case ProgramEnd::How::over_limit:
-            return failed(reason_with("the program ran over its limit", end), true);
+            return failed(reason_with("the program exceeded its timeout", end), true);
         case ProgramEnd::How::halted:
             return failed("the program was stopped", true);
         case ProgramEnd::How::not_started:
@@ -87,99 +82,6 @@ Report report_of(ProgramEnd end) {
     if (size > limits::long_result_value_bytes) return too_long(std::to_string(size));
     return {"finish", {{"result", std::move(value)}}, remark.empty() ? "done" : "done, " + remark};
 }
-
-// The streams of one worker, one for each slot, so that a worker that leaves can close those that
-// have no task.
-class Service {
-public:
-    Service(const HttpClient& client, const Invocation& call, const std::string& target,
-            Worker& worker, Terminal& terminal)
-        : client_(client), worker_(worker), terminal_(terminal), slots_(worker.slots()) {
-        const auto lasts =
-            call.has("once") ? LastingStream::Lasts::once : LastingStream::Lasts::over_restarts;
-        for (Slot& slot : slots_) {
-            slot.stream = std::make_unique<LastingStream>(
-                client.path(), target, call.timeout, lasts,
-                LastingStream::Listener{
-                    .take = [&](std::string_view event,
-                                const Value& document) { take(slot, event, document); },
-                    .ended = [this](const Error& why) { error_ = error_.value_or(why); },
-                    .away = [this] { on_away(); },
-                    .back = [this] { on_back(); }});
-        }
-    }
-
-    // Until the second signal, the end of the last task after SIGTERM (nothing), or a stream that
-    // ended for good.
-    std::optional<Error> serve(const Signals& signals) {
-        Polled signalled(signals.fd(), POLLIN, [&] { on_signal(signals); });
-        Polled task_ended(worker_.ended_fd(), POLLIN, [&] { worker_.hear_ended(); });
-        std::vector<LastingStream*> streams;
-        for (Slot& slot : slots_) {
-            slot.stream->open();
-            streams.push_back(slot.stream.get());
-        }
-        while (!error_ && !ended_) {
-            poll_streams(streams, {&signalled, &task_ended});
-            if (leaving_) close_idle();
-        }
-        return error_;
-    }
-
-private:
-    struct Slot {
-        std::unique_ptr<LastingStream> stream{};
-        std::string task{};  // the last one it got
-    };
-
-    void take(Slot& slot, std::string_view event, const Value& document) {
-        if (event == "task") {
-            slot.task = text_at(document, "id");
-            if (leaving_ && !worker_.has(slot.task)) return slot.stream->close();  // handed back
-            worker_.begin(document);
-        }
-        if (event == "stop") worker_.end(document);
-        if (event == "error") error_ = error_.value_or(error_of_problem(json_text(document)));
-    }
-
-    void on_signal(const Signals& signals) {
-        while (const auto number = signals.take()) {
-            ended_ = ended_ || leaving_ || *number != SIGTERM;
-            if (std::exchange(leaving_, true)) continue;
-            worker_.leave();
-            const std::size_t running = worker_.running();
-            if (ended_ || running == 0) continue;
-            terminal_.note(fmt::format("takes no more tasks; ends after {} that still run{}",
-                                       running, running == 1 ? "s" : ""));
-        }
-    }
-
-    void close_idle() {
-        for (Slot& slot : slots_) {
-            if (!worker_.has(slot.task)) slot.stream->close();
-        }
-        ended_ = ended_ || worker_.running() == 0;
-    }
-
-    void on_away() {
-        if (away_++ > 0) return;
-        worker_.on_node_lost();
-        terminal_.note("lost the node at unix:" + client_.path() + "; waiting for it");
-    }
-
-    void on_back() {
-        if (--away_ == 0) terminal_.note("the node is back");
-    }
-
-    const HttpClient& client_;
-    Worker& worker_;
-    Terminal& terminal_;
-    std::vector<Slot> slots_;
-    std::optional<Error> error_;
-    std::size_t away_ = 0;  // streams
-    bool leaving_ = false;
-    bool ended_ = false;
-};
 
 // Where the results of a mesh wait; files of tasks that have ended are removed.
 Results results_of(const HttpClient& client, const std::string& mesh, const std::string& skills) {
@@ -218,26 +120,33 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
         return failure(ErrorCode::invalid, "missing_argument",
                        "--skill, --on or --on-mail is missing", "starling help run");
     }
+    const auto limit = duration_option(call, "limit");
+    if (!limit) return tl::unexpected(limit.error());
+    const auto grace = duration_option(call, "grace", true);
+    if (!grace) return tl::unexpected(grace.error());
     auto words = words_of(call);
     if (!words) return tl::unexpected(words.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
     const auto status = client->get("/v1/status");
     if (!status) return tl::unexpected(status.error());
+    const std::string session = random_name();
     const std::string target = "/v1/serve" + query_of({{"skill", call.text("skill")},
+                                                       {"slots", std::to_string(*slots)},
                                                        {"agent", call.text("as")},
-                                                       {"session", random_name()}});
+                                                       {"session", session}});
     terminal.note(
         fmt::format("serving {} at unix:{}", printable(call.text("skill")), client->path()));
-    const Worker::Work work{std::move(*words), *slots, output_max, text_at(*status, "id"),
-                            report_of};
+    const Worker::Work work{.words = std::move(*words),
+                            .slots = *slots,
+                            .output_max = output_max,
+                            .node = text_at(*status, "id"),
+                            .report_of = report_of,
+                            .session = session,
+                            .limit = *limit};
     Worker worker(*client, work, results_of(*client, text_at(*status, "mesh"), call.text("skill")),
                   terminal);
-    const auto error = Service(*client, call, target, worker, terminal).serve(*signals);
-    if (!error) return Exit::interrupted;
-    if (error->name != "connection_lost") return tl::unexpected(*error);
-    return failure(ErrorCode::failed, "connection_lost", "the node ended the stream of tasks",
-                   "starling status");
+    return serve_with(worker, *client, call, {target, "tasks", *grace}, *signals);
 }
 
 const std::vector<Command> run_table{
@@ -256,9 +165,19 @@ const std::vector<Command> run_table{
            "with --on or --on-mail: keep the program running; one line in, one line out"},
           {.name = "limit",
            .value = "TIME",
-           .help = "with --on or --on-mail: kill the program after TIME and retry (default "
-                   "no limit)",
+           .help = "timeout: stop the program after TIME, as a failed attempt (default none)",
            .only_flag = true},
+          {.name = "attempts",
+           .value = "N",
+           .help = "with --on: dead-letter an event after N failed attempts; 0: never (default 8)",
+           .only_flag = true},
+          {.name = "backoff",
+           .value = "TIME",
+           .help =
+               "with --on: the delay after the first failed attempt; it doubles (default 200ms)",
+           .only_flag = true},
+          {"unordered", "", "with --on: spread events without a subject over all consumers"},
+          {"grace", "TIME", "how long SIGTERM waits for running programs", "30s"},
           {"slots", "N", "number of tasks or events to handle concurrently, 1 to 256", "1"},
           {"as", "AGENT", "the agent name to display"},
           {"acp", "", "CMD is a coding agent that speaks the Agent Client Protocol"},
@@ -273,19 +192,21 @@ const std::vector<Command> run_table{
          "The program receives the payload as JSON on standard input and prints the result as JSON "
          "or text, at most 16 MiB. Exit code 0 completes the task. Exit code 75 retries it after "
          "the delay that the program prints, such as 30s, or else after the task's backoff. Any "
-         "other code dead-letters it, with the last line of standard error as the reason. The "
+         "other code dead-letters it, with the last line of standard error as the reason; with "
+         "--attempts, it is a failed attempt instead. Death by a signal is a failed attempt. The "
          "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "
-         "STARLING_BEHIND=1 if the node is still missing state that the task depends on. The "
-         "program is killed when the worker stops. While it waits for a subtask (starling task "
-         "offer --wait), its slot can run other tasks. If its task is cancelled or reassigned, it "
-         "receives SIGTERM, then SIGKILL 2 s later. On SIGTERM the worker finishes its tasks "
-         "first; a second SIGTERM stops it immediately. If the node restarts, the worker "
-         "reconnects. A result that could not be submitted waits in a file. With --on the program "
-         "receives the whole CloudEvent as one line of JSON, with the payload under `data`, and "
-         "sees STARLING_EVENT_ID, STARLING_EVENT_SOURCE, TRACEPARENT and STARLING_NODE. With "
-         "--keep only STARLING_NODE is set, and the program must print exactly one line for each "
-         "line that it reads: a stray line gives later events the wrong results until it is "
-         "detected and the program is restarted. Log to standard error.",
+         "STARLING_BEHIND=1 if the node is still missing state that the task depends on. While the "
+         "program waits for a subtask (starling task offer --wait), its slot can run other tasks. "
+         "If its work is cancelled, reassigned or timed out, it receives SIGTERM, then SIGKILL 2 s "
+         "later. On SIGTERM the worker takes no new work and waits for up to --grace; a second "
+         "signal kills the programs at once. Neither costs an attempt. If the node restarts, the "
+         "worker reconnects. A result that could not be submitted waits in a file. With --on the "
+         "program receives the whole CloudEvent as one line of JSON, with the payload under "
+         "`data`, and sees STARLING_EVENT_ID, STARLING_EVENT_SOURCE, TRACEPARENT and "
+         "STARLING_NODE. With --keep only STARLING_NODE is set, and the program must print exactly "
+         "one line for each line that it reads, before it reads the next. A stray line can become "
+         "the result of the current event; the program is then restarted before the next event. "
+         "Log to standard error.",
      .run = run},
 };
 

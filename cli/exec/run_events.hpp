@@ -10,8 +10,7 @@
 
 namespace starling::cli {
 
-// Until a signal, or an error that does not pass.  A program that runs then is killed; its event is
-// handled by others.
+// Serves until a signal, or an error that reconnecting does not cure. See runner.hpp.
 [[nodiscard]] Result<Exit> run_events(const Invocation& call, Terminal& terminal);
 
 }  // namespace starling::cli

@@ -5,7 +5,6 @@
 #include "server/http/lasting.hpp"
 
 #include <fmt/format.h>
-#include <sys/eventfd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -18,11 +17,12 @@ namespace {
 using ReportClock = std::chrono::steady_clock;
 
 constexpr auto reported_within = std::chrono::seconds(5);  // once the worker leaves
+constexpr const char* worker_stopped = "stopped: the worker is shutting down";
 
 const char* stop_text(const std::string& why) {
-    if (why == "cancelled") return "stopped: the task was cancelled or given up";
-    if (why == "run_limit") return "stopped: the program ran over its limit";
-    if (why == "leaving") return "stopped: the node leaves";
+    if (why == "cancelled") return "stopped: the task was cancelled or dead-lettered";
+    if (why == "run_limit") return "stopped: the program exceeded its timeout";
+    if (why == "leaving") return "stopped: the node is leaving";
     return "stopped: another attempt took over";
 }
 
@@ -37,17 +37,40 @@ Worker::Worker(const HttpClient& client, const Work& work, Results results, Term
       work_(work),
       programs_(work.words, work.output_max),
       results_(std::move(results)),
-      terminal_(terminal),
-      bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+      terminal_(terminal) {}
 
 Worker::~Worker() {
+    kill();
+    for (Run& run : runs_) run.thread.join();
+}
+
+void Worker::halt() {
+    const std::scoped_lock held(lock_);
+    ending_ = true;
+    for (Run& run : runs_) {
+        if (!run.stopped) run.why = worker_stopped;
+        run.halt.ask();
+    }
+    changed_.notify_all();
+}
+
+void Worker::kill() {
     {
         const std::scoped_lock held(lock_);
         ending_ = true;
     }
     changed_.notify_all();
     programs_.stop();
-    for (Run& run : runs_) run.thread.join();
+}
+
+void Worker::take(std::string_view event, const Value& document) {
+    if (event == "task") begin(document);
+    if (event == "stop") end(document);
+}
+
+void Worker::note(std::string_view text) {
+    const std::scoped_lock held(lock_);
+    terminal_.note(text);
 }
 
 void Worker::begin(const Value& task) {
@@ -70,6 +93,7 @@ void Worker::begin(const Value& task) {
     run.task = task;
     run.id = id;
     run.epoch = text_at(task, "epoch");
+    run.is_unwanted = leaving_;
     run.thread = std::thread([this, &run] { perform(run); });
     held.unlock();
     for (Run& each : done) each.thread.join();
@@ -91,15 +115,14 @@ void Worker::on_node_lost() {
     for (Run& run : runs_) run.lost = true;
 }
 
-void Worker::leave() {
-    const std::scoped_lock held(lock_);
-    leaving_ = true;
+void Worker::drain(const HttpClient& client) {
+    {
+        const std::scoped_lock held(lock_);
+        leaving_ = true;
+    }
     changed_.notify_all();
-}
-
-bool Worker::has(const std::string& task) const {
-    const std::scoped_lock held(lock_);
-    return std::ranges::any_of(runs_, [&](const Run& run) { return run.id == task && !run.done; });
+    // If this fails, the node takes the stop for a crash, which is safe.
+    static_cast<void>(client.post("/v1/session/drain", Value::Map{{"session", work_.session}}));
 }
 
 std::size_t Worker::running() const {
@@ -108,32 +131,27 @@ std::size_t Worker::running() const {
         std::ranges::count_if(runs_, [](const Run& run) { return !run.done; }));
 }
 
-void Worker::hear_ended() const {
-    ::eventfd_t rung = 0;
-    static_cast<void>(::eventfd_read(bell_.get(), &rung));
-}
-
 // In the thread of the task, as everything below.
 void Worker::perform(Run& run) {
     Report report = report_on(run);
-    Result<Value> answer = deliver(run, report);
-    if (!answer && answer.error().name == "value_too_long") {
-        const std::string reason = "the result: " + answer.error().message;
-        report = {"fail", {{"reason", reason}, {"retry", false}}, reason};
-        answer = deliver(run, report);
-    }
+    const Result<Value> answer = deliver(run, report);
     tell(run, report, answer);
     {
         const std::scoped_lock held(lock_);
         run.done = true;
     }
     changed_.notify_all();
-    static_cast<void>(::eventfd_write(bell_.get(), 1));
+    ring();
 }
 
 Report Worker::report_on(Run& run) {
     if (auto kept = results_.find(run.task)) {
         return {"finish", {{"result", std::move(*kept)}}, "done before, reported now"};
+    }
+    if (run.is_unwanted) {  // a delay makes it cost no attempt
+        Report report = stopped_report(worker_stopped);
+        report.body["retry_after_ms"] = std::int64_t{1};
+        return report;
     }
     if (const char* why = take_slot(run)) return stopped_report(why);
     const Value& task = run.task;
@@ -142,28 +160,32 @@ Report Worker::report_on(Run& run) {
         "STARLING_NODE=unix:" + client_.path(), "STARLING_SOCKET=" + client_.path()};
     const auto* behind = at(task, "behind").as<bool>();
     if (behind != nullptr && *behind) variables.emplace_back("STARLING_BEHIND=1");
+    std::chrono::milliseconds limit(number_at(task, "run_limit_ms"));
+    if (limit.count() == 0 || (work_.limit.count() > 0 && work_.limit < limit)) limit = work_.limit;
     ProgramEnd end =
-        programs_.run(json_text(at(task, "payload")) + "\n", variables,
-                      std::chrono::milliseconds(number_at(task, "run_limit_ms")), &run.halt);
+        programs_.run(json_text(at(task, "payload")) + "\n", variables, limit, &run.halt);
     const bool halted = end.how == ProgramEnd::How::halted;
     const std::scoped_lock held(lock_);
     --taken_;
+    run.has_slot = false;
     changed_.notify_all();
     return halted ? stopped_report(run.why) : work_.report_of(std::move(end));
 }
 
 // I1.  Why the program does not begin any more; null: it has a slot.
-const char* Worker::take_slot(const Run& run) {
+const char* Worker::take_slot(Run& run) {
     std::unique_lock held(lock_);
     // A node that did not restart knows what runs here: beyond the slots it lends that of a task
     // which only waits for another.
     const auto is_unknown = [&](const Run& each) { return each.lost && !each.done; };
+    const auto is_earlier = [&](const Run& each) { return each.has_slot && each.id == run.id; };
     changed_.wait(held, [&] {
-        return taken_ < work_.slots || std::ranges::none_of(runs_, is_unknown) || run.stopped ||
-               ending_;
+        const bool is_free = taken_ < work_.slots || std::ranges::none_of(runs_, is_unknown);
+        return (is_free && std::ranges::none_of(runs_, is_earlier)) || run.stopped || ending_;
     });
     if (run.stopped) return run.why;
-    if (ending_) return "stopped: the worker ended";
+    if (ending_) return worker_stopped;
+    run.has_slot = true;
     ++taken_;
     return nullptr;
 }
@@ -181,13 +203,14 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
         std::unique_lock held(lock_);
         const std::string epoch = run.epoch;
         if (ending_ && report.action == "fail") {  // I3
-            return failure(ErrorCode::failed, "failed", "the worker ended");
+            return failure(ErrorCode::failed, "failed", "the task goes to another worker");
         }
         held.unlock();
         report.body["epoch"] = epoch;
         Result<Value> answer = post(run.id, report);
-        if (!answer && answer.error().name == "value_too_deep") {  // no attempt would fare better
-            const std::string reason = "the result is unfit: " + answer.error().message;
+        if (!answer && report.action == "finish" && !passes(answer.error()) &&
+            answer.error().changed == Changed::no) {  // no attempt would fare better
+            const std::string reason = "the result cannot be stored: " + answer.error().message;
             report = {"fail", {{"reason", reason}, {"retry", false}}, reason};
             continue;
         }

@@ -9,19 +9,20 @@
 //       earlier ones still run: those wait here.
 //   I2  A result is reported until the node answers.  It lies in a file meanwhile, and a task that
 //       is assigned again is answered from there.
-//   I3  Nothing is reported for a program that end() or the destructor killed, but its result.
+//   I3  After halt() or kill(), only results are reported. The node hands the other tasks back.
+//   I4  Two programs never run for one task at the same time.
 //
-// begin(), end() and the others are called by one thread; programs run in threads of their own.
+// One thread calls the public methods; programs run in threads of their own.
 #pragma once
 
 #include "cli/exec/programs.hpp"
 #include "cli/exec/results.hpp"
+#include "cli/exec/runner.hpp"
 #include "cli/terminal.hpp"
-#include "server/common/descriptor.hpp"
 #include "server/http/client.hpp"
 #include <starling/value.hpp>
 
-#include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <list>
 #include <mutex>
@@ -39,7 +40,7 @@ struct Report {
     bool halted = false;  // whoever asked for that knows that it does not count
 };
 
-class Worker {
+class Worker final : public Runner {
 public:
     struct Work {
         std::vector<std::string> words;  // the program and its arguments
@@ -47,32 +48,24 @@ public:
         std::size_t output_max = 0;
         std::string node;  // id of the one that it serves
         Report (*report_of)(ProgramEnd end) = nullptr;
+        std::string session{};              // of its stream
+        std::chrono::milliseconds limit{};  // of one program; zero: none
     };
 
     Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal);
     Worker(const Worker&) = delete;
     Worker& operator=(const Worker&) = delete;
-    ~Worker();  // kills what runs
+    ~Worker() override;  // kills what runs
 
-    void begin(const Value& task);
+    void take(std::string_view event, const Value& document) override;
+    void on_node_lost() override;
 
-    // Nothing that the program says of this task counts any more.
-    void end(const Value& stop);
-
-    // The node is gone, and with it what it knew of the awards.
-    void on_node_lost();
-
-    // Results are reported for a few seconds more; then their files are enough.
-    void leave();
-
-    [[nodiscard]] bool has(const std::string& task) const;  // it runs, or is being reported
-    [[nodiscard]] std::size_t running() const;
-
-    [[nodiscard]] std::size_t slots() const { return work_.slots; }
-
-    [[nodiscard]] int ended_fd() const { return bell_.get(); }  // readable when a task has ended
-
-    void hear_ended() const;
+    // A report that fails is repeated for a few seconds more; then its file is enough.
+    void drain(const HttpClient& client) override;
+    void halt() override;
+    void kill() override;
+    [[nodiscard]] std::size_t running() const override;
+    void note(std::string_view text) override;
 
 private:
     struct Run {
@@ -81,15 +74,19 @@ private:
         std::string epoch{};  // of the latest award
         bool lost = false;    // the node restarted since that
         bool stopped = false;
+        bool has_slot = false;
+        bool is_unwanted = false;  // it came during a drain
         bool done = false;
         const char* why = "";
         std::thread thread{};
         Halt halt{};
     };
 
+    void begin(const Value& task);
+    void end(const Value& stop);
     void perform(Run& run);
     [[nodiscard]] Report report_on(Run& run);
-    [[nodiscard]] const char* take_slot(const Run& run);
+    [[nodiscard]] const char* take_slot(Run& run);
     [[nodiscard]] Result<Value> deliver(Run& run, Report& report);
     [[nodiscard]] Result<Value> post(const std::string& id, const Report& report) const;
     [[nodiscard]] bool was_accepted(const Run& run, const std::string& epoch);
@@ -101,7 +98,6 @@ private:
     Programs programs_;
     const Results results_;
     Terminal& terminal_;
-    Descriptor bell_;
 
     mutable std::mutex lock_;  // of everything below, and of the terminal
     std::condition_variable changed_;

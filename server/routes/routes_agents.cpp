@@ -33,6 +33,13 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
     });
 }
 
+void drain_session(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const std::string session = in.required("session");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::drain_workers(session)), exchange, shown_document);
+}
+
 const std::vector<Route> agent_route_table{
     {"GET",
      "/v1/agents",
@@ -46,6 +53,11 @@ const std::vector<Route> agent_route_table{
      {{"agent", "the agent name to display"},
       {"session", "the same session as in /v1/serve; distinguishes agents with the same name"}},
      Answer::events},
+    {"POST",
+     "/v1/session/drain",
+     "begins a clean stop: the session's workers get no new tasks, and may disconnect at no cost",
+     drain_session,
+     {{"session", "the same session as in /v1/serve", Field::text, Field::required}}},
 };
 
 }  // namespace

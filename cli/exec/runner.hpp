@@ -1,0 +1,75 @@
+// The loop that every form of `starling run` shares: one stream of work, and the signals.
+//
+//   serving ──SIGTERM──> draining ──grace period over──> halting ──programs have ended──> exit
+//      └─────────────────────┴──SIGINT, SIGHUP or a second SIGTERM: programs are killed──> exit
+//
+// The node is told before every such exit, so that unfinished work costs no attempt.
+//
+// Not thread safe.
+#pragma once
+
+#include "cli/command.hpp"
+#include "cli/signals.hpp"
+#include "server/common/descriptor.hpp"
+#include "server/http/client.hpp"
+#include <starling/error.hpp>
+#include <starling/value.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+namespace starling::cli {
+
+// Runs a program for each piece of work. serve_with() calls all of these from one thread.
+class Runner {
+public:
+    Runner();
+    Runner(const Runner&) = delete;
+    Runner& operator=(const Runner&) = delete;
+    virtual ~Runner() = default;
+
+    // An item of the stream.
+    virtual void take(std::string_view event, const Value& document) = 0;
+
+    // The node is gone, and has forgotten what is in flight.
+    virtual void on_node_lost() = 0;
+
+    // Starts no further program, and tells the node through `client` that this is a clean stop.
+    virtual void drain(const HttpClient& client) = 0;
+
+    // After either, a program that ends unsuccessfully is not reported.
+    virtual void halt() = 0;  // SIGTERM, then SIGKILL
+    virtual void kill() = 0;
+
+    [[nodiscard]] virtual std::size_t running() const = 0;  // including those being reported
+    virtual void note(std::string_view text) = 0;
+
+    [[nodiscard]] int ended_fd() const { return bell_.get(); }  // readable when running() fell
+
+protected:
+    void ring() const;
+
+private:
+    Descriptor bell_;
+};
+
+// The value of an option that is a duration; zero if it is not given. Error: bad_option, also for
+// a given zero unless `may_be_zero`.
+[[nodiscard]] Result<std::chrono::milliseconds> duration_option(const Invocation& call,
+                                                                std::string_view name,
+                                                                bool may_be_zero = false);
+
+struct WorkStream {
+    std::string target;
+    std::string_view noun;  // what it delivers: tasks, events or messages
+    std::chrono::milliseconds grace{};
+};
+
+// Returns after a signal, or with an error that reconnecting does not cure.
+[[nodiscard]] Result<Exit> serve_with(Runner& runner, const HttpClient& client,
+                                      const Invocation& call, const WorkStream& work,
+                                      const Signals& signals);
+
+}  // namespace starling::cli
