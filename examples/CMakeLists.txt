@@ -30,3 +30,15 @@ if(TARGET starling::sim)
     endif()
   endforeach()
 endif()
+
+# This example needs a running node, so its test starts one.
+add_executable(example_connected_worker connected_worker.cpp)
+set_target_properties(example_connected_worker PROPERTIES OUTPUT_NAME connected_worker
+  CXX_EXTENSIONS OFF RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
+target_compile_options(example_connected_worker PRIVATE -Wall -Wextra -Wpedantic)
+target_link_libraries(example_connected_worker PRIVATE starling::starling Threads::Threads)
+if(STARLING_BUILD_TESTS AND TARGET starling_program)
+  starling_script_test(example_connected_worker LABELS cluster
+    COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cli/connect_test.py
+      $<TARGET_FILE:example_connected_worker>)
+endif()

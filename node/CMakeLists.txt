@@ -10,6 +10,7 @@ target_sources(starling_node PRIVATE
   client/state_calls.cpp
   client/task_calls.cpp
   client/work_calls.cpp
+  core/call_layout.cpp
   core/core.cpp
   core/core_tick.cpp
   core/frames.cpp

@@ -16,6 +16,12 @@ target_sources(starling_runtime PRIVATE
   api/public_task.cpp
   api/subscription.cpp
   api/task_handling.cpp
+  backend/connected.cpp
+  backend/discovery.cpp
+  backend/embedded.cpp
+  backend/frame_socket.cpp
+  backend/handshake.cpp
+  backend/relay.cpp
   driver/driver.cpp
   driver/driver_loop.cpp
   driver/journal_thread.cpp

@@ -30,6 +30,7 @@ target_sources(starling_server PRIVATE
   routes/routes_agents.cpp
   routes/routes_agreement.cpp
   routes/routes_claims.cpp
+  routes/routes_connect.cpp
   routes/routes_contracts.cpp
   routes/routes_events.cpp
   routes/routes_groups.cpp

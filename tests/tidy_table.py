@@ -33,7 +33,7 @@ LAYERS = {
     "node": [["calls"], ["kit"], ["links", "policy", "client"],
              ["services/members", "services/agreement", "services/tasks"], ["services/state"],
              ["services/events"], ["services/groups"], ["services/claims"], ["core"]],
-    "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["api"]],
+    "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
 }
 TABLES = {"server/common/catalogue.cpp"}     # read by searching, so their length has no limit

@@ -1,4 +1,4 @@
-// A node of a mesh inside this program.
+// A node of a mesh inside this program, or a connection to one on this machine (connect.hpp).
 //
 //   open ──> joining ──> ready ──leave or close──> gone
 //
@@ -49,6 +49,7 @@ namespace starling {
 
 namespace detail {
 class AgentRun;
+struct NodeAccess;
 }  // namespace detail
 
 // An item of a Watch that has no handler.
@@ -423,6 +424,7 @@ public:
 
 private:
     friend class detail::AgentRun;
+    friend struct detail::NodeAccess;
 
     class Inside;
 

@@ -14,6 +14,7 @@
 #include <starling/calls.hpp>
 #include <starling/cassette.hpp>
 #include <starling/claim.hpp>
+#include <starling/connect.hpp>
 #include <starling/decision.hpp>
 #include <starling/error.hpp>
 #include <starling/event.hpp>

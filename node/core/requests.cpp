@@ -178,12 +178,6 @@ constexpr auto rows_of(const std::tuple<Asks...>*) {
         RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>}...};
 }
 
-template <class... S>
-auto asks_of(const std::tuple<S...>*)
-    -> decltype(std::tuple_cat(std::declval<MemberAsks>(), std::declval<typename S::Asks>()...));
-
-using AllAsks = decltype(asks_of(static_cast<const Services*>(nullptr)));
-
 constexpr auto request_rows = [] {
     auto rows = rows_of(static_cast<const AllAsks*>(nullptr));
     std::ranges::sort(rows, {}, &RequestRow::number);

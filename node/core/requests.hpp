@@ -6,7 +6,16 @@
 #include "node/calls/members.hpp"
 #include "node/core/parts.hpp"
 
+#include <tuple>
+#include <utility>
+
 namespace starling::node {
+
+template <class... S>
+auto asks_of(const std::tuple<S...>*)
+    -> decltype(std::tuple_cat(std::declval<MemberAsks>(), std::declval<typename S::Asks>()...));
+
+using AllAsks = decltype(asks_of(static_cast<const Services*>(nullptr)));
 
 // Serves one call; a malformed or unknown one is answered with an error.
 void serve(NodeCore::Parts& parts, CallId call, ByteView request, const Turn& turn);

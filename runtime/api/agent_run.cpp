@@ -26,7 +26,7 @@ std::uint64_t system_seed() {
 AgentRun::AgentRun(Node& node, const RunOptions& options)
     : node_(node),
       inside_(node.inside_),
-      id_(inside_->driver().id()),
+      id_(inside_->backend().id()),
       options_(options),
       random_(system_seed()),
       alive_(std::make_shared<const bool>(true)) {}
@@ -53,7 +53,7 @@ Result<void> AgentRun::run(Agent& agent) {
     }
     stop();
     if (thrown_) std::rethrow_exception(thrown_);
-    if (inside_->driver().closed()) return tl::unexpected<Error>(inside_->refused());
+    if (inside_->backend().closed()) return tl::unexpected<Error>(inside_->refused());
     return {};
 }
 
@@ -101,7 +101,7 @@ void AgentRun::call(Bytes request, Answered answered) {
         });
     };
     calls_.emplace(number, std::move(answered));
-    if (inside_->driver().call(std::move(request), sink).value != 0) return;
+    if (inside_->call(std::move(request), sink).value != 0) return;
     post([this, number, error = inside_->refused()] {
         take(number, tl::unexpected<Error>(error), true);
     });

@@ -6,6 +6,8 @@
 #include "runtime/identity/key_file.hpp"
 #include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/address.hpp"
+#include <starling/connect.hpp>
+#include <starling/local_nodes.hpp>
 #include <starling/version.hpp>
 
 #include <algorithm>
@@ -81,37 +83,6 @@ io::DriverOptions driver_options(const Options& options) {
     return driver;
 }
 
-// What the driver knows beside the cores.
-void add_driver(Metrics& metrics, const io::Driver& driver) {
-    const auto counts = driver.event_counts();
-    for (std::size_t i = 0; i < counts.size(); ++i) {
-        metrics.counters.push_back({std::string(all_events()[i].name), counts[i]});
-    }
-    const io::DriverGauges gauges = driver.gauges();
-    const auto ns = [](Duration duration) { return static_cast<std::uint64_t>(duration.count()); };
-    const std::vector<Metric> counters{{"driver_turns", gauges.turns},
-                                       {"journal_batches", gauges.batches},
-                                       {"journal_commits", gauges.commits},
-                                       {"journal_busy_ns", ns(gauges.journal_busy)},
-                                       {"log_lines_lost", gauges.log_lines_lost},
-                                       {"frames_sent", gauges.transport.frames_sent},
-                                       {"frames_received", gauges.transport.frames_received},
-                                       {"frames_dropped", gauges.transport.frames_dropped},
-                                       {"frames_ignored", gauges.transport.frames_ignored},
-                                       {"keys_denied", gauges.transport.keys_denied}};
-    const std::vector<Metric> levels{{"journal_oldest_batch_ns", ns(gauges.oldest_batch)},
-                                     {"driver_last_turn_ns", ns(gauges.last_turn)},
-                                     {"driver_longest_turn_ns", ns(gauges.longest_turn)},
-                                     {"journal_batches_waiting", gauges.batches_waiting},
-                                     {"calls_open", gauges.calls_open},
-                                     {"disk_free_bytes", gauges.free_bytes},
-                                     {"journal_bytes", gauges.journal_bytes},
-                                     {"links_open", gauges.transport.links},
-                                     {"links_queued_bytes", gauges.transport.queued_bytes}};
-    metrics.counters.insert(metrics.counters.end(), counters.begin(), counters.end());
-    metrics.gauges.insert(metrics.gauges.end(), levels.begin(), levels.end());
-}
-
 // The text of a mesh file; the node's own answer is well formed.
 std::string mesh_text_of(const node::MeshAnswer& answer) {
     Decoder decoder;
@@ -124,17 +95,9 @@ std::string mesh_text_of(const node::MeshAnswer& answer) {
     return io::text_of(mesh);
 }
 
-// Adds the address, which the core does not know.
-auto bound_to(const std::string& address) {
-    return [address](Status status) {
-        status.bound = address;
-        return status;
-    };
-}
-
 tl::unexpected<Error> too_little(const std::string& cause) {
     return failure(ErrorCode::failed, "system_failed",
-                   "the system gives this process too little to run a node: " + cause,
+                   "this process lacks the resources for a node: " + cause,
                    "raise its limit of open files or threads: ulimit -n, ulimit -u");
 }
 
@@ -142,13 +105,19 @@ tl::unexpected<Error> too_little(const std::string& cause) {
 
 Result<void> Node::Inside::close() {
     if (closing_.exchange(true)) return {};
+    auto closed = backend_->driver() == nullptr ? backend_->close(limits::close_within) : leave();
+    if (!inbox_->is_in_child()) relay_->close();
+    inbox_->close();
+    return closed;
+}
+
+Result<void> Node::Inside::leave() {
     finish_work();
     const BootTime begun = io::read_clocks().boot_time;
     auto left = ask(calls::leave())
                     .wait(std::chrono::duration_cast<std::chrono::milliseconds>(leave_within));
     const Duration used = std::min(io::read_clocks().boot_time - begun, leave_within);
-    auto closed = driver_->close(limits::close_within - used);
-    inbox_->close();
+    auto closed = backend_->close(limits::close_within - used);
     if (!closed) return closed;
     if (left || left.error().name == "node_closed") return {};
     return tl::unexpected<Error>(std::move(left.error()));
@@ -156,7 +125,7 @@ Result<void> Node::Inside::close() {
 
 // Whoever closes the node in a handler, or has lost it, cannot wait.
 void Node::Inside::finish_work() {
-    if (drain_within_ <= Duration{0} || detail::inside_handler() || driver_->closed()) return;
+    if (drain_within_ <= Duration{0} || detail::inside_handler() || backend_->closed()) return;
     const auto is_done = std::make_shared<bool>(false);
     ask(calls::drain()).then([is_done](const Result<Unit>&) { *is_done = true; });
     const auto until =
@@ -173,18 +142,13 @@ void Node::Inside::finish_work() {
 Node::Inside::~Inside() {
     static_cast<void>(close());
     inbox_->discard();
-    if (inbox_->is_in_child()) new std::shared_ptr<detail::Inbox>(std::move(inbox_));
+    if (!inbox_->is_in_child()) return;
+    new std::shared_ptr<detail::Inbox>(std::move(inbox_));
+    new std::unique_ptr<io::Relay>(std::move(relay_));
 }
 
 Error Node::Inside::refused() const {
-    if (driver_->is_in_child()) return detail::closed_in_child();
-    if (const auto why = driver_->failure()) {
-        return {ErrorCode::failed, "node_closed", "the node closed: " + why->message, why->hint,
-                Changed::no};
-    }
-    if (driver_->closed()) return detail::node_closed();
-    return {ErrorCode::overloaded, "calls_waiting", "too many calls wait for this node",
-            "wait for answers before asking more", Changed::no};
+    return inbox_->is_in_child() ? detail::closed_in_child() : backend_->refused();
 }
 
 Result<Node> Node::open(Options options) {
@@ -208,7 +172,23 @@ Result<Node> Node::Inside::open(const Options& options) {
     wanted.on_failure = [inbox] { inbox->close(); };
     auto driver = io::Driver::open(wanted);
     if (!driver) return tl::unexpected<Error>(std::move(driver.error()));
-    return Node(std::make_shared<Inside>(std::move(*driver), inbox, options.drain_within));
+    return Node(std::make_shared<Inside>(io::embedded_backend(std::move(*driver)), inbox,
+                                         options.drain_within));
+}
+
+Result<Node> connect(ConnectOptions options) {
+    try {
+        const auto inbox = std::make_shared<detail::Inbox>();
+        auto backend = io::connected_backend(std::move(options), [inbox] { inbox->close(); });
+        if (!backend) return tl::unexpected<Error>(std::move(backend.error()));
+        return detail::NodeAccess::node_on(std::move(*backend), inbox);
+    } catch (const std::system_error& error) {
+        return too_little(error.code().message());
+    }
+}
+
+void detail::serve_client(Node& node, int socket) {
+    NodeAccess::relay_of(node).serve(Descriptor(socket));
 }
 
 Node::Node(std::shared_ptr<Inside> inside) : inside_(std::move(inside)) {}
@@ -226,15 +206,15 @@ const std::string& Node::id() const {
 }
 
 const std::string& Node::bound() const {
-    return inside_->driver().bound_address();
+    return inside_->backend().bound();
 }
 
 bool Node::ready() const {
-    return inside_->driver().ready();
+    return inside_->backend().ready();
 }
 
 bool Node::healthy() const {
-    return !inside_->driver().closed() && inside_->driver().is_turning();
+    return inside_->backend().healthy();
 }
 
 std::shared_ptr<detail::Call> Node::start_call(Result<detail::EncodedCall> call) const {
@@ -247,19 +227,15 @@ Result<Watch> Node::open_stream(Result<detail::EncodedCall> call,
 }
 
 Pending<Status> Node::status() const {
-    return inside_->ask(node::StatusAsk{}, bound_to(bound()));
+    return ask(calls::status());
 }
 
 Pending<Status> Node::when_ready(Time timeout) const {
-    return inside_->ask(node::ReadyAsk{timeout}, bound_to(bound()));
+    return ask(calls::when_ready(timeout));
 }
 
 Pending<Metrics> Node::metrics() const {
-    // The answer is read by whoever waits: the node may be gone then.
-    return inside_->ask(node::MetricsAsk{}, [self = std::weak_ptr(inside_)](Metrics metrics) {
-        if (const auto inside = self.lock()) add_driver(metrics, inside->driver());
-        return metrics;
-    });
+    return ask(calls::metrics());
 }
 
 Pending<MemberPage> Node::members(const std::string& after, std::uint32_t max) const {
@@ -296,13 +272,17 @@ Pending<std::string> Node::mesh_file() const {
 }
 
 Result<void> Node::disturb(const std::string& peer, const Disturbance& disturbance) {
+    io::Driver* driver = inside_->backend().driver();
+    if (driver == nullptr) {
+        return tl::unexpected(io::owner_only("inject faults into", "run starling dev cut"));
+    }
     const auto id = detail::node_of(peer);
     if (!id) return tl::unexpected<Error>(id.error());
     io::LinkRule rule{disturbance.cut, bounded(disturbance.delay), {}};
     if (disturbance.lasts > Duration{0}) {
         rule.until = io::read_clocks().boot_time + bounded(disturbance.lasts);
     }
-    inside_->driver().disturbances().set(*id, rule);
+    driver->disturbances().set(*id, rule);
     return {};
 }
 

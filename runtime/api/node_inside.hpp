@@ -1,6 +1,6 @@
-// What a public Node is made of: the driver with everything that the program's side of it needs.
+// What a public Node is made of: a backend, and everything that the program's side of it needs.
 //
-//   Node::get() ──ask──> driver ──answer──> Call in a Pending       subscribe ──> Watch
+//   Node::get() ──ask──> backend ──answer──> Call in a Pending       subscribe ──> Watch
 //
 // Thread safe.
 #pragma once
@@ -10,7 +10,8 @@
 #include "runtime/api/inbox.hpp"
 #include "runtime/api/pending.hpp"
 #include "runtime/api/subscription.hpp"
-#include "runtime/driver/driver.hpp"
+#include "runtime/backend/backend.hpp"
+#include "runtime/backend/relay.hpp"
 #include "runtime/os/clocks.hpp"
 #include <starling/calls.hpp>
 #include <starling/node.hpp>
@@ -42,11 +43,12 @@ public:
     [[nodiscard]] static Result<Node> open(const Options& options);
 
     // `drain_within`: see Options.
-    Inside(std::unique_ptr<io::Driver> driver, std::shared_ptr<detail::Inbox> inbox,
+    Inside(std::unique_ptr<io::Backend> backend, std::shared_ptr<detail::Inbox> inbox,
            Duration drain_within)
-        : driver_(std::move(driver)),
+        : backend_(std::move(backend)),
+          relay_(std::make_unique<io::Relay>(*backend_)),
           inbox_(std::move(inbox)),
-          id_(driver_->id().hex()),
+          id_(backend_->id().hex()),
           drain_within_(drain_within) {}
 
     Inside(const Inside&) = delete;
@@ -56,7 +58,7 @@ public:
 
     // Sends an encoded request. A zero id means that it was not sent; refused() says why.
     [[nodiscard]] CallId call(Bytes request, io::AnswerSink sink) {
-        return driver_->call(std::move(request), std::move(sink));
+        return backend_->call(std::move(request), std::move(sink));
     }
 
     // Sends the call, or answers it with the error that it holds.
@@ -65,7 +67,7 @@ public:
         const auto answer = [call](ByteView body, bool) { call->answer(body); };
         if (!encoded) {
             call->fail(std::move(encoded.error()));
-        } else if (driver_->call(std::move(encoded->bytes), answer).value == 0) {
+        } else if (backend_->call(std::move(encoded->bytes), answer).value == 0) {
             call->fail(refused());
         }
         return call;
@@ -89,7 +91,7 @@ public:
         return detail::failed_call<T>(inbox_, std::move(error));
     }
 
-    // On the driver's thread, when an item arrives.
+    // On the backend's thread, when an item arrives.
     using Hear = std::function<void(ByteView item)>;
 
     // Without a handler its items come out of Node::next_event().
@@ -149,7 +151,9 @@ public:
 
     Result<void> close();
 
-    [[nodiscard]] io::Driver& driver() const { return *driver_; }
+    [[nodiscard]] io::Backend& backend() const { return *backend_; }
+
+    [[nodiscard]] io::Relay& relay() const { return *relay_; }
 
     [[nodiscard]] detail::Inbox& inbox() const { return *inbox_; }
 
@@ -157,10 +161,11 @@ public:
 
     [[nodiscard]] const std::string& id() const { return id_; }
 
-    // Why the driver took no call.
+    // Why the backend took no call.
     [[nodiscard]] Error refused() const;
 
 private:
+    Result<void> leave();
     void finish_work();
 
     // Weak, so that a subscription does not keep the node open.
@@ -170,29 +175,40 @@ private:
                  hear = std::move(hear)](detail::Line::Sink sink) {
                     const auto inside = self.lock();
                     if (!inside) return CallId{};
-                    if (!hear) return inside->driver_->call(request, std::move(sink));
-                    return inside->driver_->call(
+                    if (!hear) return inside->backend_->call(request, std::move(sink));
+                    return inside->backend_->call(
                         request, [hear, sink = std::move(sink)](ByteView body, bool last) {
                             if (!body.empty()) hear(body);
                             sink(body, last);
                         });
                 },
                 [self = weak_from_this()](CallId call) {
-                    if (const auto inside = self.lock()) inside->driver_->end_call(call);
+                    if (const auto inside = self.lock()) inside->backend_->end_call(call);
                 },
                 [self = weak_from_this()] {
                     const auto inside = self.lock();
-                    return !inside || inside->driver_->closed();
+                    return !inside || inside->backend_->closed();
                 },
                 restarts};
     }
 
-    std::unique_ptr<io::Driver> driver_;
+    std::unique_ptr<io::Backend> backend_;
+    std::unique_ptr<io::Relay> relay_;  // serves the clients of connect()
     std::shared_ptr<detail::Inbox> inbox_;
     std::string id_;
     const Duration drain_within_;
     std::atomic<std::uint64_t> next_watch_{1};
     std::atomic<bool> closing_{false};
+};
+
+// For the free functions that make a Node or reach into one.
+struct detail::NodeAccess {
+    static Node node_on(std::unique_ptr<io::Backend> backend, std::shared_ptr<Inbox> inbox) {
+        return Node(
+            std::make_shared<Node::Inside>(std::move(backend), std::move(inbox), Duration{}));
+    }
+
+    static io::Relay& relay_of(Node& node) { return node.inside_->relay(); }
 };
 
 }  // namespace starling

@@ -13,8 +13,12 @@ Result<JournalCheck> check_journal(const std::string& data_dir, bool mend) {
 }
 
 Pending<Unit> Node::backup(const std::string& file) const {
+    io::Driver* driver = inside_->backend().driver();
+    if (driver == nullptr) {
+        return inside_->fail<Unit>(io::owner_only("back up", "run starling backup FILE"));
+    }
     auto call = std::make_shared<detail::Call>(inside_->shared_inbox(), false);
-    inside_->driver().copy_journal(file, [call](const Result<void>& copied) {
+    driver->copy_journal(file, [call](const Result<void>& copied) {
         if (copied) {
             call->answer(view_of("copied"));
         } else {

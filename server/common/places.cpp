@@ -29,44 +29,6 @@ Error file_error(const std::string& name, const std::string& path, int number) {
                  "ls -l " + look_at, Changed::no};
 }
 
-// Ours alone, and no link to something else.
-std::optional<Error> check_private(const std::string& path) {
-    struct stat found {};
-
-    if (::lstat(path.c_str(), &found) != 0) return system_error("lstat", path, errno);
-    constexpr mode_t others = S_IRWXG | S_IRWXO;
-    if (S_ISDIR(found.st_mode) && found.st_uid == ::geteuid() && (found.st_mode & others) == 0) {
-        return std::nullopt;
-    }
-    return Error{ErrorCode::invalid, "runtime_dir_unsafe",
-                 path + " must be a directory of yours with mode 0700",
-                 "set XDG_RUNTIME_DIR to a directory of yours", Changed::no};
-}
-
-Result<std::string> private_dir(const std::string& path) {
-    // XDG_RUNTIME_DIR itself may be gone; where that cannot be made, the next call says so.
-    ::mkdir(fs::path(path).parent_path().c_str(), 0700);
-    if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
-        return tl::unexpected(system_error("mkdir", path, errno));
-    }
-    if (auto error = check_private(path)) return tl::unexpected(*error);
-    return path;
-}
-
-std::string temporary_path() {
-    const std::string temporary = environment_value("TMPDIR").value_or("/tmp");
-    return fmt::format("{}/starling-{}", temporary, ::geteuid());
-}
-
-std::string login_path() {
-    return fmt::format("/run/user/{}", ::geteuid());
-}
-
-std::string runtime_path() {
-    const auto base = environment_value("XDG_RUNTIME_DIR");
-    return base ? *base + "/starling" : temporary_path();
-}
-
 }  // namespace
 
 std::optional<std::string> environment_value(const std::string& name) {
@@ -84,25 +46,6 @@ Result<std::string> state_dir(std::string_view name) {
         ErrorCode::invalid, "home_missing",
         "there is no place for keys and journals: neither HOME nor XDG_STATE_HOME is set",
         "name a directory with --dir, or set one of them");
-}
-
-Result<std::string> runtime_dir() {
-    auto directory = private_dir(runtime_path());
-    // The system removes the directory of a login when its last session ends.
-    if (directory || environment_value("XDG_RUNTIME_DIR") != login_path()) return directory;
-    return private_dir(temporary_path());
-}
-
-// A login has its XDG_RUNTIME_DIR, and what editors, cron and services start has not: both see each
-// other.  A directory of somebody's own choice stands alone.
-std::vector<std::string> runtime_dirs() {
-    const std::string of_login = login_path();
-    const auto chosen = environment_value("XDG_RUNTIME_DIR");
-    std::vector<std::string> places{runtime_path()};
-    if (!chosen) places.push_back(of_login + "/starling");
-    if (chosen == of_login) places.push_back(temporary_path());
-    std::erase_if(places, [](const std::string& each) { return check_private(each).has_value(); });
-    return places;
 }
 
 Result<std::string> read_text(const std::string& path, std::size_t most) {

@@ -7,11 +7,11 @@
 #pragma once
 
 #include <starling/error.hpp>
+#include <starling/local_nodes.hpp>
 
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 namespace starling::cli {
 
@@ -20,13 +20,7 @@ namespace starling::cli {
 // A directory there.  home_missing: neither HOME nor XDG_STATE_HOME says where that is.
 [[nodiscard]] Result<std::string> state_dir(std::string_view name);
 
-// The directory for sockets, made (0700) when it is missing.  runtime_dir_unsafe: it is not only
-// ours.
-[[nodiscard]] Result<std::string> runtime_dir();
-
-// Where nodes of this user may have left a word: that directory first.  Only those that are there
-// and ours alone.
-[[nodiscard]] std::vector<std::string> runtime_dirs();
+using detail::runtime_dir;
 
 inline constexpr std::size_t text_bytes = 16 * 1024 * 1024;
 

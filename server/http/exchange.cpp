@@ -98,6 +98,16 @@ void Exchange::end_stream(const Error& why) const {
     end_stream();
 }
 
+Descriptor Exchange::upgrade(std::string_view protocol) const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::handling) return {};
+    client->output += "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " +
+                      std::string(protocol) + "\r\n\r\n";
+    server_->write_to(*client);
+    client->gone = true;
+    return client->output.empty() ? std::move(client->fd) : Descriptor();
+}
+
 bool Exchange::is_open() const {
     return server_->client(connection_, request_) != nullptr;
 }

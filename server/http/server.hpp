@@ -84,6 +84,9 @@ public:
     void end_stream() const;
     void end_stream(const Error& why) const;  // told by the event `error`
 
+    // Responds with 101 and takes the socket away from the server. Not open if the client is gone.
+    [[nodiscard]] Descriptor upgrade(std::string_view protocol) const;
+
     [[nodiscard]] bool is_open() const;
 
     // The Unix user id of a client on a loopback port; nothing if it cannot be determined.

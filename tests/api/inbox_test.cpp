@@ -199,6 +199,33 @@ TEST_CASE("a reader one item further behind gets lagged and the stream begins an
     CHECK(feed.opened == 2);
 }
 
+TEST_CASE("a stream that must not restart ends with the error lagged", "[api][watch]") {
+    const auto stream = calls::lease_hold("door");
+    Feed feed;
+    Line line = feed.line();
+    line.restarts = restarts_after_lag(stream.call->bytes);
+    const auto inbox = std::make_shared<Inbox>();
+    std::vector<std::string> errors;
+    const auto read = [&](ByteView body) {
+        errors.push_back(stream.read(body, {}).error().name);
+        return std::optional<NodeEvent>();
+    };
+    const auto watch =
+        std::make_shared<Subscription>(5, inbox, line, read, [](const NodeEvent&) {});
+    REQUIRE(watch->open());
+    for (std::size_t i = 0; i <= limits::events_undelivered; ++i) feed.item(1);
+    inbox->run(0ms);
+    CHECK(errors == std::vector<std::string>{"lagged"});
+    CHECK(feed.ended == 1);
+    CHECK(feed.opened == 1);
+}
+
+TEST_CASE("a watch of keys reports a lag as an item and restarts", "[api][watch]") {
+    const auto stream = calls::watch("plan");
+    CHECK(restarts_after_lag(stream.call->bytes));
+    CHECK(stream.read({}, {})->phase == Phase::lagged);
+}
+
 TEST_CASE("a stream that cannot begin anew tries again at every poll", "[api][watch]") {
     Feed feed;
     const auto inbox = std::make_shared<Inbox>();

@@ -1,0 +1,59 @@
+// What the starling program shares with connect(): how clients find the nodes of this user, and
+// the node's end of a connection. Nothing here is a stable interface.
+//
+//   starling node ──> RUNTIME/node-PID.json ──┬──find_node()──> the path of a socket
+//   starling dev  ──> RUNTIME/dev.json ───────┘
+//
+// A node is listed only while its socket accepts connections. Files in a directory that other users
+// may enter are not read. Thread safe while the environment does not change.
+#pragma once
+
+#include <starling/error.hpp>
+#include <starling/export.hpp>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling {
+
+class Node;
+
+namespace detail {
+
+// Returns the directory for sockets, and creates it (0700) if needed. Error: runtime_dir_unsafe.
+[[nodiscard]] STARLING_EXPORT Result<std::string> runtime_dir();
+
+struct DevNode {
+    std::string name;
+    std::string socket;
+    std::string address;  // host:port
+};
+
+// The contents of dev.json.
+struct DevMesh {
+    long pid = 0;
+    std::string directory;
+    std::string control;  // the socket of the supervisor
+    std::vector<DevNode> nodes;
+};
+
+// Returns the mesh of `starling dev`, if it is running.
+[[nodiscard]] STARLING_EXPORT std::optional<DevMesh> running_dev();
+
+// Removes the files that killed nodes left behind.
+STARLING_EXPORT void forget_killed_nodes();
+
+// Returns the socket of the node that `wanted` selects, as ConnectOptions::node describes, without
+// reading STARLING_NODE. Messages refer to `wanted` by the name `option`.
+[[nodiscard]] STARLING_EXPORT Result<std::string> find_node(const std::string& wanted,
+                                                            const std::string& option);
+
+// Fails with version_mismatch unless a client with this layout encodes calls as this library does.
+[[nodiscard]] STARLING_EXPORT Result<void> check_client_layout(const std::string& layout);
+
+// Takes ownership of a connected, non-blocking socket and serves the calls that arrive on it.
+STARLING_EXPORT void serve_client(Node& node, int socket);
+
+}  // namespace detail
+}  // namespace starling
