@@ -48,8 +48,11 @@ target_link_libraries(consumer_released_test PRIVATE starling::sim Catch2::Catch
 if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
   target_include_directories(consumer_released_test PRIVATE ../catch3)
 endif()
-foreach(target
-    released_calls consumer_released consumer_released_library consumer_released_test)
+add_executable(consumer_6ab1d7b
+  released_6ab1d7b/main.cpp released_6ab1d7b/events.cpp released_6ab1d7b/records.cpp)
+target_link_libraries(consumer_6ab1d7b PRIVATE starling::starling)
+foreach(target released_calls consumer_released consumer_released_library consumer_released_test
+    consumer_6ab1d7b)
   target_compile_options(${target} PRIVATE
     -iquote ${CMAKE_CURRENT_LIST_DIR}/../.. -Wall -Wextra -Werror -Wno-error=switch)
 endforeach()

@@ -22,7 +22,7 @@ function(consume tree)
     -DCMAKE_CXX_FLAGS=${FLAGS})
   run(${CMAKE_COMMAND} --build ${SCRATCH}/build)
   foreach(program consumer consumer_sim consumer_host
-      consumer_released consumer_released_library consumer_released_test)
+      consumer_released consumer_released_library consumer_released_test consumer_6ab1d7b)
     run(${SCRATCH}/build/${program})
   endforeach()
 endfunction()
