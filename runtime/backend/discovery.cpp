@@ -1,4 +1,5 @@
 // Finds the nodes of this user on this machine: see include/starling/local_nodes.hpp.
+#include "base/characters.hpp"
 #include "runtime/backend/handshake.hpp"
 #include <starling/local_nodes.hpp>
 #include <starling/text_file.hpp>
@@ -158,17 +159,12 @@ bool is_plain_word(std::string_view word) {
     return !word.empty() && word.find_first_not_of(plain) == std::string_view::npos;
 }
 
-// Quoting escapes control characters.
-std::string quoted_if_odd(const std::string& word) {
-    return is_plain_word(word) ? word : Value(word).json();
-}
-
 std::string labels_of_nodes(const FoundNodes& nodes) {
     std::string text;
     for (const FoundNode& node : nodes) {
         const std::string id = node.id.substr(0, 8);
         if (!text.empty()) text += ", ";
-        text += node.name.empty() ? id : quoted_if_odd(node.name);
+        text += node.name.empty() ? id : printable(node.name);
         if (!node.name.empty() && !id.empty()) text += " (" + id + ")";
     }
     return text;
@@ -201,7 +197,7 @@ Result<std::string> socket_of_named(const std::string& wanted, const std::string
                              [&](const FoundNode& each) { return each.id.starts_with(wanted); });
     }
     if (found.size() == 1) return found.front().socket;
-    const std::string shown = quoted_if_odd(wanted);
+    const std::string shown = printable(wanted);
     if (!found.empty()) return tl::unexpected(ambiguous_node("match " + shown, found, option));
     const bool means_dev = name.starts_with("dev-");
     if (nodes.empty() || (means_dev && !nodes.front().is_dev)) {
@@ -258,7 +254,7 @@ Result<std::string> find_node(const std::string& wanted, const std::string& opti
     if (wanted.find(':') != std::string::npos) {
         return failure(ErrorCode::invalid, "address_unsupported",
                        fmt::format("{} {}: clients connect to a node through its Unix socket",
-                                   option, quoted_if_odd(wanted)),
+                                   option, printable(wanted)),
                        option + " unix:PATH, with the path that starling node printed");
     }
     if (!wanted.empty()) return socket_of_named(wanted, option);

@@ -103,7 +103,7 @@ TEST_CASE("a connected client cannot stop or administer the node", "[connect]") 
     const auto late = node.set("plan", 1).wait(patience);
     CHECK(error_name(late) == "node_closed");
     CHECK(late.error().changed == Changed::no);
-    CHECK(must(client_of(served).status().wait(patience)).mode == MemberMode::serving);
+    CHECK(must(client_of(served).status().wait(patience)).mode == MemberMode::up);
 }
 
 TEST_CASE("close sends the queued writes and releases the held leases", "[connect]") {
