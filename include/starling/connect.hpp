@@ -12,7 +12,7 @@
 //   - drain(), leave(), backup() and disturb() fail. Error: owner_only.
 //   - The Node does not reconnect. When the connection ends, the open calls and streams get its
 //     cause, later calls fail with node_closed, and run() returns. Errors: connection_lost (the
-//     node stopped or died), lagged (this process was paused while 64 MiB of responses were queued).
+//     node stopped or died), lagged (64 MiB of responses were queued for a paused program).
 //   - A child of fork() does not inherit the connection. It may call connect() itself.
 //
 // Thread safe while the environment does not change.

@@ -1,5 +1,5 @@
 // A program written against 6ab1d7b. It uses what that release added to f58e42e, which ../released
-// covers. It must compile, link and pass with every later version, so never edit it to make it pass.
+// covers. It must compile, link and pass with every later version. Never edit it to make it pass.
 #include "tests/consumer/released_6ab1d7b/check.hpp"
 
 #include <filesystem>
