@@ -19,8 +19,10 @@ find_in_vain(libfmt-dev)
 unset(CMAKE_DISABLE_FIND_PACKAGE_fmt)
 
 find_package(starling 0.1 REQUIRED COMPONENTS sim)
-file(GLOB feature_calls CONFIGURE_DEPENDS calls/*.cpp)
-add_executable(consumer main.cpp ${feature_calls})
+add_executable(consumer
+  calls/connect.cpp
+  calls/groups.cpp
+  main.cpp)
 target_link_libraries(consumer PRIVATE starling::starling)
 target_compile_options(consumer PRIVATE -iquote ${CMAKE_CURRENT_LIST_DIR}/../..)
 add_executable(consumer_sim simulate.cpp)

@@ -1,4 +1,4 @@
-#include "use.hpp"
+#include "tests/consumer/calls/use.hpp"
 
 namespace consumer {
 
