@@ -22,14 +22,16 @@ struct Numbers {
     std::uint64_t ms = 0;
     std::uint64_t freed = 0;
     std::optional<std::uint64_t> mixed_end{};  // of the end; without it all of the log may be mixed
+    std::optional<std::uint64_t> indexed_from{};  // of the end; without it no event has a key
 
     void encode(Writer& out) const {
-        out.list(mixed_end ? 5 : freed == 0 ? 3 : 4);
+        out.list(indexed_from ? 6 : mixed_end ? 5 : freed == 0 ? 3 : 4);
         out.uint(event);
         out.uint(bytes);
         out.uint(ms);
         if (mixed_end || freed != 0) out.uint(freed);
         if (mixed_end) out.uint(*mixed_end);
+        if (indexed_from) out.uint(*indexed_from);
     }
 
     static bool decode(Reader& in, Numbers& out) {
@@ -38,6 +40,7 @@ struct Numbers {
         out.ms = in.uint();
         if (in.remaining() > 0) out.freed = in.uint();
         if (in.remaining() > 0) out.mixed_end = in.uint();
+        if (in.remaining() > 0) out.indexed_from = in.uint();
         return in.ok();
     }
 };
@@ -92,6 +95,7 @@ EventLog::EventLog(const RecordSource& records, const Budget& budget) : budget_(
             end_ = numbers->event;
             bytes_ = numbers->bytes;
             mixed_end_ = numbers->mixed_end.value_or(end_);
+            indexed_from_ = numbers->indexed_from.value_or(end_);
         } else {
             volumes_.push_back(
                 {number, numbers->event, numbers->bytes, numbers->ms, numbers->freed});
@@ -107,9 +111,29 @@ void EventLog::add(const StoredEvent& event, Effects& out) {
     out.persist(Table::events, key_of(end_), ByteView(record));
     const Bytes time = time_key(volumes_.back().number, event);
     out.persist(Table::event_times, time, EventNumber{end_});
+    bytes_ += room_of(record, time) + add_key(end_, event, out);
     ++end_;
-    bytes_ += room_of(record, time);
     has_moved_ = true;
+}
+
+std::uint64_t EventLog::add_key(std::uint64_t number, const StoredEvent& event,
+                                Effects& out) const {
+    const Bytes own = indexer_ == nullptr ? Bytes() : indexer_(event);
+    if (own.empty()) return 0;
+    const Bytes key = event_index_key(volume_number(number), own);
+    out.persist(Table::event_times, key, EventNumber{number});
+    return key.size() + number_record_bytes;
+}
+
+// These keys are not charged to the budget, because the sizes of closed volumes are fixed.
+void EventLog::index(std::uint64_t number, const StoredEvent& event, Effects& out) const {
+    if (number >= first()) add_key(number, event, out);
+}
+
+void EventLog::mark_indexed(Effects& out) {
+    indexed_from_ = 0;
+    has_moved_ = true;
+    keep_end(out);
 }
 
 std::size_t EventLog::place_of(std::uint64_t number) const {
@@ -138,7 +162,8 @@ void EventLog::drop(std::uint64_t number, const StoredEvent& event, Effects& out
 
 void EventLog::keep_end(Effects& out) {
     if (!std::exchange(has_moved_, false)) return;
-    out.persist(Table::event_volumes, key_of(end_record), Numbers{end_, bytes_, 0, 0, mixed_end_});
+    out.persist(Table::event_volumes, key_of(end_record),
+                Numbers{end_, bytes_, 0, 0, mixed_end_, indexed_from_});
 }
 
 void EventLog::keep_to_budget(WallTime now, Effects& out) {
@@ -194,6 +219,13 @@ Bytes event_times_begin(std::uint64_t volume, std::string_view type, ByteView af
 Bytes event_times_end(std::uint64_t volume, std::string_view type) {
     Bytes bytes = times_of(volume, type);
     bytes.resize(bytes.size() + event_tail_bytes, 0xff);
+    return bytes;
+}
+
+Bytes event_index_key(std::uint64_t volume, ByteView key) {
+    Bytes bytes = key_of(volume);
+    bytes.push_back(0xff);  // not a byte of UTF-8
+    append(bytes, key);
     return bytes;
 }
 

@@ -2,11 +2,13 @@
 // when it is too old or the budget is spent.
 //
 //   event ──> the next number ──> Table::events                      what is new since I looked?
-//                           └──> Table::event_times, by type and time      what happened, and when?
+//                           ├──> Table::event_times, by type and time      what happened, and when?
+//                           └──> Table::event_times, by the key that an Indexer gives it, if any
 //
 //   records   Table::event_volumes   volume -> its first number, how long the log was then, when,
 //                                              the bytes that were taken out of it
-//                                    end    -> the next number, how long the log is, mixed_end()
+//                                    end    -> the next number, how long the log is, mixed_end(),
+//                                              indexed_from()
 //
 // Invariants:
 //   I1  Numbers rise and none is given twice, over restarts too.
@@ -44,6 +46,19 @@ public:
 
     EventLog(const RecordSource& records, const Budget& budget);
 
+    // Returns a further key by which an event can be found, or no bytes.
+    using Indexer = Bytes (*)(const StoredEvent& event);
+
+    // REQUIRES: nothing was added yet. Events with such a key are never given to drop().
+    void index_by(Indexer indexer) { indexer_ = indexer; }
+
+    // An older version stored the events before this number, without such keys. index() adds the
+    // key of one, and mark_indexed() records that all have theirs.
+    [[nodiscard]] std::uint64_t indexed_from() const { return indexed_from_; }
+
+    void index(std::uint64_t number, const StoredEvent& event, Effects& out) const;
+    void mark_indexed(Effects& out);
+
     void add(const StoredEvent& event, Effects& out);
 
     // One that belongs before events that are here already.
@@ -73,6 +88,10 @@ public:
 
     // REQUIRES: the number is first() or higher.
     [[nodiscard]] Stretch volume_of(std::uint64_t number) const;
+
+    [[nodiscard]] std::uint64_t volume_number(std::uint64_t number) const {
+        return volumes_[place_of(number)].number;
+    }
 
     // From now on somebody calls drop_oldest() when the log is_due().
     void ask_first() { asks_first_ = true; }
@@ -121,11 +140,15 @@ private:
     };
 
     [[nodiscard]] std::size_t place_of(std::uint64_t number) const;
+    // Returns the room that the key takes.
+    std::uint64_t add_key(std::uint64_t number, const StoredEvent& event, Effects& out) const;
 
     Budget budget_;
     std::deque<Volume> volumes_;  // the last one is current
     std::uint64_t end_ = 0;
     std::uint64_t mixed_end_ = 0;
+    std::uint64_t indexed_from_ = 0;
+    Indexer indexer_ = nullptr;
     std::uint64_t bytes_ = 0;  // of all events that ever came
     std::uint64_t freed_ = 0;  // of all volumes that are here
     Duration longest_{};
@@ -137,6 +160,9 @@ private:
 // then by dot.  `after`: the tail of the record that the first one comes behind; empty: none.
 [[nodiscard]] Bytes event_times_begin(std::uint64_t volume, std::string_view type, ByteView after);
 [[nodiscard]] Bytes event_times_end(std::uint64_t volume, std::string_view type);
+
+// The record of an Indexer's key. It sorts after those of all types.
+[[nodiscard]] Bytes event_index_key(std::uint64_t volume, ByteView key);
 
 // The part behind the type, by which earlier events sort first.
 [[nodiscard]] ByteView event_time_tail(ByteView record_key);

@@ -254,6 +254,10 @@ public:
     // As in EventLog.
     void keep_events_for(Duration age) { events_.keep_for(age); }
 
+    void index_events_by(EventLog::Indexer indexer) { events_.index_by(indexer); }
+
+    void mark_events_indexed(Effects& out) { events_.mark_indexed(out); }
+
     void drop_event(std::uint64_t number, const StoredEvent& event, Effects& out) {
         events_.drop(number, event, out);
     }
