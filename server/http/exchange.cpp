@@ -70,8 +70,9 @@ void Exchange::begin_stream(std::function<void()> ended) const {
     client->since = HttpServer::Clock::now();
 }
 
-void Exchange::push(std::string_view event, std::string_view text) const {
-    if (auto* client = server_->client(connection_, request_)) server_->push(*client, event, text);
+void Exchange::push(std::string_view event, std::string_view text, std::string_view id) const {
+    auto* client = server_->client(connection_, request_);
+    if (client != nullptr) server_->push(*client, event, text, id);
 }
 
 bool Exchange::has_room() const {

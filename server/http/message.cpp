@@ -251,7 +251,7 @@ std::string http_stream_head() {
            "Connection: close\r\n\r\n";
 }
 
-std::string http_event(std::string_view name, std::string_view text) {
+std::string http_event(std::string_view name, std::string_view text, std::string_view id) {
     std::string event = "event: " + std::string(name) + "\n";
     while (true) {  // a line feed would end the field
         const std::size_t end = text.find('\n');
@@ -259,6 +259,7 @@ std::string http_event(std::string_view name, std::string_view text) {
         if (end == std::string_view::npos) break;
         text.remove_prefix(end + 1);
     }
+    if (!id.empty()) event += "id: " + std::string(id) + "\n";
     return event + "\n";
 }
 

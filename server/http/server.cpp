@@ -201,6 +201,7 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
         }
     }
     run_due();
+    send_heartbeats();
     drop_stalled();
     drop_gone();
 }
@@ -340,15 +341,29 @@ void HttpServer::send(Client& client, const HttpResponse& response) {
     client.since = Clock::now();
 }
 
-void HttpServer::push(Client& client, std::string_view event, std::string_view text) {
+void HttpServer::push(Client& client, std::string_view event, std::string_view text,
+                      std::string_view id) {
     if (client.state != State::streaming) return;
     if (client.output.empty()) client.since = Clock::now();  // it was quiet, not stalled
     if (client.output.empty() || client.output.size() + text.size() <= http_queued_bytes) {
-        client.output += http_event(event, text);
+        client.output += http_event(event, text, id);
         return;
     }
     client.output += http_event("lagged", "{}");  // I2
     client.state = State::last_words;
+}
+
+// A heartbeat that does not fit into the socket is skipped, so that it never stalls a stream.
+void HttpServer::send_heartbeats() {
+    const auto now = Clock::now();
+    for (auto& [id, client] : clients_) {
+        const bool is_idle = client.state == State::streaming && client.output.empty();
+        if (client.gone || !is_idle || now - client.since < patience_.heartbeat) continue;
+        client.since = now;
+        client.output = http_heartbeat;
+        write_to(client);
+        if (client.output == http_heartbeat) client.output.clear();
+    }
 }
 
 void HttpServer::write_to(Client& client) {

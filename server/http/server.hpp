@@ -74,7 +74,8 @@ public:
     // Begins a stream of events; `ended` is called once, when the client is gone or too slow, or at
     // once when there are as many streams as there may be.
     void begin_stream(std::function<void()> ended) const;
-    void push(std::string_view event, std::string_view text) const;
+    // A client that reconnects sends the last `id` as the header Last-Event-ID.
+    void push(std::string_view event, std::string_view text, std::string_view id = {}) const;
 
     // Little waits for the reader of the stream: whoever has a choice pushes only then.
     [[nodiscard]] bool has_room() const;
@@ -104,9 +105,10 @@ private:
 
 // How long a connection may stand still.
 struct HttpPatience {
-    std::chrono::milliseconds request = std::chrono::seconds{10};  // from its first byte on
-    std::chrono::milliseconds idle = std::chrono::seconds{60};     // between two requests
-    std::chrono::milliseconds stalled = std::chrono::seconds{30};  // in handling, or in writing
+    std::chrono::milliseconds request = std::chrono::seconds{10};    // from its first byte on
+    std::chrono::milliseconds idle = std::chrono::seconds{60};       // between two requests
+    std::chrono::milliseconds stalled = std::chrono::seconds{30};    // in handling, or in writing
+    std::chrono::milliseconds heartbeat = std::chrono::seconds{15};  // of an idle stream
 };
 
 class HttpServer {
@@ -195,7 +197,8 @@ private:
     static void part_from(Client& client);
     [[nodiscard]] static Error full(std::string_view what);
     void send(Client& client, const HttpResponse& response);
-    void push(Client& client, std::string_view event, std::string_view text);
+    void push(Client& client, std::string_view event, std::string_view text, std::string_view id);
+    void send_heartbeats();
     [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;
     void drop_stalled();
     void drop_gone();

@@ -27,8 +27,9 @@ using namespace std::chrono_literals;
 // A server that a thread of its own turns until the end of the test.
 class Served {
 public:
-    explicit Served(const std::string& path, HttpServer::Handler handler) {
-        auto server = HttpServer::listen(path, std::move(handler));
+    explicit Served(const std::string& path, HttpServer::Handler handler,
+                    const HttpPatience& patience = {}) {
+        auto server = HttpServer::listen(path, std::move(handler), patience);
         REQUIRE(server);
         server_.emplace(std::move(*server));
         thread_ = std::thread([this] {
@@ -277,6 +278,22 @@ TEST_CASE("a reader of a stream that is too slow gets lagged and the end", "[cli
     CHECK(stream.ends_with("event: lagged\ndata: {}\n\n"));
     CHECK(stream.size() <= http_queued_bytes + 4096);
     CHECK(ended);
+}
+
+TEST_CASE("an idle stream sends comment lines, which are not events", "[cli][server]") {
+    const TestPlace place;
+    const auto handler = [](const HttpRequest&, const Exchange& exchange) {
+        exchange.begin_stream([] {});
+        exchange.later(300ms, [exchange] {
+            exchange.push("item", "{}", "7");
+            exchange.end_stream();
+        });
+    };
+    const Served served(place / "s", handler, {.heartbeat = 0ms});
+    const auto fd = connect_unix(place / "s");
+    REQUIRE(fd);
+    write_all(fd->get(), "GET / HTTP/1.1\r\nHost: h\r\n\r\n");
+    CHECK(read_all(fd->get()).ends_with(":\nevent: item\ndata: {}\nid: 7\n\n"));
 }
 
 TEST_CASE("a stream that its reader leaves is given up", "[cli][server]") {
