@@ -3,7 +3,10 @@ target_sources(starling_node PRIVATE
   client/agent_ctx.cpp
   client/agreement_calls.cpp
   client/cassette_bytes.cpp
+  client/contract_calls.cpp
+  client/event_calls.cpp
   client/group_calls.cpp
+  client/mail_calls.cpp
   client/member_calls.cpp
   client/public_types.cpp
   client/questions.cpp
@@ -51,9 +54,15 @@ target_sources(starling_node PRIVATE
   services/groups/group_status.cpp
   services/groups/group_survey.cpp
   services/groups/mail.cpp
+  services/groups/mail_commits.cpp
+  services/groups/mail_index.cpp
+  services/groups/mail_listings.cpp
+  services/groups/mail_service.cpp
+  services/groups/seen_by_service.cpp
   services/groups/slot_queue.cpp
   services/members/agent_service.cpp
   services/members/member_service.cpp
+  services/state/contract_service.cpp
   services/state/history_service.cpp
   services/state/state_operations.cpp
   services/state/state_rules.cpp

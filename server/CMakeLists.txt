@@ -22,7 +22,6 @@ target_sources(starling_server PRIVATE
   http/server.cpp
   routes/cloud_events.cpp
   routes/fields.cpp
-  routes/mailbox.cpp
   routes/openapi.cpp
   routes/port.cpp
   routes/request_headers.cpp
@@ -43,6 +42,7 @@ target_sources(starling_server PRIVATE
   tools/routes_tools.cpp
   tools/tools.cpp
   tools/tools_acts.cpp
+  tools/tools_mail.cpp
   tools/tools_mesh.cpp
   tools/tools_state.cpp
   tools/tools_tasks.cpp

@@ -15,9 +15,10 @@ namespace starling::cli {
 namespace {
 
 constexpr Option owner_option{"as", "AGENT", "the agent whose mailbox to use"};
+constexpr Option sender_option{"from", "AGENT", "the sender, if several messages have this id"};
 
 tl::unexpected<Error> nobody(std::string_view command) {
-    return failure(ErrorCode::invalid, "missing_argument", "--as is missing: whose mail is it?",
+    return failure(ErrorCode::invalid, "missing_argument", "--as is missing: name the agent",
                    fmt::format("starling help {}", command));
 }
 
@@ -56,8 +57,9 @@ Result<Exit> mail_read(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     if (!call.has("as")) return nobody("mail read");
-    return print(client->post("/v1/mail/" + percent_encoded(call.words[0]) + "/read",
-                              Value::Map{{"agent", call.text("as")}}),
+    Value::Map body{{"agent", call.text("as")}, {"sender", call.text("from")}};
+    if (call.has("reply")) body["reply"] = call.text("reply");
+    return print(client->post("/v1/mail/" + percent_encoded(call.words[0]) + "/read", body),
                  terminal, message_text);
 }
 
@@ -65,7 +67,7 @@ Result<Exit> mail_show(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     return print(client->get("/v1/mail/" + percent_encoded(call.words[0]) +
-                             query_of({{"agent", call.text("as")}})),
+                             query_of({{"agent", call.text("as")}, {"sender", call.text("from")}})),
                  terminal, message_text);
 }
 
@@ -84,7 +86,8 @@ const std::vector<Command> mail_table{
                       {"trace", "ID", "W3C trace id"}}),
      .examples = {"starling send reviewer 'please look at 42' --as ann"},
      .notes = "Prints the id once two nodes have the message. The message waits for its recipient, "
-              "even one that has never connected, and is delivered once, in the sender's order. "
+              "even one that has never connected, and is delivered at least once, in the sender's "
+              "order. "
               "Exit code 4: no other node is reachable; the message is stored locally and "
               "replicates when they return.",
      .run = send},
@@ -98,16 +101,18 @@ const std::vector<Command> mail_table{
      .run = mail_ls},
     {.name = "mail read",
      .group = "events",
-     .summary = "show a message and mark it as read",
+     .summary = "show a message and acknowledge it",
      .usage = "ID",
-     .options = {owner_option},
+     .options = {owner_option,
+                 sender_option,
+                 {"reply", "TEXT", "send this reply together with the acknowledgement"}},
      .examples = {"starling mail read 4k2j9dxw0p --as reviewer"},
      .run = mail_read},
     {.name = "mail show",
      .group = "events",
      .summary = "show a message and its state",
      .usage = "ID",
-     .options = {{"as", "AGENT", "the recipient, if several messages have this id"}},
+     .options = {{"as", "AGENT", "the recipient, if several messages have this id"}, sender_option},
      .examples = {"starling mail show 4k2j9dxw0p"},
      .run = mail_show},
 };

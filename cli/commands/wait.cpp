@@ -8,8 +8,10 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/events.hpp"
+#include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
+#include "server/http/server.hpp"
 #include <starling/mail.hpp>
 
 #include <fmt/format.h>
@@ -159,8 +161,13 @@ Result<Exit> wait(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     if (call.has("mail") && !call.has("as")) {
-        return failure(ErrorCode::invalid, "missing_argument", "--as is missing: whose mail is it?",
+        return failure(ErrorCode::invalid, "missing_argument",
+                       "--mail needs --as: name the agent whose mailbox to watch",
                        "starling help wait");
+    }
+    // Scripts pass their name to every wait, so this is not an error.
+    if (call.has("as") && !call.has("mail")) {
+        terminal.note("--as has no effect without --mail: add --mail to also wait for a message");
     }
     Waiting waiting(*client, call.timeout);
     bool has_any = call.has("mail");
@@ -203,7 +210,7 @@ const std::vector<Command> wait_table{
           {"since", "VERSION",
            "with --key: the last version you saw, so that no change is missed between waits"},
           {.name = "task", .value = "ID", .help = "wait for this task to end", .repeats = true},
-          {"as", "AGENT", "the agent whose mailbox to use"},
+          {"as", "AGENT", "with --mail: the agent whose mailbox to watch"},
           {"for", "TIME", "exit with code 4 after TIME"}},
      .examples = {"starling wait --mail --as reviewer",
                   "starling wait --event 'order.*' --key plan/sku-42 --for 10m"},

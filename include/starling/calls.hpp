@@ -77,6 +77,8 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
                                                            std::uint32_t max = 32);
 [[nodiscard]] STARLING_EXPORT Stream<StateChange> watch(const std::string& prefix,
                                                         WatchFrom from = WatchFrom::current);
+[[nodiscard]] STARLING_EXPORT Request<Published> publish(const Publication& event,
+                                                         const WriteOptions& options = {});
 [[nodiscard]] STARLING_EXPORT Request<EventPage> events(const EventQuery& query);
 
 // ---- registers, leases and decisions

@@ -69,6 +69,8 @@ struct EventQuery {
 
     // Those of one type that are there, in the order of their writers' clocks.
     bool by_time = false;
+
+    std::string subject{};  // only events with this subject; empty: all
 };
 
 struct STARLING_EXPORT EventPage {

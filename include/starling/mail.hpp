@@ -1,23 +1,26 @@
-// Messages between agents.  Each is an event, and the mailbox of an agent is a group of one:
+// Messages between agents. A message waits for its recipient, even one that has never connected.
 //
-//   send ──event starling/mail/TO──> one program of that agent ──report──> read, or answered
-//                  └── waits for it, also for an agent that was never there
+//   node.ask(calls::send({.to = "reviewer", .data = "please look at 42"}, {.agent = "ann"}));
+//   node.follow(calls::receive_messages("reviewer"), [&](Result<MailDelivery> delivery) { .. });
+//   node.ask(calls::acknowledge_delivery(delivery->work, "approved"));       with a reply
 //
-//   node.send({.to = "reviewer", .data = "please look at 42"}, {.agent = "ann"});
-//   node.serve_group(mailbox("reviewer"), [&](Result<GroupWork> work) { .. });
-//   node.report({.id = work->id, .output = "approved"});     a reply; without an output: read
+// Delivery is at least once, in order per sender. The acknowledgement, the receipt and the reply
+// are one commit. A message is an event of the type starling/mail/TO, and a mailbox is a consumer
+// group.
 //
-// Messages of one sender come in order, the next one when the one before was reported.  What its
-// program did not report comes again.  Values, not thread safe; const ones are.
+// Values, not thread safe; const ones are.
 #pragma once
 
 #include <starling/event.hpp>
 #include <starling/export.hpp>
 #include <starling/group.hpp>
+#include <starling/request.hpp>
+#include <starling/state.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,7 +46,7 @@ enum class MailState : std::uint8_t {
     undeliverable,  // nobody read it in time
 };
 
-struct Mail {
+struct STARLING_EXPORT Mail {
     std::string id;
     std::string sender;
     std::string to;
@@ -54,6 +57,42 @@ struct Mail {
     std::chrono::nanoseconds keep{};
     std::string trace;
     std::string place;  // in this node's log of events
+    MailState state{};
+};
+
+// Selects a message. Ids are unique per sender only: if several messages match, the oldest unread
+// one is selected, or else the newest.
+struct MailName {
+    std::string id;
+    std::string to{};      // empty: any recipient
+    std::string sender{};  // empty: any sender. It needs `to`.
+};
+
+struct MailQuery {
+    std::string agent;                // the recipient
+    bool unread = false;              // only messages that are kept or delivered
+    std::string after{};              // MailPage::last of the previous page
+    std::uint32_t max = 256;          // at most 1,000; a page also ends at 160 KiB
+    std::chrono::nanoseconds wait{};  // for the first message, if there is none: at most a minute
+};
+
+struct STARLING_EXPORT MailPage {
+    std::vector<Mail> messages;  // oldest first, by the senders' clocks
+    std::string last;            // the cursor; opaque
+    bool more = false;
+};
+
+struct STARLING_EXPORT MailDelivery {
+    std::string work;  // opaque; empty in the first item, which says that the reader has joined
+    Mail message;
+    std::uint32_t attempt = 1;
+};
+
+// Says that a message was delivered, read or answered.
+struct MailReceipt {
+    std::string id;
+    std::string sender;
+    std::string to;
     MailState state{};
 };
 
@@ -69,8 +108,48 @@ struct Mail {
 // A message as its event tells it: kept, or undeliverable.
 [[nodiscard]] STARLING_EXPORT Mail mail_of(const CloudEvent& event);
 
+// The query for the receipts of one sender's messages, to one recipient or to all. An empty sender
+// stands for all senders.
+[[nodiscard]] STARLING_EXPORT EventQuery receipts_for(std::string_view sender,
+                                                      std::string_view to = {});
+[[nodiscard]] STARLING_EXPORT std::optional<MailReceipt> receipt_of(const CloudEvent& event);
+
 // Has each message of one agent say what the receipts say, which may be of others, too.
 STARLING_EXPORT void apply_receipts(std::vector<Mail>& mail,
                                     const std::vector<CloudEvent>& receipts);
 
+namespace calls {
+
+// Sends a message from options.agent, and is answered once two nodes have it. Errors:
+// mail_malformed, id_differs, copies_missing (this node has stored it and replicates it later).
+[[nodiscard]] STARLING_EXPORT Request<Published> send(const Letter& letter,
+                                                      const WriteOptions& options);
+
+// Returns a message and its state, as this node knows it. Error: message_missing.
+[[nodiscard]] STARLING_EXPORT Request<Mail> find_message(const MailName& name);
+
+// Lists a mailbox without acknowledging anything.
+[[nodiscard]] STARLING_EXPORT Request<MailPage> list_messages(const MailQuery& query);
+
+// Delivers an agent's messages one at a time: the next one follows acknowledge_delivery() or
+// redeliver(). Several readers of one mailbox share its senders.
+[[nodiscard]] STARLING_EXPORT Stream<MailDelivery> receive_messages(const std::string& agent);
+
+// Waits until a quorum has the acknowledgement. It also works after the stream has ended or the
+// node has restarted. If the message was acknowledged before, only that first reply is sent.
+// `counts` is false if this node does not have the message. Error: value_too_long (a reply over
+// 32 KiB).
+[[nodiscard]] STARLING_EXPORT Request<WorkReported> acknowledge_delivery(
+    const std::string& work, const std::optional<Value>& reply = {});
+
+// Returns a message to its mailbox for this time. Later messages of its sender wait for it.
+[[nodiscard]] STARLING_EXPORT Request<WorkReported> redeliver(const std::string& work,
+                                                              std::chrono::nanoseconds after);
+
+// Acknowledges a message whether or not it was delivered; `name.to` is required. Errors:
+// message_missing, no_quorum, conflict (a reply to a message that is already acknowledged).
+[[nodiscard]] STARLING_EXPORT Request<Mail> acknowledge_message(
+    const MailName& name, const std::optional<Value>& reply = {});
+
+}  // namespace calls
 }  // namespace starling

@@ -15,6 +15,7 @@
 #include <starling/cassette.hpp>
 #include <starling/claim.hpp>
 #include <starling/connect.hpp>
+#include <starling/contract.hpp>
 #include <starling/decision.hpp>
 #include <starling/error.hpp>
 #include <starling/event.hpp>

@@ -115,6 +115,11 @@ struct WriteOptions {
     // From sign_policy(), for a write of "starling/policy": it counts whatever `may_apply` says.
     // Error root_key_foreign: another key signed, or the signature is for another write.
     std::string root_signature{};
+
+    // For a write whose last step is its only event: the answer waits until each of these consumer
+    // groups has handled the event. After `seen_within` it is not_seen, with Changed::yes.
+    std::vector<std::string> seen_by{};
+    std::chrono::nanoseconds seen_within = std::chrono::seconds(1);
 };
 
 struct STARLING_EXPORT Written {

@@ -19,7 +19,8 @@ constexpr WriteAction last_of(WriteAction) {
 
 STARLING_DESCRIBE(WriteStep, key, action, value, type, amount, if_version, condition, act, derived,
                   replace)
-STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature)
+STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature,
+                  seen_by, seen_within)
 STARLING_DESCRIBE(Written, version, copies)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)

@@ -447,6 +447,7 @@ void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> reco
             (void)parts_->store.on_fetched(tag, values, out);
         }
     }
+    parts_->calls.collect(out);  // the next tick may come with other effects
     parts_->settle(now, out);
 }
 

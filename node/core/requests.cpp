@@ -96,6 +96,7 @@ void on(const Serving& request, const DecideProposeAsk& ask) {
 
 void on(const Serving& request, const WriteAsk& ask) {
     const auto& [parts, call, turn] = request;
+    if (!ask.options.seen_by.empty()) return parts.the<SeenByService>().write(call, ask, turn);
     if (!is_sourced_event(ask)) return parts.the<StateService>().on(call, ask, turn);
     auto id = sourced_id(ask, parts.store, turn.now);
     if (!id) return turn.out.answer(call, Failed{id.error()});

@@ -9,7 +9,10 @@
 #include "node/services/groups/event_sweeper.hpp"
 #include "node/services/groups/group_service.hpp"
 #include "node/services/groups/group_status.hpp"
+#include "node/services/groups/mail_service.hpp"
+#include "node/services/groups/seen_by_service.hpp"
 #include "node/services/members/agent_service.hpp"
+#include "node/services/state/contract_service.hpp"
 #include "node/services/state/history_service.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/tasks/task_service.hpp"
@@ -18,8 +21,8 @@
 
 namespace starling::node {
 
-using Services =
-    std::tuple<StateService, HistoryService, EventService, EventExchange, EventSweeper,
-               GroupService, SurveyService, AgreementService, TaskService, AgentService>;
+using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
+                            EventExchange, EventSweeper, GroupService, SurveyService, MailService,
+                            SeenByService, AgreementService, TaskService, AgentService>;
 
 }  // namespace starling::node

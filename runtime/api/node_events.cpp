@@ -1,6 +1,5 @@
 // Events for the program that embeds a node.
 #include "node/calls/events.hpp"
-#include "node/calls/state.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "runtime/api/node_inside.hpp"
 
@@ -55,34 +54,10 @@ private:
     std::atomic<bool> ended_{false};
 };
 
-// Attributes that the stored event could not hold.
-std::optional<Error> fault_in_attributes(const Publication& event) {
-    const auto malformed = [](std::string message, std::string hint) {
-        return Error{ErrorCode::invalid, "event_malformed", std::move(message), std::move(hint),
-                     Changed::no};
-    };
-    if (event.attributes.is_null()) return std::nullopt;
-    if (event.attributes.as<Value::Map>() == nullptr) {
-        return malformed("attributes is not a map", R"(write it as {"partitionkey": "eu"})");
-    }
-    const Value stored = WriteStep::publish(event).value;
-    for (const std::string name : {"data", "subject", "id"}) {
-        if (event.attributes[name].is_null() || event.attributes[name] == stored[name]) continue;
-        return malformed("the event has two values for " + name, "remove it from attributes");
-    }
-    return std::nullopt;
-}
-
 }  // namespace
 
 Pending<Published> Node::publish(const Publication& event, const WriteOptions& options) {
-    if (auto fault = fault_in_attributes(event)) return inside_->fail<Published>(std::move(*fault));
-    WriteOptions own = options;
-    if (own.id.empty()) own.id = event.id;
-    return inside_->ask(
-        node::WriteAsk{{WriteStep::publish(event)}, own}, [id = event.id](Written written) {
-            return Published{id.empty() ? written.version : id, written.copies, written.version};
-        });
+    return ask(calls::publish(event, options));
 }
 
 Pending<EventPage> Node::events(const EventQuery& query) const {

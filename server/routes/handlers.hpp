@@ -46,7 +46,9 @@ inline void refuse(const Exchange& exchange, const Error& error, Value::Map curr
 // A moment that a request names: start, or a time such as 10:00.  Nothing for now, or without it.
 [[nodiscard]] std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key);
 
-// A stream of events, as fast as the client reads them (routes_events.cpp).
-void push_events(Node& node, const EventQuery& query, const Exchange& exchange);
+// A stream of events, as fast as the client reads them. It resumes after the request's
+// Last-Event-ID (routes_events.cpp).
+void push_events(Node& node, EventQuery query, const HttpRequest& request,
+                 const Exchange& exchange);
 
 }  // namespace starling::cli

@@ -18,6 +18,7 @@ constexpr std::string_view key_path = "/v1/state/{key}";
 constexpr std::string_view if_match = "If-Match";
 constexpr std::string_view if_none_match = "If-None-Match";
 constexpr std::string_view idempotency_key = "Idempotency-Key";
+constexpr std::string_view last_event_id = "Last-Event-ID";
 constexpr unsigned http_not_modified = 304;
 
 // The field that makes a write to this path idempotent.
@@ -54,7 +55,7 @@ constexpr auto guarded_headers = std::to_array<Guarded>({
     {"Content-Range", false, range_hint},
     {idempotency_key, true, "send it without the header; starling openapi lists where it works"},
     {"X-Idempotency-Key", true, "send Idempotency-Key"},
-    {"Last-Event-ID", false, "resume /v1/events/stream with after= and the place of an event"},
+    {last_event_id, false, "only /v1/events/stream and /v1/mail/receipts can be resumed"},
     {"X-HTTP-Method-Override", false, method_hint},
     {"X-HTTP-Method", false, method_hint},
     {"X-Method-Override", false, method_hint},
@@ -211,6 +212,9 @@ std::vector<HeaderUse> headers_of(const Route& route) {
     if (has_etag(route)) {
         return {{if_match, "", "respond with 412 unless the key has one of these ETags"},
                 {if_none_match, "", "respond with 304 if the key has one of these ETags"}};
+    }
+    if (route.path == "/v1/events/stream" || route.path == "/v1/mail/receipts") {
+        return {{last_event_id, "", "resume after this event; it replaces `after` and `from`"}};
     }
     std::vector<HeaderUse> uses;
     if (route.method == "GET") return uses;

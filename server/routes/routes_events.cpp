@@ -1,5 +1,4 @@
 #include "base/limits.hpp"
-#include "node/calls/groups.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
@@ -93,13 +92,6 @@ void publish_cloud_events(Node& node, const HttpRequest& request, const Exchange
     answer_with(publish_traced(node, event), exchange, shown_document);
 }
 
-Error after_publishing(const Published& published, Error error) {
-    error.message = fmt::format("event {} was published, but waiting for seen_by failed: {}",
-                                printable(published.id), error.message);
-    error.changed = Changed::yes;
-    return error;
-}
-
 void publish_event(Node& node, const HttpRequest& request, const Exchange& exchange) {
     if (content_mode(request) != ContentMode::none) {
         return publish_cloud_events(node, request, exchange);
@@ -117,10 +109,8 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
                {.field = "within", .called = "timeout_ms"},
                {.field = "id", .is_elsewhere = true},
                {.field = "waited", .is_elsewhere = true},
-               {.field = "root_signature", .is_elsewhere = true}});
-    SeenQuery seen;
-    seen.groups = in.texts("seen_by");
-    seen.within = in.duration("within_ms", std::chrono::seconds(1));
+               {.field = "root_signature", .is_elsewhere = true},
+               {.field = "seen_within", .called = "within_ms"}});
     if (in.has("within_ms") && !in.has("seen_by"))
         in.fault("within_ms has no effect without seen_by");
     if (auto error = in.error()) {
@@ -131,26 +121,14 @@ void publish_event(Node& node, const HttpRequest& request, const Exchange& excha
         }
         return exchange.fail(*error);
     }
-    if (seen.groups.empty()) {
-        return answer_with(node.publish(event, options), exchange, shown_document);
-    }
-    seen.event = std::move(event);
-    node.publish(seen.event, options)
-        .then([&node, seen, exchange](const Result<Published>& published) mutable {
-            if (!published) return exchange.fail(published.error());
-            seen.version = published->version;
-            node.seen_by(seen).then([published, exchange](const Result<GroupsUnseen>& unseen) {
-                if (!unseen) return exchange.fail(after_publishing(*published, unseen.error()));
-                if (unseen->groups.empty()) return exchange.reply(Value(document_of(*published)));
-                exchange.fail(node::not_seen(published->id, unseen->groups));
-            });
-        });
+    answer_with(node.publish(event, options), exchange, shown_document);
 }
 
 EventQuery query_in(Fields& in) {
     EventQuery query;
     if (in.has("type")) query.type = in.text("type");
     query.after = in.text("after");
+    query.subject = in.text("subject");
     query.since_ms = moment_in(in, "from");
     return query;
 }
@@ -200,11 +178,13 @@ private:
                 exchange_.when_drained([self = shared_from_this()] { self->pump(); });
                 return;
             }
-            exchange_.push("event", json_text(envelope_of(waiting_.front())));
+            exchange_.push("event", json_text(envelope_of(waiting_.front())),
+                           waiting_.front().place);
             waiting_.pop_front();
         }
         if (std::exchange(has_mark_, false)) {
-            exchange_.push("caught_up", json_text(Value::Map{{"place", query_.after}}));
+            exchange_.push("caught_up", json_text(Value::Map{{"place", query_.after}}),
+                           query_.after);
         }
         ask();
     }
@@ -221,11 +201,12 @@ void stream_events(Node& node, const HttpRequest& request, const Exchange& excha
     Fields in = Fields::of_query(request);
     const EventQuery query = query_in(in);
     if (const auto error = in.error()) return exchange.fail(*error);
-    push_events(node, query, exchange);
+    push_events(node, query, request, exchange);
 }
 
 std::vector<Field> query_fields_and(std::vector<Field> more) {
     more.insert(more.begin(), {{"type", "an event type, or a pattern such as log.*"},
+                               {"subject", "only events with this subject"},
                                {"from", "start, now or a time such as 10:00"},
                                {"after", "only events after this offset (`place` or `last`)"}});
     return more;
@@ -265,8 +246,20 @@ const std::vector<Route> event_route_table{
 
 }  // namespace
 
-void push_events(Node& node, const EventQuery& query, const Exchange& exchange) {
-    const auto push = std::make_shared<EventPush>(node, query, exchange);
+void push_events(Node& node, EventQuery query, const HttpRequest& request,
+                 const Exchange& exchange) {
+    const std::string last = header_in(request, "last-event-id").value_or("");
+    if (last.find_first_not_of("0123456789") != std::string::npos) {
+        return exchange.fail({ErrorCode::invalid, "header_unsupported",
+                              "Last-Event-ID: " + printable(last) + " is not a valid offset",
+                              "send the `id` line of the last event that you received",
+                              Changed::no});
+    }
+    if (!last.empty()) {  // a client reconnects with the URL that it began with
+        query.after = last;
+        query.since_ms.reset();
+    }
+    const auto push = std::make_shared<EventPush>(node, std::move(query), exchange);
     exchange.begin_stream([] {});
     push->ask();
 }

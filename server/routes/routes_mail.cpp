@@ -3,10 +3,9 @@
 #include "server/documents/mail.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
-#include "server/routes/mailbox.hpp"
 #include "server/routes/read_into.hpp"
+#include <starling/mail.hpp>
 
-#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -16,6 +15,7 @@ namespace starling::cli {
 namespace {
 
 constexpr std::string_view mail_path = "/v1/mail/";
+constexpr std::uint64_t mail_page_max = 1000;
 
 void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
@@ -33,7 +33,9 @@ void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange)
                {.field = "within", .called = "timeout_ms"},
                {.field = "id", .is_elsewhere = true},
                {.field = "waited", .is_elsewhere = true},
-               {.field = "root_signature", .is_elsewhere = true}});
+               {.field = "root_signature", .is_elsewhere = true},
+               {.field = "seen_by", .is_elsewhere = true},
+               {.field = "seen_within", .is_elsewhere = true}});
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.send(letter, options), exchange,
                 [to = letter.to, sender = options.agent](const Published& sent) {
@@ -44,159 +46,97 @@ void send_mail(Node& node, const HttpRequest& request, const Exchange& exchange)
                 });
 }
 
-bool is_unread(const Mail& mail) {
-    return mail.state == MailState::kept || mail.state == MailState::delivered;
+// `whole`: the response joins all pages.
+void reply_with_mail(Node& node, MailQuery query, bool whole, Value::List items,
+                     const Exchange& exchange) {
+    node.ask(calls::list_messages(query))
+        .then([&node, query, whole, items = std::move(items),
+               exchange](const Result<MailPage>& page) mutable {
+            if (!page) return exchange.fail(page.error());
+            for (const Mail& each : page->messages) items.emplace_back(document_of(each));
+            if (whole && page->more && exchange.is_open()) {
+                query.after = page->last;
+                query.wait = {};
+                return reply_with_mail(node, query, whole, std::move(items), exchange);
+            }
+            exchange.reply(Value(Value::Map{
+                {"items", std::move(items)}, {"last", page->last}, {"more", page->more}}));
+        });
 }
-
-// A listing that waits for the first message, if there is none.
-class MailWait : public std::enable_shared_from_this<MailWait> {
-public:
-    MailWait(Node& node, const Exchange& exchange, std::string agent, bool unread)
-        : node_(node), exchange_(exchange), agent_(std::move(agent)), unread_(unread) {
-        next_.type = mail_type(agent_);
-    }
-
-    // First where the log ends: what comes while the mailbox is read is not missed.
-    void begin(std::chrono::milliseconds wait) {
-        node_.events(next_).then([self = shared_from_this(), wait](const Result<EventPage>& page) {
-            if (!page) return self->exchange_.fail(page.error());
-            self->next_.after = page->last;
-            self->next_.wait = wait;
-            self->read();
-        });
-    }
-
-private:
-    void read() {
-        read_mailbox(node_, agent_, [self = shared_from_this()](Result<std::vector<Mail>> mail) {
-            if (!mail) return self->exchange_.fail(mail.error());
-            self->show(std::move(*mail));
-        });
-    }
-
-    void show(std::vector<Mail> mail) {
-        if (unread_) std::erase_if(mail, [](const Mail& each) { return !is_unread(each); });
-        if (!mail.empty() || next_.wait <= std::chrono::nanoseconds{}) {
-            Value::List items;
-            for (const Mail& each : mail) items.emplace_back(document_of(each));
-            return exchange_.reply(Value::Map{{"items", std::move(items)}});
-        }
-        node_.events(next_).then([self = shared_from_this()](const Result<EventPage>& page) {
-            if (!self->exchange_.is_open()) return;
-            if (!page) return self->exchange_.fail(page.error());
-            self->next_.wait = {};
-            self->read();
-        });
-    }
-
-    Node& node_;
-    const Exchange exchange_;
-    const std::string agent_;
-    const bool unread_;
-    EventQuery next_;
-};
 
 void list_mail(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
-    const std::string agent = in.required("agent");
-    const bool unread = in.flag("unread");
-    const auto wait = in.duration("wait_ms", {});
+    MailQuery query{in.required("agent"), in.flag("unread"), in.text("after")};
+    query.max = static_cast<std::uint32_t>(in.number("max", mail_page_max, {1, mail_page_max}));
+    query.wait = in.duration("wait_ms", {});
     if (const auto error = in.error()) return exchange.fail(*error);
-    std::make_shared<MailWait>(node, exchange, agent, unread)->begin(wait);
+    reply_with_mail(node, query, !in.has("max"), {}, exchange);
 }
 
-Error no_message(const std::string& id) {
-    return {ErrorCode::not_found, "message_missing", "there is no message " + id,
-            "starling mail ls --as AGENT", Changed::no};
+Value::Map shown_message(const Mail& mail) {
+    return document_of(mail);
+}
+
+std::optional<Value> reply_in(Fields& in) {
+    return in.has("reply") ? std::make_optional(in.value("reply")) : std::nullopt;
 }
 
 void show_message(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
-    const std::string agent = in.text("agent");
+    const MailName name{path_rest(request, mail_path), in.text("agent"), in.text("sender")};
     if (const auto error = in.error()) return exchange.fail(*error);
-    const std::string id = path_rest(request, mail_path);
-    find_message(node, id, agent, [exchange, id](const Result<std::vector<Mail>>& mail) {
-        if (!mail) return exchange.fail(mail.error());
-        if (mail->empty()) return exchange.fail(no_message(id));
-        exchange.reply(Value(document_of(mail->front())));
-    });
-}
-
-// Marks a message as read, also when a program has it in hand.
-void finish_message(Node& node, Mail mail, const std::string& agent, const Exchange& exchange) {
-    const GroupOptions box = mailbox(agent);
-    node.finish_event(box.group, box.type, mail.place)
-        .then([&node, mail, agent, exchange](const Result<GroupChanged>& finished) mutable {
-            if (!finished) return exchange.fail(finished.error());
-            mail.state = std::max(mail.state, MailState::read);
-            const Value::Map document = document_of(mail);
-            if (finished->events == 0) return exchange.reply(Value(document));
-            Publication receipt{.type = receipt_type(agent), .data = "read"};
-            receipt.subject = mail.sender;
-            receipt.attributes = Value::Map{{"causationid", mail.id}};
-            WriteOptions options;
-            options.agent = agent;
-            node.publish(receipt, options).then([exchange, document](const Result<Published>&) {
-                exchange.reply(Value(document));
-            });
-        });
+    answer_with(node.ask(calls::find_message(name)), exchange, shown_message);
 }
 
 void read_message(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const std::string agent = in.required("agent");
+    const MailName name{path_rest(request, mail_path, "/read"), in.required("agent"),
+                        in.text("sender")};
+    const auto reply = reply_in(in);
     if (const auto error = in.error()) return exchange.fail(*error);
-    const std::string id = path_rest(request, mail_path, "/read");
-    find_message(node, id, agent,
-                 [&node, exchange, id, agent](const Result<std::vector<Mail>>& mail) {
-                     if (!mail) return exchange.fail(mail.error());
-                     if (mail->empty()) return exchange.fail(no_message(id));
-                     finish_message(node, mail->front(), agent, exchange);
-                 });
+    answer_with(node.ask(calls::acknowledge_message(name, reply)), exchange, shown_message);
 }
 
-// One message after the other, for as long as the client listens.
 void serve_mail(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const std::string agent = in.required("agent");
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    auto watch = node.serve_group(mailbox(agent), [exchange](const Result<GroupWork>& work) {
-        if (!work) return exchange.end_stream(work.error());
-        if (work->id.empty()) return exchange.push("member", "{}");
-        Value::Map document = document_of(mail_of(work->events.front()));
-        document["state"] = text_value(name_of(MailState::delivered));
-        document["work"] = work->id;
-        document["attempt"] = number_value(work->attempt);
-        exchange.push("mail", json_text(document));
-    });
+    auto watch =
+        node.follow(calls::receive_messages(agent), [exchange](const Result<MailDelivery>& next) {
+            if (!next) return exchange.end_stream(next.error());
+            if (next->work.empty()) return exchange.push("member", "{}");
+            Value::Map document = document_of(next->message);
+            document["work"] = next->work;
+            document["attempt"] = number_value(next->attempt);
+            exchange.push("mail", json_text(document));
+        });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); });
 }
 
-// Events whose `causationid` is the message, whose subject is its sender, and whose data says what
-// became of it.
+// A receipt's `causationid` is the message's id, its subject the sender, and its data the state.
 void push_receipts(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
-    EventQuery query;
-    query.type = receipt_type(in.required("agent"));
+    const std::string sender = in.text("sender");
+    const std::string to = in.text("agent");
+    if (sender.empty() && to.empty()) in.fault("the field agent or sender is missing");
+    EventQuery query = receipts_for(sender, to);
     query.after = in.text("after");
     if (const auto error = in.error()) return exchange.fail(*error);
-    push_events(node, query, exchange);
+    push_events(node, query, request, exchange);
 }
 
 void finish_mail(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    WorkReport report{.id = in.required("work"), .agreed = true};
-    if (in.has("reply")) report.output = in.value("reply");
-    if (in.has("again_ms")) {
-        if (report.output) in.fault("reply has no effect with again_ms");
-        report.end = WorkEnd::retry;
-        report.after = in.duration("again_ms", {});
-    }
+    const std::string work = in.required("work");
+    const auto reply = reply_in(in);
+    if (reply && in.has("again_ms")) in.fault("reply has no effect with again_ms");
+    auto call = in.has("again_ms") ? calls::redeliver(work, in.duration("again_ms", {}))
+                                   : calls::acknowledge_delivery(work, reply);
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.report(report), exchange, shown_document);
+    answer_with(node.ask(std::move(call)), exchange, shown_document);
 }
 
 const std::vector<Route> mail_route_table{
@@ -224,26 +164,33 @@ const std::vector<Route> mail_route_table{
      list_mail,
      {{"agent", "the recipient", Field::text, Field::required},
       {"unread", "only messages that have not been acknowledged", Field::flag},
-      {"wait_ms", "how long to wait for the first item if there is none", Field::duration}},
+      {"max", "return one page of at most this many messages, 1 to 1000", Field::number},
+      {"after", "cursor: `last` of the previous page"},
+      {"wait_ms", "how long to wait for the first item if there is none; at most a minute",
+       Field::duration}},
      Answer::late},
     {"GET",
      "/v1/mail/receipts",
-     "streams state changes of an agent's messages as events",
+     "streams the state changes of messages from a sender or to a recipient, as events",
      push_receipts,
-     {{"agent", "the recipient", Field::text, Field::required},
+     {{"agent", "only messages to this recipient"},
+      {"sender", "only messages from this sender"},
       {"after", "only events after this offset (`place`)"}},
      Answer::events},
     {"GET",
      "/v1/mail/{id}",
      "returns a message and its state",
      show_message,
-     {{"agent", "the recipient, if several messages have this id"}},
+     {{"agent", "the recipient, if several messages have this id"},
+      {"sender", "with `agent`: the sender, if several messages have this id"}},
      Answer::late},
     {"POST",
      "/v1/mail/{id}/read",
-     "marks a message as read",
+     "acknowledges a message, so that it is not delivered",
      read_message,
-     {{"agent", "the recipient", Field::text, Field::required}},
+     {{"agent", "the recipient", Field::text, Field::required},
+      {"sender", "the sender, if several messages have this id"},
+      {"reply", "a reply to the sender", Field::value}},
      Answer::late},
     {"GET",
      "/v1/inbox",

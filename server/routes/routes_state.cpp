@@ -28,7 +28,9 @@ WriteOptions options_in(Fields& in) {
               {{.field = "copies", .min = 1, .max = 65'535},
                {.field = "within", .called = "timeout_ms"},
                {.field = "waited", .called = "waited_ms"},
-               {.field = "root_signature", .is_elsewhere = true}});
+               {.field = "root_signature", .is_elsewhere = true},
+               {.field = "seen_by", .is_elsewhere = true},
+               {.field = "seen_within", .is_elsewhere = true}});
     return options;
 }
 

@@ -34,6 +34,7 @@ constexpr auto next_steps = std::to_array<Step>({
     {"not_owner", "ask the owner, with task_offer if it serves a skill"},
     {"key_not_strict", "change it with state_set, without an act"},
     {"task_not_found", "list the stored tasks with task_list"},
+    {"message_missing", "mail_list shows your unread messages"},
     {"key_differs", "offer it under another key, or without one"},
     {"task_ended", "no further action is needed"},
     {"finish_unknown",
@@ -189,7 +190,8 @@ void ToolAnswer::refuse(const Error& error, Value::Map now) const {
 std::span<const Tool> tools() {
     static const std::vector<Tool> all = [] {
         std::vector<Tool> joined;
-        for (const auto table : {state_tools(), act_tools(), task_tools(), mesh_tools()}) {
+        for (const auto table :
+             {state_tools(), act_tools(), task_tools(), mail_tools(), mesh_tools()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -100,6 +100,7 @@ struct Tool {
 [[nodiscard]] std::span<const Tool> state_tools();  // tools_state.cpp
 [[nodiscard]] std::span<const Tool> act_tools();    // tools_acts.cpp
 [[nodiscard]] std::span<const Tool> task_tools();   // tools_tasks.cpp
+[[nodiscard]] std::span<const Tool> mail_tools();   // tools_mail.cpp
 [[nodiscard]] std::span<const Tool> mesh_tools();   // tools_mesh.cpp
 
 // All of them, in the order in which a model reads them.

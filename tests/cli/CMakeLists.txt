@@ -29,6 +29,8 @@ starling_script_test(cloud_events LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/cloud_events_test.py)
 starling_script_test(http_semantics LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/http_semantics_test.py)
+starling_script_test(resumed_streams LABELS cluster TIMEOUT 60
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/resume_test.py)
 starling_script_test(mail LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mail_test.py)
 starling_script_test(contract_commands LABELS cluster TIMEOUT 60

@@ -42,6 +42,15 @@ def send_and_read(place):
     assert (shown["to"], shown["data"], shown["keep_ms"]) == (odd, {"n": 1}, 172_800_000), shown
 
 
+def reply_by_id(place):
+    for sender in ("gus", "hal"):
+        place.json("send", "ida", "hello", "--as", sender, "--id", "same")
+    read = place.json("mail", "read", "same", "--as", "ida", "--from", "hal", "--reply", "hi")
+    assert (read["sender"], read["state"]) == ("hal", "answered"), read
+    assert [each["text"] for each in place.json("mail", "ls", "--as", "hal")["items"]] == ["hi"]
+    assert place.json("mail", "show", "same", "--as", "ida", "--from", "gus")["state"] == "kept"
+
+
 def answer_by_a_program(place):
     worker = begin(place, "run", "--on-mail", "--as", "cid", "--", "sh", "-c",
                    "sed 's/.*\"text\":\"\\([^\"]*\\)\".*/\\1, too/'")
@@ -64,6 +73,8 @@ def wait_for_things(place):
     assert changed["key"]["entry"]["value"] == 2, changed
     place.refused(2, "missing_argument", "wait")
     place.refused(2, "missing_argument", "wait", "--mail")
+    ignored = place.run("wait", "--key", "plan/x", "--as", "eve", "--for", "100ms")
+    assert "--as has no effect without --mail" in ignored.stderr, ignored
 
 
 def one_program_stays(place):
@@ -93,7 +104,8 @@ def one_program_stays(place):
 
 def main():
     with Place() as place:
-        for check in (send_and_read, answer_by_a_program, wait_for_things, one_program_stays):
+        for check in (send_and_read, reply_by_id, answer_by_a_program, wait_for_things,
+                      one_program_stays):
             check(place)
             print("ok", check.__name__)
 

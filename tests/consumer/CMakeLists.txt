@@ -22,6 +22,7 @@ find_package(starling 0.1 REQUIRED COMPONENTS sim)
 add_executable(consumer
   calls/connect.cpp
   calls/groups.cpp
+  calls/mail.cpp
   main.cpp)
 target_link_libraries(consumer PRIVATE starling::starling)
 target_compile_options(consumer PRIVATE -iquote ${CMAKE_CURRENT_LIST_DIR}/../..)

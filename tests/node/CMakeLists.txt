@@ -4,6 +4,7 @@ starling_test(node_test
     acts_test.cpp
     agents_test.cpp
     conflicts_test.cpp
+    contract_calls_test.cpp
     contracts_test.cpp
     core_test.cpp
     envelope_test.cpp
@@ -18,11 +19,13 @@ starling_test(node_test
     holds_test.cpp
     joining_test.cpp
     links_test.cpp
+    mail_calls_test.cpp
     mail_test.cpp
     marks_test.cpp
     position_test.cpp
     reach_test.cpp
     service_calls_test.cpp
+    seen_by_test.cpp
     services_test.cpp
     slot_queue_test.cpp
     strict_keys_test.cpp

@@ -236,6 +236,7 @@ void Village::carry_out(std::size_t index, Effects& out) {
     Effects later;
     for (const Fetch& fetch : out.fetches()) {
         auto records = house.shelf.fetch(out, fetch);
+        fetched += 1 + records.size();
         if (reads_slowly) {
             house.read.emplace_back(fetch.tag, std::move(records));
         } else {

@@ -74,6 +74,11 @@ public:
     // REQUIRES: the node is killed.
     void forget_table(std::size_t index, Table table) { houses_[index].shelf.forget(table); }
 
+    [[nodiscard]] Shelf& shelf(std::size_t index) { return houses_[index].shelf; }
+
+    // Ranges and records that all nodes have read from their shelves.
+    std::size_t fetched = 0;
+
     // What the node hears of its own disk and loop.
     void set_health(std::size_t index, const DriverHealth& health);
 

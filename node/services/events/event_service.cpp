@@ -146,7 +146,9 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
         const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
         if (!event || !fits(reader.query.type, event->type)) continue;
         if (reader.query.since_ms && event->time.ms() < *reader.query.since_ms) continue;
-        reader.page.events.push_back(event_of(*event, number, turn.now.wall));
+        CloudEvent shown = event_of(*event, number, turn.now.wall);
+        if (!reader.query.subject.empty() && shown.subject != reader.query.subject) continue;
+        reader.page.events.push_back(std::move(shown));
         mark_broken(reader.page.events.back(), rules_);
         reader.bytes += record.value.size();
     }

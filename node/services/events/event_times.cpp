@@ -99,7 +99,9 @@ bool EventTimes::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> re
     }
     if (reading.awaited > 0) return true;
     for (auto& event : reading.events) {
-        if (event) reading.page.events.push_back(std::move(*event));
+        const std::string& subject = reading.query.subject;
+        if (!event || (!subject.empty() && event->subject != subject)) continue;
+        reading.page.events.push_back(std::move(*event));
     }
     turn.out.answer(reading.call, Ok{std::move(reading.page)});
     reading_.erase(found);

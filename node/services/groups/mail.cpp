@@ -35,9 +35,9 @@ std::string part_of_name(std::string_view agent) {
     return part;
 }
 
-std::string agent_in(std::string_view type) {
+std::string agent_in(std::string_view type, std::string_view prefix) {
     std::string agent;
-    std::string_view part = type.substr(std::min(type.size(), node::mail_types.size()));
+    std::string_view part = type.substr(std::min(type.size(), prefix.size()));
     while (!part.empty()) {
         const std::string_view code = part.substr(0, 3);
         const char plain = code == "%25" ? '%' : code == "%2F" ? '/' : code == "%2A" ? '*' : '\0';
@@ -98,7 +98,7 @@ Mail mail_of(const CloudEvent& event) {
     Mail mail;
     mail.id = event.id;
     mail.sender = event.subject;
-    mail.to = agent_in(event.type);
+    mail.to = agent_in(event.type, node::mail_types);
     mail.data = event.data;
     mail.reply_to = text_in(event.attributes, reply_field);
     mail.sent_ms = event.published_ms;
@@ -110,17 +110,31 @@ Mail mail_of(const CloudEvent& event) {
     return mail;
 }
 
+EventQuery receipts_for(std::string_view sender, std::string_view to) {
+    EventQuery query;
+    query.type = to.empty() ? receipt_type("") + "*" : receipt_type(to);
+    query.subject = sender;
+    return query;
+}
+
+std::optional<MailReceipt> receipt_of(const CloudEvent& event) {
+    const auto* said = event.data.as<std::string>();
+    if (said == nullptr) return std::nullopt;
+    for (const MailState state : {MailState::delivered, MailState::read, MailState::answered}) {
+        if (name_of(state) != *said) continue;
+        return MailReceipt{text_in(event.attributes, message_field), event.subject,
+                           agent_in(event.type, node::receipt_types), state};
+    }
+    return std::nullopt;
+}
+
 void apply_receipts(std::vector<Mail>& mail, const std::vector<CloudEvent>& receipts) {
     std::map<std::pair<std::string, std::string>, MailState> states;  // by sender and id
-    for (const CloudEvent& receipt : receipts) {
-        const auto* said = receipt.data.as<std::string>();
-        if (said == nullptr) continue;
-        for (const MailState state : {MailState::delivered, MailState::read, MailState::answered}) {
-            if (name_of(state) != *said) continue;
-            MailState& known =
-                states[{receipt.subject, text_in(receipt.attributes, message_field)}];
-            known = std::max(known, state);
-        }
+    for (const CloudEvent& event : receipts) {
+        const auto receipt = receipt_of(event);
+        if (!receipt) continue;
+        MailState& known = states[{receipt->sender, receipt->id}];
+        known = std::max(known, receipt->state);
     }
     for (Mail& each : mail) {
         const auto known = states.find({each.sender, each.id});
@@ -206,6 +220,17 @@ std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
             mail_output(mail_type(message->subject), std::move(answer), *message, options, now));
     }
     return outputs;
+}
+
+WriteStep sending_of(const Letter& letter, const std::string& sender) {
+    Value::Map attributes;
+    if (!letter.reply_to.empty()) attributes[std::string(reply_field)] = letter.reply_to;
+    if (letter.keep != Letter().keep) {
+        const auto keep = std::chrono::duration_cast<std::chrono::milliseconds>(letter.keep);
+        attributes[std::string(keep_field)] = std::int64_t{keep.count()};
+    }
+    return WriteStep::publish(
+        {mail_type(letter.to), letter.data, sender, letter.id, std::move(attributes)});
 }
 
 WriteStep delivery_of(const CloudEvent& message, std::string_view agent) {

@@ -17,6 +17,7 @@
 #include <starling/error.hpp>
 #include <starling/event.hpp>
 #include <starling/group.hpp>
+#include <starling/mail.hpp>
 #include <starling/state.hpp>
 #include <starling/value.hpp>
 
@@ -55,6 +56,9 @@ inline constexpr std::string_view mesh_agent = "starling";
 [[nodiscard]] std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
                                                     const HandledEvents& handled,
                                                     const GroupOptions& options, WallTime now);
+
+// The event that is this message.
+[[nodiscard]] WriteStep sending_of(const Letter& letter, const std::string& sender);
 
 // Says that a program of the agent has the message.
 [[nodiscard]] WriteStep delivery_of(const CloudEvent& message, std::string_view agent);

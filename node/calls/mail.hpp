@@ -1,0 +1,88 @@
+// Calls about messages between agents.
+//
+// Values, thread safe.
+#pragma once
+
+#include "node/calls/groups.hpp"
+#include "node/calls/state.hpp"
+#include <starling/mail.hpp>
+
+namespace starling {
+
+constexpr MailState last_of(MailState) {
+    return MailState::undeliverable;
+}
+
+STARLING_DESCRIBE(Letter, to, data, id, reply_to, keep)
+STARLING_DESCRIBE(Mail, id, sender, to, data, reply_to, sent_ms, age, keep, trace, place, state)
+STARLING_DESCRIBE(MailName, id, to, sender)
+STARLING_DESCRIBE(MailQuery, agent, unread, after, max, wait)
+STARLING_DESCRIBE(MailPage, messages, last, more)
+STARLING_DESCRIBE(MailDelivery, work, message, attempt)
+
+}  // namespace starling
+
+namespace starling::node {
+
+struct MailSendAsk {
+    static constexpr Call call{205, Effect::kept};
+    using Answer = Published;
+
+    Letter letter;
+    WriteOptions options{};
+
+    STARLING_FIELDS(letter, options)
+};
+
+struct MailFindAsk {
+    static constexpr Call call{206, Effect::none};
+    using Answer = Mail;
+
+    MailName name;
+
+    STARLING_FIELDS(name)
+};
+
+struct MailListAsk {
+    static constexpr Call call{207, Effect::none};
+    using Answer = MailPage;
+
+    MailQuery query;
+
+    STARLING_FIELDS(query)
+};
+
+// Answered with a stream. An error ends it.
+struct MailReceiveAsk {
+    static constexpr Call call{208, Effect::none};
+    using Answer = MailDelivery;
+
+    std::string agent;
+
+    STARLING_FIELDS(agent)
+};
+
+// Acknowledges a delivery or, with `again_after`, has the message redelivered.
+struct MailReportAsk {
+    static constexpr Call call{209, Effect::some};
+    using Answer = WorkReported;
+
+    std::string work;
+    std::optional<Value> reply{};
+    std::optional<Duration> again_after{};
+
+    STARLING_FIELDS(work, reply, again_after)
+};
+
+// Acknowledges a message by its id.
+struct MailReadAsk {
+    static constexpr Call call{210, Effect::kept};
+    using Answer = Mail;
+
+    MailName name;
+    std::optional<Value> reply{};
+
+    STARLING_FIELDS(name, reply)
+};
+
+}  // namespace starling::node

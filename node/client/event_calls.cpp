@@ -1,0 +1,41 @@
+#include "node/calls/events.hpp"
+#include "node/calls/state.hpp"
+#include "node/client/questions.hpp"
+#include <starling/calls.hpp>
+
+namespace starling::calls {
+namespace {
+
+// Attributes that the stored event could not hold.
+std::optional<Error> fault_in_attributes(const Publication& event) {
+    const auto malformed = [](std::string message, std::string hint) {
+        return Error{ErrorCode::invalid, "event_malformed", std::move(message), std::move(hint),
+                     Changed::no};
+    };
+    if (event.attributes.is_null()) return std::nullopt;
+    if (event.attributes.as<Value::Map>() == nullptr) {
+        return malformed("attributes is not a map", R"(write it as {"partitionkey": "eu"})");
+    }
+    const Value stored = WriteStep::publish(event).value;
+    for (const std::string name : {"data", "subject", "id"}) {
+        if (event.attributes[name].is_null() || event.attributes[name] == stored[name]) continue;
+        return malformed("the event has two values for " + name, "remove it from attributes");
+    }
+    return std::nullopt;
+}
+
+}  // namespace
+
+Request<Published> publish(const Publication& event, const WriteOptions& options) {
+    if (auto fault = fault_in_attributes(event)) {
+        return detail::refused_request<Published>(std::move(*fault));
+    }
+    WriteOptions own = options;
+    if (own.id.empty()) own.id = event.id;
+    return detail::request_of(
+        node::WriteAsk{{WriteStep::publish(event)}, own}, [id = event.id](const Written& written) {
+            return Published{id.empty() ? written.version : id, written.copies, written.version};
+        });
+}
+
+}  // namespace starling::calls

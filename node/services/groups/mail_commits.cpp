@@ -1,0 +1,259 @@
+#include "node/services/groups/mail_commits.hpp"
+
+#include "base/mutant.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/events/event_values.hpp"
+#include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/mail.hpp"
+#include "node/services/groups/slot_queue.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr int mail_conflicts_max = 100;
+constexpr Duration mail_conflict_pause = std::chrono::milliseconds{20};
+constexpr Duration mail_failure_pause = std::chrono::milliseconds{200};
+constexpr std::size_t mail_outputs_bytes = 32 * 1024;
+constexpr std::size_t mail_outputs_max = 32;
+constexpr std::size_t mail_fold_period = 64;  // single messages in a checkpoint
+constexpr std::size_t mail_fold_batch = 128;  // messages that are read at a time
+
+std::string partition_key(const crdt::StoredEvent& message) {
+    return slot_key(mail_group(message.type), slot_of(detail::unpacked(message.contents)));
+}
+
+std::size_t bytes_of_outputs(const std::vector<GroupOutput>& outputs) {
+    std::size_t bytes = 0;
+    for (const GroupOutput& each : outputs) bytes += encoded(each).size();
+    return bytes;
+}
+
+template <class Record>
+WriteStep replacement(const std::string& key, const Record& record, const std::string& version) {
+    WriteStep step = WriteStep::set(key, value_of_record(record));
+    step.if_version = version;
+    return step;
+}
+
+Error too_far_ahead(const Mail& mail) {
+    return {ErrorCode::overloaded, "overloaded",
+            "512 messages to " + mail.to + " were acknowledged ahead of an older, unread one",
+            "acknowledge the oldest first: starling mail ls --unread --as " + mail.to, Changed::no};
+}
+
+}  // namespace
+
+struct MailCommits::Fold {
+    std::string key;
+    std::string version;
+    std::string type;
+    Checkpoint checkpoint;
+    std::set<Floor> unseen;                       // of the single messages in the checkpoint
+    std::pair<std::uint64_t, std::uint64_t> log;  // first() and mixed_end() at the start
+    Bytes cursor{};
+    SlotQueue queue{};
+    std::uint64_t looked = 0;
+    std::set<crdt::Origin> stopped{};  // by an unread message; their later ones do not matter
+
+    void look(const crdt::Dot& dot, bool is_done) {
+        if (!is_done && !stopped.insert(dot.origin).second) return;
+        QueuedEvent event;
+        event.key.place = floor_at(dot);
+        event.number = looked++;
+        queue.look(event, is_done);
+    }
+};
+
+void MailCommits::add(Commit commit) {
+    const std::string key = partition_key(commit.message.event);
+    partitions_[key].commits.push_back(std::move(commit));
+}
+
+bool MailCommits::is_committed(const crdt::StoredEvent& message, Effects& out) const {
+    const auto group = agreed_record<GroupRecord>(store_, group_key(mail_group(message.type)), out);
+    const auto record = agreed_record<SlotRecord>(store_, partition_key(message), out).first;
+    return group.first && record && record->reset == group.first->reset &&
+           record->checkpoint.has(floor_at(message.dot), UINT64_MAX);
+}
+
+void MailCommits::on_call_ended(CallId call) {
+    for (auto& [key, partition] : partitions_) {
+        for (Commit& each : partition.commits) {
+            if (each.call == call) each.waits_for_quorum = false;
+        }
+    }
+}
+
+void MailCommits::on_tick(const Turn& turn) {
+    for (auto each = partitions_.begin(); each != partitions_.end();) {
+        const Partition& partition = each->second;
+        while (!partition.is_busy && !partition.commits.empty() &&
+               turn.now.boot_time >= partition.due) {
+            step(each->first, turn);
+        }
+        each = partition.commits.empty() ? partitions_.erase(each) : std::next(each);
+    }
+}
+
+std::optional<BootTime> MailCommits::next_deadline() const {
+    std::optional<BootTime> next;
+    for (const auto& [key, partition] : partitions_) {
+        if (!partition.is_busy) next = earlier(next, partition.due);
+    }
+    return next;
+}
+
+// Starts a write or a fold, or finishes the first commit.
+void MailCommits::step(const std::string& key, const Turn& turn) {
+    Partition& partition = partitions_.at(key);
+    const Commit& first = partition.commits.front();
+    const crdt::StoredEvent& event = first.message.event;
+    if (STARLING_MUTANT(256, is_committed(event, turn.out), false)) {  // I1
+        return finish(key, first.may_be_committed, turn);
+    }
+    const std::string mailbox_key = group_key(mail_group(event.type));
+    const auto [group, group_version] = agreed_record<GroupRecord>(store_, mailbox_key, turn.out);
+    if (!group) {
+        GroupRecord created;
+        created.type = event.type;
+        return write(key, replacement(mailbox_key, created, group_version), false, 0);
+    }
+    const auto [stored, version] = agreed_record<SlotRecord>(store_, key, turn.out);
+    SlotRecord record = stored.value_or(SlotRecord());
+    if (record.reset != group->reset) record.begin_again(group->reset);
+    const std::vector<Floor>& done = record.checkpoint.done;
+    if (partition.folded && partition.folded->first == version) {
+        record.checkpoint = partition.folded->second;
+    } else if (!done.empty() && (done.size() % mail_fold_period == 0 || done.size() > ahead_max)) {
+        partition.is_busy = true;
+        const crdt::EventLog& log = store_.events();
+        const Fold start{key,
+                         version,
+                         event.type,
+                         record.checkpoint,
+                         std::set<Floor>(done.begin(), done.end()),
+                         {log.first(), log.mixed_end()}};
+        return fold(std::make_shared<Fold>(start), turn);
+    }
+    commit(key, std::move(record), version, turn);
+}
+
+void MailCommits::commit(const std::string& key, SlotRecord record, const std::string& version,
+                         const Turn& turn) {
+    const Partition& partition = partitions_.at(key);
+    const Commit& first = partition.commits.front();
+    const StoredMail& message = first.message;
+    const GroupOptions box = mailbox(message.mail.to);
+    const std::vector<std::optional<CloudEvent>> events{
+        event_of(message.event, message.number, turn.now.wall)};
+    const auto outputs =
+        mail_outputs(first.reply, {box.group, record.reset, events}, box, turn.now.wall);
+    if (bytes_of_outputs(outputs) > mail_outputs_bytes) {
+        return finish(key,
+                      failure(ErrorCode::invalid, "value_too_long", "a reply has at most 32 KiB",
+                              "send a longer one as a message with reply_to"),
+                      turn);
+    }
+    if (partition.replicated == record.next_output()) {  // I2
+        record.first_output = record.next_output();
+        record.outputs.clear();
+    }
+    if (record.outputs.size() >= mail_outputs_max ||
+        bytes_of_outputs(record.outputs) + bytes_of_outputs(outputs) > mail_outputs_bytes) {
+        return write(key, replacement(key, record, version), false, record.next_output());
+    }
+    const Floor place = floor_at(message.event.dot);
+    std::erase(record.checkpoint.again, place);
+    if (!record.checkpoint.is_below_floor(place)) record.checkpoint.done.push_back(place);
+    // The oldest unread message is always accepted: the next fold then passes it.
+    const bool is_oldest =
+        record.checkpoint.is_below_floor({place.node, place.boot, place.counter - 1});
+    if (record.checkpoint.done.size() > ahead_max && !is_oldest) {
+        return finish(key, tl::unexpected(too_far_ahead(message.mail)), turn);
+    }
+    for (const GroupOutput& output : outputs) {
+        record.last_ms = std::max(record.last_ms, output.time_ms);
+        record.outputs.push_back(output);
+        record.outputs.back().time_ms = record.last_ms;
+    }
+    write(key, replacement(key, record, version), true, record.next_output());
+}
+
+void MailCommits::write(const std::string& key, WriteStep step, bool acknowledges,
+                        std::uint64_t outputs_end) {
+    partitions_.at(key).is_busy = true;
+    WriteAsk ask{{std::move(step)}};
+    ask.options.copies = gossip_.present_count() > 1 ? 2 : 1;
+    calls_.ask(std::move(ask), [this, key, acknowledges, outputs_end](
+                                   const Result<Written>& written, const Turn& turn) {
+        Partition& partition = partitions_.at(key);
+        partition.is_busy = false;
+        if (written) partition.replicated = outputs_end;
+        const Changed changed = written ? Changed::yes : written.error().changed;
+        if (acknowledges && changed == Changed::yes) return finish(key, true, turn);
+        if (written) return;
+        Commit& first = partition.commits.front();
+        first.may_be_committed = first.may_be_committed || (acknowledges && changed != Changed::no);
+        const bool is_conflict = written.error().name == "conflict";
+        partition.due =
+            turn.now.boot_time + (is_conflict ? mail_conflict_pause : mail_failure_pause);
+        if (first.waits_for_quorum && written.error().code != ErrorCode::invalid) return;
+        if (is_conflict && ++first.conflicts < mail_conflicts_max) return;
+        Error error = written.error();
+        error.changed = first.may_be_committed ? Changed::unknown : Changed::no;
+        finish(key, tl::unexpected(std::move(error)), turn);
+    });
+}
+
+void MailCommits::finish(const std::string& key, Result<bool> result, const Turn& turn) {
+    std::deque<Commit>& commits = partitions_.at(key).commits;
+    const auto then = std::move(commits.front().then);
+    commits.pop_front();
+    then(std::move(result), turn);
+}
+
+void MailCommits::fold(const std::shared_ptr<Fold>& fold, const Turn& turn) {
+    index_.scan(
+        fold->type, fold->cursor, turn,
+        [this, fold](const MailRows& page, const Turn& later) { fold_rows(fold, page, later); });
+}
+
+// A writer's messages are in the order of their times, so the scan can stop after the last one that
+// the checkpoint lists.
+void MailCommits::fold_rows(const std::shared_ptr<Fold>& state, const MailRows& page,
+                            const Turn& turn) {
+    std::vector<std::uint64_t> unknown;
+    bool more = page.more;
+    for (const MailRow& row : page.rows) {
+        more = page.more || unknown.size() == mail_fold_batch;
+        if (state->unseen.empty() || unknown.size() == mail_fold_batch) break;
+        state->cursor = row.cursor;
+        if (state->unseen.erase(floor_at(row.dot)) > 0) {
+            state->look(row.dot, true);
+        } else if (!state->checkpoint.is_below_floor(floor_at(row.dot)) &&
+                   !state->stopped.contains(row.dot.origin)) {
+            unknown.push_back(row.number);
+        }
+    }
+    const auto then = [this, state, more](const MailIndex::Messages& messages, const Turn& later) {
+        for (const StoredMail& each : messages) {
+            if (partition_key(each.event) != state->key) continue;
+            const bool has_expired = each.mail.state == MailState::undeliverable;
+            state->look(each.event.dot, STARLING_MUTANT(259, has_expired, true));
+        }
+        if (more && !state->unseen.empty()) return fold(state, later);
+        const crdt::EventLog& log = store_.events();
+        const bool saw_all = store_.has_caught_up() && store_.event_gaps().empty() &&
+                             state->log == std::pair(log.first(), log.mixed_end());
+        Partition& partition = partitions_.at(state->key);
+        partition.folded = {state->version, state->queue.after(state->checkpoint, saw_all)};
+        partition.is_busy = false;
+    };
+    index_.load(unknown, turn, then);
+}
+
+}  // namespace starling::node

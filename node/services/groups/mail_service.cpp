@@ -1,0 +1,288 @@
+#include "node/services/groups/mail_service.hpp"
+
+#include "base/hash.hpp"
+#include "base/mutant.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/groups/mail.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t mail_agent_bytes = 200;
+constexpr std::size_t mail_id_length = 10;
+constexpr char work_separator = '-';  // between the group's id of the work and the message's key
+
+Error malformed_mail(std::string message, std::string hint) {
+    return {ErrorCode::invalid, "mail_malformed", std::move(message), std::move(hint), Changed::no};
+}
+
+std::optional<Error> fault_in_agent(const std::string& agent, const std::string& role) {
+    if (agent.empty()) return malformed_mail("the " + role + " is missing", "name an agent");
+    if (agent.size() <= mail_agent_bytes) return std::nullopt;
+    return malformed_mail(
+        "the name of the " + role + " has " + std::to_string(agent.size()) + " bytes",
+        "use a name of 1 to 200 bytes");
+}
+
+std::optional<Error> fault_in_letter(const Letter& letter, const WriteOptions& options) {
+    if (auto fault = fault_in_agent(options.agent, "sender")) return fault;
+    if (auto fault = fault_in_agent(letter.to, "recipient")) return fault;
+    if (letter.keep > Duration{}) return std::nullopt;
+    return malformed_mail("keep is not a positive time", "omit it to retain the message 30 days");
+}
+
+std::optional<Error> fault_in_mail_name(const MailName& name) {
+    if (name.sender.empty() || !name.to.empty()) return std::nullopt;
+    return malformed_mail("a lookup by sender also needs the recipient", "name the recipient");
+}
+
+Failed no_message(const MailName& name) {
+    return {Error{ErrorCode::not_found, "message_missing",
+                  "there is no message " + name.id + (name.to.empty() ? "" : " to " + name.to) +
+                      (name.sender.empty() ? "" : " from " + name.sender),
+                  "list a mailbox with starling mail ls --as AGENT", Changed::no}};
+}
+
+std::string work_suffix(const Mail& mail) {
+    return work_separator + to_hex(MailIndex::key_of(mail));
+}
+
+WorkReport report_of_work(const std::string& work) {
+    return {.id = work.substr(0, work.find(work_separator))};
+}
+
+// Nothing if the value names no message: an older node made it.
+std::optional<Bytes> key_in_work(std::string_view work) {
+    const std::size_t separator = work.find(work_separator);
+    if (separator == std::string_view::npos) return std::nullopt;
+    auto key = from_hex(work.substr(separator + 1));
+    return key && key->size() == MailIndex::key_of({}).size() ? key : std::nullopt;
+}
+
+}  // namespace
+
+std::string MailService::new_id(WallTime now) {
+    constexpr std::string_view digits = "0123456789abcdefghjkmnpqrstvwxyz";
+    std::uint64_t bits = Hasher("starling/v1/new-mail-id")
+                             .add(self_.view())
+                             .add(boot_.value)
+                             .add(wall_ms(now))
+                             .add(++ids_)
+                             .finish64();
+    std::string id;
+    for (; id.size() < mail_id_length; bits /= digits.size()) id += digits[bits % digits.size()];
+    return id;
+}
+
+void MailService::on(CallId call, const MailSendAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_letter(ask.letter, ask.options)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    // For a message, both ids mean the same: the key that makes sending it idempotent.
+    Letter letter = ask.letter;
+    if (letter.id.empty()) letter.id = ask.options.id;
+    if (letter.id.empty()) letter.id = new_id(turn.now.wall);
+    WriteAsk write{{sending_of(letter, ask.options.agent)}, ask.options};
+    if (const auto fault = detail::fault_in(write.steps.front().value)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    write.options.id =
+        Hasher("starling/v1/mail-id").add(ask.options.agent).add(letter.id).finish().hex();
+    sends_[call] = calls_.ask(
+        std::move(write), [this, call, id = letter.id](const auto& written, const Turn& later) {
+            sends_.erase(call);
+            if (!written) return later.out.answer(call, Failed{written.error()});
+            later.out.answer(call, Ok{Published{id, written->copies, written->version}});
+        });
+}
+
+void MailService::on(CallId call, const MailFindAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_mail_name(ask.name)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    index_.find(MailIndex::prefix_of(ask.name), turn,
+                [call, ask](const std::optional<StoredMail>& found, const Turn& later) {
+                    if (!found) return later.out.answer(call, no_message(ask.name));
+                    later.out.answer(call, Ok{found->mail});
+                });
+}
+
+void MailService::on(CallId call, const MailListAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_agent(ask.query.agent, "recipient")) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    listings_.begin(call, ask.query, turn);
+}
+
+void MailService::on_call_ended(CallId call) {
+    if (const auto send = sends_.extract(call)) calls_.end(send.mapped());
+    if (const auto reader = readers_.extract(call)) calls_.end(reader.mapped().group);
+    reports_.erase(call);
+    listings_.on_call_ended(call);
+    commits_.on_call_ended(call);
+}
+
+// ------------------------------------------------------------------------------------- deliveries
+
+void MailService::on(CallId call, const MailReceiveAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_agent(ask.agent, "recipient")) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    const auto take = [this, call](const Result<GroupWork>& work, const Turn& later) {
+        on_work(call, work, later);
+    };
+    readers_[call] = {ask.agent, calls_.ask(GroupServeAsk{mailbox(ask.agent)}, take)};
+}
+
+void MailService::on_work(CallId call, const Result<GroupWork>& work, const Turn& turn) {
+    if (!work) {
+        calls_.end(readers_.extract(call).mapped().group);
+        return turn.out.answer(call, Failed{work.error()});
+    }
+    if (work->id.empty()) return turn.out.stream(call, Ok{MailDelivery{}});
+    if (work->events.empty()) return;
+    MailDelivery delivery{{}, mail_of(work->events.front()), work->attempt};
+    delivery.work = work->id + work_suffix(delivery.message);
+    delivery.message.state = MailState::delivered;
+    Reader& reader = readers_.at(call);
+    if (!reader.work.empty()) {
+        reader.held = std::move(delivery);  // the group has forgotten one that was held before
+        return;
+    }
+    reader.work = delivery.work;
+    turn.out.stream(call, Ok{std::move(delivery)});
+}
+
+// I1
+void MailService::deliver_held(CallId call, const Turn& turn) {
+    Reader& reader = readers_.at(call);
+    reader.work.clear();
+    if (!reader.held) return;
+    const MailDelivery delivery = *std::exchange(reader.held, std::nullopt);
+    reader.work = delivery.work;
+    const std::string& place = delivery.message.place;
+    std::uint64_t number = 0;
+    std::from_chars(place.data(), place.data() + place.size(), number);
+    --number;  // an offset is one more than the number of its event
+    index_.load({&number, 1}, turn,
+                [this, call, delivery](const MailIndex::Messages& found, const Turn& later) {
+                    const auto still = readers_.find(call);
+                    if (still == readers_.end() || still->second.work != delivery.work) return;
+                    const bool is_acknowledged =
+                        !found.empty() && commits_.is_committed(found.front().event, later.out);
+                    if (STARLING_MUTANT(257, !is_acknowledged, true)) {
+                        return later.out.stream(call, Ok{delivery});
+                    }
+                    calls_.ask(GroupReportAsk{report_of_work(delivery.work)});
+                    deliver_held(call, later);
+                });
+}
+
+void MailService::withdraw(const Mail& mail, const Turn& turn) {
+    const std::string suffix = work_suffix(mail);
+    for (auto& [call, reader] : readers_) {
+        if (!reader.work.ends_with(suffix)) continue;
+        calls_.ask(GroupReportAsk{report_of_work(reader.work)});  // frees the reader in the group
+        deliver_held(call, turn);
+    }
+}
+
+// ------------------------------------------------------------------------------- acknowledgements
+
+std::optional<Error> MailService::fault_in_reply(const std::optional<Value>& reply,
+                                                 const std::string& agent) const {
+    if (!reply) return std::nullopt;
+    if (auto fault = rules_.foreign_agent(agent, self_)) return fault;
+    return detail::fault_in(Value::List{*reply});  // its event adds one level
+}
+
+void MailService::on(CallId call, const MailReportAsk& ask, const Turn& turn) {
+    const auto reader = std::ranges::find_if(
+        readers_, [&](const auto& each) { return each.second.work == ask.work; });
+    if (reader == readers_.end() || ask.work.empty()) {
+        reports_.insert(call);
+        return commit_report(call, ask, turn);
+    }
+    if (const auto fault = fault_in_reply(ask.reply, reader->second.agent)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
+    reports_.insert(call);
+    WorkReport report = report_of_work(ask.work);
+    report.end = ask.again_after ? WorkEnd::retry : WorkEnd::done;
+    report.after = ask.again_after.value_or(Duration{});
+    report.output = ask.reply;
+    report.agreed = true;
+    calls_.ask(GroupReportAsk{std::move(report)},
+               [this, call, ask](const Result<WorkReported>& reported, const Turn& later) {
+                   if (!reported) {
+                       return end_report(call, ask.work, tl::unexpected(reported.error()), later);
+                   }
+                   if (reported->counts) return end_report(call, ask.work, true, later);
+                   commit_report(call, ask, later);  // I2
+               });
+}
+
+void MailService::commit_report(CallId call, const MailReportAsk& ask, const Turn& turn) {
+    const auto key = key_in_work(ask.work);
+    if (!key || ask.again_after) return end_report(call, ask.work, false, turn);
+    index_.find(*key, turn, [this, call, ask](std::optional<StoredMail> found, const Turn& later) {
+        if (!found) return end_report(call, ask.work, false, later);
+        if (const auto fault = fault_in_reply(ask.reply, found->mail.to)) {
+            return end_report(call, ask.work, tl::unexpected(*fault), later);
+        }
+        const auto then = [this, call, work = ask.work, mail = found->mail](
+                              const Result<bool>& committed, const Turn& last) {
+            if (committed) withdraw(mail, last);
+            end_report(call, work, committed ? Result<bool>(true) : committed, last);
+        };
+        commits_.add({call, std::move(*found), ask.reply, reports_.contains(call), then});
+    });
+}
+
+void MailService::end_report(CallId call, const std::string& work, const Result<bool>& counts,
+                             const Turn& turn) {
+    const bool is_awaited = reports_.erase(call) > 0;
+    // After a refusal the delivery stays in flight: the client can acknowledge it differently.
+    if (!counts && is_awaited) return turn.out.answer(call, Failed{counts.error()});
+    if (is_awaited) turn.out.answer(call, Ok{WorkReported{*counts}});
+    for (auto& [each, reader] : readers_) {
+        if (!work.empty() && reader.work == work) deliver_held(each, turn);
+    }
+}
+
+void MailService::on(CallId call, const MailReadAsk& ask, const Turn& turn) {
+    auto fault = fault_in_agent(ask.name.to, "recipient");
+    if (!fault) fault = fault_in_reply(ask.reply, ask.name.to);
+    if (fault) return turn.out.answer(call, Failed{*fault});
+    index_.find(MailIndex::prefix_of(ask.name), turn,
+                [this, call, ask](const std::optional<StoredMail>& found, const Turn& later) {
+                    if (!found) return later.out.answer(call, no_message(ask.name));
+                    commit_read(call, *found, ask.reply);
+                });
+}
+
+void MailService::commit_read(CallId call, const StoredMail& message,
+                              const std::optional<Value>& reply) {
+    const auto then = [this, call, mail = message.mail, replies = reply.has_value()](
+                          const Result<bool>& is_first, const Turn& turn) mutable {
+        if (!is_first) return turn.out.answer(call, Failed{is_first.error()});
+        withdraw(mail, turn);
+        if (replies && !*is_first) {
+            return turn.out.answer(
+                call, Failed{Error{ErrorCode::conflict, "conflict",
+                                   "message " + mail.id +
+                                       " is already acknowledged, so this reply was not sent",
+                                   "send it as a message with reply_to", Changed::no}});
+        }
+        if (*is_first || is_unread(mail))
+            mail.state = replies ? MailState::answered : MailState::read;
+        turn.out.answer(call, Ok{mail});
+    };
+    commits_.add({call, message, reply, false, then});
+}
+
+}  // namespace starling::node

@@ -1,0 +1,50 @@
+#include "node/services/groups/seen_by_service.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+
+void SeenByService::write(CallId call, const WriteAsk& ask, const Turn& turn) {
+    // The version of a write names its last step, so that is the only event that can be awaited.
+    const auto event = std::ranges::find(ask.steps, WriteAction::publish, &WriteStep::action);
+    if (event == ask.steps.end() || event + 1 != ask.steps.end()) {
+        return turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "invalid",
+                               "seen_by needs a write with exactly one event, as its last step",
+                               "remove seen_by, or publish each event separately", Changed::no}});
+    }
+    WriteAsk plain = ask;
+    const GroupSeenAsk seen{
+        std::exchange(plain.options.seen_by, {}), event->value, {}, ask.options.seen_within};
+    inner_[call] = calls_.ask(
+        std::move(plain), [this, call, seen](const Result<Written>& written, const Turn& later) {
+            if (inner_.erase(call) == 0) return;
+            if (!written) return later.out.answer(call, Failed{written.error()});
+            await(call, seen, *written);
+        });
+}
+
+void SeenByService::await(CallId call, GroupSeenAsk seen, const Written& written) {
+    seen.version = written.version;
+    const auto* given = std::as_const(seen.contents)["id"].as<std::string>();
+    const std::string id = given == nullptr ? written.version : *given;
+    const auto then = [this, call, id, written](const Result<GroupsUnseen>& unseen,
+                                                const Turn& turn) {
+        inner_.erase(call);
+        if (unseen && unseen->groups.empty()) return turn.out.answer(call, Ok{written});
+        if (unseen) return turn.out.answer(call, Failed{not_seen(id, unseen->groups)});
+        Error error = unseen.error();
+        error.message =
+            "event " + id + " was published, but waiting for seen_by failed: " + error.message;
+        error.changed = Changed::yes;  // I1
+        turn.out.answer(call, Failed{std::move(error)});
+    };
+    inner_[call] = calls_.ask(std::move(seen), then);
+}
+
+void SeenByService::on_call_ended(CallId call) {
+    if (const auto inner = inner_.extract(call)) calls_.end(inner.mapped());
+}
+
+}  // namespace starling::node
