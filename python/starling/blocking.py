@@ -345,6 +345,9 @@ class SyncMesh:
     drop_dead_event = _blocking(Mesh.drop_dead_event)
 
     send = _blocking(Mesh.send)
+    messages = _blocking(Mesh.messages)
+    message = _blocking(Mesh.message)
+    acknowledge = _blocking(Mesh.acknowledge)
 
     def mail(self) -> Iterator[SyncMessage]:
         """Yields this agent's messages in order.

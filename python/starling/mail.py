@@ -1,55 +1,53 @@
 """Messages between agents: `await mesh.send("bob", "look")`, `async for m in mesh.mail()`.
 
-    send ──> Note: .state follows by itself          kept, delivered, read, answered
-    mail() ──one message at a time──> Message        next, done() or reply() confirms it
-
-A message waits for its agent, whoever is away, restarts or is killed. What was not confirmed comes
-again, and nothing more of its sender before that.
+A message waits for its recipient. If it is not acknowledged, it is redelivered before any later
+message from the same sender.
 """
 
 from __future__ import annotations
 
 import asyncio
 import secrets
+import time
 import weakref
 from collections.abc import AsyncGenerator
-from typing import Any, TypeAlias
+from typing import Any
+from urllib.parse import unquote
 
 from .errors import Error, Invalid, error_of
 from .local_node import LAST_PAUSE, log
-from .named_errors import ConnectionLost, NodeUnreachable, NotReady
+from .named_errors import ConnectionLost, MessageMissing, NodeUnreachable, NotReady
 from .records import Document
 from .session import Session
 from .tracing import follow
-from .wire import Event, query_of
+from .wire import path_of, query_of
 
 MAJORITY_AWAITED = 3600.0  # seconds
-LOOK = 1.0  # between two looks whether a message counts as read
-PUT_OFF_MS = 200
+KEEP = 30 * 86400.0  # seconds
 STATES = ("kept", "delivered", "read", "answered", "undeliverable")
-
-
-Name: TypeAlias = tuple[str, str]  # sender and id
-
-
-def _name_of(message: Document) -> Name:
-    return message["sender"] or "", message["id"]
 
 
 class Note:
     """A sent message and its delivery state."""
 
-    def __init__(self, id: str, to: str, state: str) -> None:
+    def __init__(self, id: str, to: str, state: str, keep: float = KEEP) -> None:
         self.id = id
         self.to = to
-        self.state = state
+        self._state = state
+        self._expires = time.time() + keep
+
+    @property
+    def state(self) -> str:
+        """One of "kept", "delivered", "read", "answered" and "undeliverable"."""
+        is_unread = self._state in ("kept", "delivered")
+        return "undeliverable" if is_unread and time.time() > self._expires else self._state
 
     def __repr__(self) -> str:
         return f"<note {self.id} to {self.to}: {self.state}>"
 
     def _reached(self, state: str) -> None:
-        if state in STATES and STATES.index(state) > STATES.index(self.state):
-            self.state = state
+        if state in STATES and STATES.index(state) > STATES.index(self._state):
+            self._state = state
 
 
 class Message:
@@ -78,76 +76,34 @@ class Message:
     async def reply(self, data: Any) -> None:
         """Atomically replies to the sender and acknowledges this message."""
         if self.is_confirmed:
-            raise Invalid(f"message {self.id} was confirmed before", "mesh.send() sends another")
+            raise Invalid(f"message {self.id} is already acknowledged", "mesh.send() sends another")
         await self._inbox.confirm(self, {"reply": data})
 
 
 class _Inbox:
-    """The stream of messages, one at a time. What was confirmed is not handed out again."""
+    """The stream of messages, one at a time."""
 
     def __init__(self, session: Session) -> None:
         self._node = session._node
-        self._agent = session.agent
         self._events = self._node.events("/v1/inbox" + query_of({"agent": session.agent}))
-        self._coming: asyncio.Task[Event] | None = None  # the next one of these
-        self._confirming: dict[Name, Document] = {}  # who confirmed these gave up waiting
 
     async def next(self) -> Message:
         while True:
-            document = await self._next_document(None)
-            if document is None:
-                continue
-            message = Message(self, document)
-            said = self._confirming.get(_name_of(document))
-            if said is None:
-                return message
-            await self.confirm(message, said)
-
-    async def _next_document(self, within: float | None) -> Document | None:
-        """The next message that the node hands out; None: something else, or nothing in time."""
-        if self._coming is None:
-            self._coming = asyncio.ensure_future(anext(self._events))
-        await asyncio.wait({self._coming}, timeout=within)
-        if not self._coming.done():
-            return None
-        coming, self._coming = self._coming, None
-        name, document = coming.result()
-        if name == "error":
-            raise error_of(400, document)
-        return document if name == "mail" else None
+            name, document = await anext(self._events)
+            if name == "error":
+                raise error_of(400, document)
+            if name == "mail":
+                return Message(self, document)
 
     async def confirm(self, message: Message, said: Document) -> None:
-        """Until a majority has it. A node that restarted meanwhile gives the message out again, and
-        it is confirmed then."""
-        name = _name_of(message.document)
-        self._confirming[name] = said
-        try:
-            while not await self._report(message._work, said):
-                work = await self._given_again(name)
-                if work is None:
-                    break
-                message._work = work
-        except (Error, TypeError):
-            self._confirming.pop(name)  # refused: the program may say something else
-            raise
-        self._confirming.pop(name)
+        """Waits until a quorum has the acknowledgement, also across restarts of the node."""
+        answer = await self._ask("POST", "/v1/inbox/done", {"work": message._work, **said})
+        if not answer["counts"] and "reply" in said:
+            raise MessageMissing(
+                f"the reply was not sent: the node no longer has message {message.id}",
+                f"send it with mesh.send({message.sender!r}, data, reply_to={message.id!r})",
+            )
         message.is_confirmed = True
-
-    async def _report(self, work: str, said: Document) -> bool:
-        """False: the node knows nothing of this work."""
-        fields = {"work": work, **said}
-        return bool((await self._ask("POST", "/v1/inbox/done", fields))["counts"])
-
-    async def _given_again(self, name: Name) -> str | None:
-        """The work as which this message comes again; None: it counts as read."""
-        query = query_of({"agent": self._agent, "unread": "true"})
-        while name in map(_name_of, (await self._ask("GET", "/v1/mail" + query))["items"]):
-            document = await self._next_document(LOOK)
-            if document is not None and _name_of(document) == name:
-                return str(document["work"])
-            if document is not None:  # another one, which has to wait
-                await self._report(document["work"], {"again_ms": PUT_OFF_MS})
-        return None
 
     async def _ask(self, method: str, path: str, fields: Document | None = None) -> Any:
         """Until the node answers, however long it is away."""
@@ -167,23 +123,21 @@ class _Inbox:
                 await asyncio.sleep(LAST_PAUSE)
 
     async def close(self) -> None:
-        if self._coming is not None:
-            self._coming.cancel()
-            await asyncio.gather(self._coming, return_exceptions=True)
         await self._events.aclose()
 
 
 class _Receipts:
-    """What becomes of the notes to one agent, for as long as the program has such notes."""
+    """Updates all notes that the client still holds, from one stream."""
 
-    def __init__(self, session: Session, to: str) -> None:
+    def __init__(self, session: Session) -> None:
         self._node = session._node
-        self._query = {"agent": to, "after": ""}
-        self.notes: weakref.WeakValueDictionary[str, Note] = weakref.WeakValueDictionary()
+        self._query = {"sender": session.agent, "after": ""}
+        # By recipient and id.
+        self.notes = weakref.WeakValueDictionary[tuple[str, str], Note]()
         self.listening: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.job = asyncio.get_running_loop().create_task(self._follow(session.agent))
+        self.job = asyncio.get_running_loop().create_task(self._follow())
 
-    async def _follow(self, sender: str) -> None:
+    async def _follow(self) -> None:
         events = self._node.events(lambda: "/v1/mail/receipts" + query_of(self._query))
         try:
             async for name, document in events:
@@ -192,12 +146,13 @@ class _Receipts:
                 self._query["after"] = document["place"]
                 if name == "caught_up" and not self.listening.done():
                     self.listening.set_result(None)
-                if name == "event" and document.get("subject") == sender:
-                    note = self.notes.get(document.get("causationid") or "")
+                if name == "event":
+                    to = unquote(document["type"].rpartition("/")[2])
+                    note = self.notes.get((to, document.get("causationid") or ""))
                     if note is not None:
                         note._reached(document.get("data") or "")
         except Error as refusal:
-            log.debug("states of notes do not follow: %s", refusal)
+            log.debug("the states of sent messages are not updated: %s", refusal)
         finally:
             if not self.listening.done():
                 self.listening.set_result(None)
@@ -207,7 +162,7 @@ class _Receipts:
 class Mail(Session):
     def __init__(self, agent: str) -> None:
         super().__init__(agent)
-        self._receipts: dict[str, _Receipts] = {}
+        self._receipts: _Receipts | None = None
 
     async def send(
         self,
@@ -229,16 +184,17 @@ class Mail(Session):
         data differs.
         """
         self._needs_name()
-        note = Note(id or secrets.token_hex(5), to, "kept")
-        receipts = self._receipts.get(to)
+        note = Note(id or secrets.token_hex(5), to, "kept", KEEP if keep is None else keep)
+        node = self._node  # first: in a forked child, this drops the parent's receipts
+        receipts = self._receipts
         if receipts is None:
-            receipts = self._receipts[to] = _Receipts(self, to)
+            receipts = self._receipts = _Receipts(self)
         await asyncio.shield(receipts.listening)
-        note = receipts.notes.setdefault(note.id, note)
+        note = receipts.notes.setdefault((to, note.id), note)
         fields = {"to": to, "data": data, "id": note.id, "reply_to": reply_to, **more}
         if keep is not None:
             fields["keep_ms"] = round(keep * 1000)
-        await self._node.call("POST", "/v1/mail", self._signed(reason, fields), safe=True)
+        await node.call("POST", "/v1/mail", self._signed(reason, fields), safe=True)
         return note
 
     async def mail(self) -> AsyncGenerator[Message, None]:
@@ -258,13 +214,45 @@ class Mail(Session):
         finally:
             await inbox.close()
 
+    async def messages(self, *, unread: bool = False, wait: float = 0) -> list[Document]:
+        """Lists this agent's messages and their states, oldest first, without acknowledging any.
+
+        If there are none, it waits up to `wait` seconds (at most 60) for the first.
+        """
+        self._needs_name()
+        query = {"agent": self.agent, "unread": unread, "wait_ms": round(wait * 1000)}
+        answer = await self._node.call("GET", "/v1/mail" + query_of(query), waits=wait)
+        return list(answer["items"])
+
+    async def message(self, id: str, *, to: str = "", sender: str = "") -> Document:
+        """Returns a message and its state, or raises MessageMissing.
+
+        `to` and `sender` select among messages with the same id.
+        """
+        query = query_of({"agent": to, "sender": sender})
+        return dict(await self._node.call("GET", path_of("mail", id) + query))
+
+    async def acknowledge(self, id: str, *, reply: Any = None, sender: str = "") -> Document:
+        """Acknowledges one of this agent's messages by its id, and returns the message.
+
+        A `reply` is committed together with the acknowledgement. It raises Conflict if the message
+        was acknowledged before.
+        """
+        self._needs_name()
+        fields = {"agent": self.agent, "sender": sender, "reply": reply}
+        path = path_of("mail", id, "read")
+        return dict(await self._node.call("POST", path, fields, safe=reply is None))
+
+    def _after_fork(self) -> None:
+        super()._after_fork()
+        self._receipts = None
+
     def _needs_name(self) -> None:
         if not self.agent:
-            raise Invalid("mail goes from agent to agent", 'connect with a name: connect("ann")')
+            raise Invalid("the client has no agent name", 'connect with a name: connect("ann")')
 
     async def _end_receipts(self) -> None:
-        jobs = [receipts.job for receipts in self._receipts.values()]
-        self._receipts.clear()
-        for job in jobs:
-            job.cancel()
-        await asyncio.gather(*jobs, return_exceptions=True)
+        receipts, self._receipts = self._receipts, None
+        if receipts is not None:
+            receipts.job.cancel()
+            await asyncio.gather(receipts.job, return_exceptions=True)

@@ -1,11 +1,13 @@
 """Messages: they find their agent, are confirmed once, and their sender learns it."""
 
 import asyncio
+import json
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 from dev_mesh import DevMesh
-from fake_node import DROP, fake_node
+from fake_node import fake_node
 
 import starling
 
@@ -76,42 +78,73 @@ def test_the_blocking_twin(dev: DevMesh) -> None:
             break
 
 
-def _message(work: str, id: str = "m-1") -> tuple[str, dict[str, object]]:
-    fields = {"sender": "ann", "data": "look", "text": "look", "reply_to": "", "attempt": 1}
-    return "mail", {"work": work, "id": id, **fields}
+async def test_messages_are_listed_looked_up_and_acknowledged_by_id(dev: DevMesh) -> None:
+    async with starling.connect("ivy", node=1) as ivy, starling.connect("j/o%e", node=2) as joe:
+        assert await joe.messages() == []
+        waiting = asyncio.create_task(joe.messages(unread=True, wait=30))
+        note = await ivy.send("j/o%e", "look")
+        assert [each["id"] for each in await waiting] == [note.id]
+        assert (await joe.acknowledge(note.id, reply="fine"))["state"] == "answered"
+        assert await joe.messages(unread=True) == []
+        await until(lambda: note.state == "answered", note)
+        assert (await ivy.message(note.id))["state"] == "answered"
+        with pytest.raises(starling.Conflict):
+            await joe.acknowledge(note.id, reply="once more")
+        with pytest.raises(starling.MessageMissing):
+            await ivy.message("nothing")
 
 
-async def test_a_message_is_confirmed_once_its_confirmation_counts() -> None:
-    """The node restarted and gives another message out first."""
-    streams = [[_message("1.1"), DROP], [_message("2.1", "m-2"), _message("2.2")]]
+async def test_a_note_becomes_undeliverable_when_its_time_is_over(dev: DevMesh) -> None:
+    async with starling.connect("kim") as kim:
+        note = await kim.send("nobody", "hello", keep=0.05)
+        await until(lambda: note.state == "undeliverable", note)
 
-    def answer(method: str, path: str, fields: dict[str, str]) -> object:
-        if path.startswith("/v1/inbox?"):
-            return streams.pop(0)
-        if path.startswith("/v1/mail"):
-            return {"items": [_message("")[1]]}
-        return {"counts": fields["work"] != "1.1"}
 
-    async with fake_node(answer) as (node, where), starling.connect("bob", node=where) as bob:
-        mail = bob.mail()
+async def test_a_message_is_acknowledged_after_its_stream_has_ended(dev: DevMesh) -> None:
+    async with starling.connect("lea") as lea:
+        note = await lea.send("lea", "later")
+        mail = lea.mail()
         message = await anext(mail)
-        await message.reply("approved")
         await mail.aclose()
-    said = [fields for _, path, fields in node.asked if path == "/v1/inbox/done"]
-    assert said == [
-        {"work": "1.1", "reply": "approved"},
-        {"work": "2.1", "again_ms": 200},
-        {"work": "2.2", "reply": "approved"},
-    ]
+        await message.done()
+        assert (await lea.message(note.id))["state"] == "read"
 
 
-async def test_a_message_that_was_read_meanwhile_is_not_waited_for() -> None:
+async def test_a_model_sends_lists_and_answers_messages(dev: DevMesh) -> None:
+    async def use(mesh: starling.Mesh, tool: str, **arguments: object) -> dict[str, Any]:
+        body = {"arguments": arguments, "agent": mesh.agent}
+        return dict(json.loads((await mesh.request("POST", "/v1/tools/" + tool, body))["text"]))
+
+    async with starling.connect("max") as max_, starling.connect("ned") as ned:
+        id = (await use(max_, "mail_send", to="ned", value={"pr": 42}))["id"]
+        listed = (await use(ned, "mail_list", wait_seconds=10))["items"]
+        assert [(each["id"], each["value"]) for each in listed] == [(id, {"pr": 42})]
+        await use(ned, "mail_ack", id=id, reply="approved")
+        assert (await use(ned, "mail_list"))["items"] == []
+        assert (await use(max_, "mail_show", id=id))["state"] == "answered"
+        assert (await use(max_, "mail_list"))["items"][0]["reply_to"] == id
+
+
+async def test_a_sender_opens_one_stream_for_all_recipients() -> None:
+    def answer(method: str, path: str, fields: object) -> object:
+        return [("caught_up", {"place": "0"})] if path.startswith("/v1/mail/receipts") else {}
+
+    async with fake_node(answer) as (node, where), starling.connect("ann", node=where) as ann:
+        await asyncio.gather(*(ann.send(f"agent-{number}", "hello") for number in range(20)))
+    streams = [path for _, path, _ in node.asked if path.startswith("/v1/mail/receipts")]
+    assert streams == ["/v1/mail/receipts?sender=ann"]
+
+
+async def test_a_reply_that_the_node_cannot_commit_raises() -> None:
+    message = {"work": "1.1", "id": "m-1", "sender": "ann", "data": "look", "text": "look"}
+
     def answer(method: str, path: str, fields: object) -> object:
         if path.startswith("/v1/inbox?"):
-            return [_message("1.1")]
-        return {"items": []} if path.startswith("/v1/mail") else {"counts": False}
+            return [("mail", {**message, "reply_to": "", "attempt": 1})]
+        return {"counts": False}
 
     async with fake_node(answer) as (_, where), starling.connect("bob", node=where) as bob:
         mail = bob.mail()
-        await (await anext(mail)).done()
+        with pytest.raises(starling.MessageMissing):
+            await (await anext(mail)).reply("approved")
         await mail.aclose()
