@@ -288,6 +288,14 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "crdt_store"},
     {250, "node/services/groups/slot_queue.cpp",
      "an earlier event is handed out while its subject is in flight", "sets_count_once"},
+    {256, "node/services/groups/mail_commits.cpp",
+     "a repeated acknowledgement commits a second receipt", "mail_is_read_once"},
+    {257, "node/services/groups/mail_service.cpp",
+     "a held delivery is released although its message is acknowledged", "node_test"},
+    {258, "node/services/groups/mail_index.cpp",
+     "a message takes the receipt of an earlier one with the same id", "node_test"},
+    {259, "node/services/groups/mail_commits.cpp",
+     "acknowledgements by id move the checkpoint past an unread message", "node_test"},
 });
 
 }  // namespace starling::sim

@@ -64,8 +64,7 @@ void MailLoad::work(Duration now, Clients& clients) {
     while (is_due(now)) send(pace_.take(), now, clients);
     while (!handled_.empty() && handled_.begin()->first <= now) {
         const auto due = handled_.extract(handled_.begin());
-        const auto& [host, report] = due.mapped();
-        static_cast<void>(clients.call(host, node::request_bytes(node::GroupReportAsk{report})));
+        static_cast<void>(clients.call(due.mapped().host, due.mapped().request));
     }
 }
 
@@ -92,8 +91,8 @@ void MailLoad::look_for_members(Clients& clients) {
 void MailLoad::join(const Member& member, Clients& clients) {
     std::optional<CallId>& call = members_[member];
     if (call) return;
-    const GroupOptions options = mailbox(agent_name(member.first));
-    call = clients.call(member.second, node::request_bytes(node::GroupServeAsk{options}));
+    const node::MailReceiveAsk ask{agent_name(member.first)};
+    call = clients.call(member.second, node::request_bytes(ask));
 }
 
 void MailLoad::send(std::uint64_t number, Duration now, Clients& clients) {
@@ -103,12 +102,8 @@ void MailLoad::send(std::uint64_t number, Duration now, Clients& clients) {
     const auto agent = static_cast<std::uint32_t>(choice.below(agents));
     const std::string id = "m" + std::to_string(number);
     const std::string sender = sender_name(host, setup_.subjects);
-    const Publication message{.type = mail_type(agent_name(agent)),
-                              .data = static_cast<std::int64_t>(number),
-                              .subject = sender,
-                              .id = id};
-    node::WriteAsk ask{{WriteStep::publish(message)}};
-    ask.options.agent = sender;
+    const node::MailSendAsk ask{{agent_name(agent), static_cast<std::int64_t>(number), id},
+                                {.agent = sender}};
     const auto call = clients.call(host, node::request_bytes(ask));
     if (!call) return;
     ++counts_.edits;
@@ -125,8 +120,8 @@ void MailLoad::read(std::uint32_t host, const std::string& after) {
 void MailLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool last, Duration now) {
     for (auto& [member, serving] : members_) {
         if (member.second != host || serving != call) continue;
-        const auto work = node::answer_from<GroupWork>(decoder_, body);
-        if (work && !work->events.empty()) on_message(member, *work, now);
+        const auto delivery = node::answer_from<MailDelivery>(decoder_, body);
+        if (delivery && !delivery->work.empty()) on_message(member, *delivery, now);
         if (last) serving.reset();
         return;
     }
@@ -137,27 +132,32 @@ void MailLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool la
     }
     const auto waiting = waiting_.extract({host, call});
     if (!waiting) return;
-    const auto written = node::answer_from<Written>(decoder_, body);
+    const auto written = node::answer_from<Published>(decoder_, body);
     ++(written ? counts_.answered : counts_.failed);
     if (written) sent_[waiting.mapped()].version = written->version;
 }
 
-// Some it answers.  Now and then a program is slow, has to try again, or ends with the message in
-// hand.
-void MailLoad::on_message(const Member& member, const GroupWork& work, Duration now) {
+// A reader answers some messages. Now and then it retries later, acknowledges by id, acknowledges
+// twice, or disconnects with the message in flight and perhaps acknowledges it afterwards.
+void MailLoad::on_message(const Member& member, const MailDelivery& delivery, Duration now) {
     Rng choice(setup_.seed, reader_stream + works_++);
-    WorkReport report{.id = work.id};
     const std::uint64_t kind = choice.below(20);
-    if (kind == 0 && now < setup_.healed_at) {  // a disconnect is a fault
+    const Mail& message = delivery.message;
+    const auto reply = choice.below(3) == 0 ? std::make_optional(message.data) : std::nullopt;
+    const auto after = [&](Duration most, const auto& ask) {
+        handled_.emplace(now + choice.between(Duration{0}, most),
+                         Handled{member.second, node::request_bytes(ask)});
+    };
+    const node::MailReportAsk acknowledgement{delivery.work, reply};
+    if (kind <= 1 && now < setup_.healed_at) {  // a disconnect is a fault
         leaving_.insert(member);
+        if (kind == 1) after(2 * reader_missed, acknowledgement);
         return;
     }
-    if (kind == 1) {
-        report.end = WorkEnd::retry;
-        report.after = 50ms;
-    }
-    if (kind % 3 == 2) report.output = work.events.front().data;
-    handled_.emplace(now + choice.between(Duration{0}, 20ms), Handled{member.second, report});
+    if (kind == 2) return after(20ms, node::MailReportAsk{delivery.work, std::nullopt, 50ms});
+    if (kind == 3) after(10ms, node::MailReadAsk{{message.id, message.to, message.sender}, reply});
+    if (kind == 4) after(500ms, acknowledgement);
+    after(20ms, acknowledgement);
 }
 
 void MailLoad::on_page(std::uint32_t host, const EventPage& page) {

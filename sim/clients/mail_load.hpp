@@ -15,8 +15,7 @@
 #pragma once
 
 #include "node/calls/events.hpp"
-#include "node/calls/groups.hpp"
-#include "node/calls/state.hpp"
+#include "node/calls/mail.hpp"
 #include "sim/clients/paced_load.hpp"
 #include <starling/mail.hpp>
 
@@ -46,10 +45,10 @@ private:
         std::string version;  // empty: nobody knows whether it is there
     };
 
-    // A report that is due.
+    // An acknowledgement that is due.
     struct Handled {
         std::uint32_t host = 0;
-        WorkReport report;
+        Bytes request;
     };
 
     // What a node shows in the end.
@@ -71,7 +70,7 @@ private:
     void look_for_members(Clients& clients);
     void send(std::uint64_t number, Duration now, Clients& clients);
     void read(std::uint32_t host, const std::string& after);
-    void on_message(const Member& member, const GroupWork& work, Duration now);
+    void on_message(const Member& member, const MailDelivery& delivery, Duration now);
     void on_page(std::uint32_t host, const EventPage& page);
     void check_messages(std::uint32_t host, const Replica& replica, Duration now);
     void check_receipts(std::uint32_t host, const Replica& replica, Duration now);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "node/calls/groups.hpp"
+#include "node/calls/mail.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
@@ -51,11 +52,20 @@ private:
     void serve(Workload& load, const Asked& asked) {
         Decoder decoder;
         if (const auto join = node::request_from<node::GroupServeAsk>(decoder, asked.request)) {
-            const auto [known, is_new] =
-                groups_.try_emplace(join->options.group, Group{asked, join->options});
-            if (is_new || known->second.member.host != asked.host) return;
-            known->second.member = asked;  // it ended with its work in hand, and is back
-            give(load, known->second);
+            admit(load, asked, join->options);
+        } else if (const auto reader =
+                       node::request_from<node::MailReceiveAsk>(decoder, asked.request)) {
+            admit(load, asked, mailbox(reader->agent));
+        } else if (const auto send =
+                       node::request_from<node::MailSendAsk>(decoder, asked.request)) {
+            const WriteStep step = node::sending_of(send->letter, send->options.agent);
+            add(load, step.key, *detail::packed(step.value), send->options.agent);
+            answer(load, asked, Published{send->letter.id, 2, "w" + send->letter.id});
+        } else if (const auto done =
+                       node::request_from<node::MailReportAsk>(decoder, asked.request)) {
+            end(load, {.id = done->work,
+                       .end = done->again_after ? WorkEnd::retry : WorkEnd::done,
+                       .output = done->reply});
         } else if (const auto write = node::request_from<node::WriteAsk>(decoder, asked.request)) {
             const WriteStep& step = write->steps.front();
             add(load, step.key, *detail::packed(step.value), write->options.agent);
@@ -77,6 +87,13 @@ private:
         } else if (node::is_call<node::ListAsk>(asked.request)) {
             answer(load, asked, entries(""));
         }
+    }
+
+    void admit(Workload& load, const Asked& asked, const GroupOptions& options) {
+        const auto [known, is_new] = groups_.try_emplace(options.group, Group{asked, options});
+        if (is_new || known->second.member.host != asked.host) return;
+        known->second.member = asked;  // it disconnected with its work in flight, and is back
+        give(load, known->second);
     }
 
     [[nodiscard]] EntryPage entries(const std::string& prefix) const {
@@ -109,6 +126,10 @@ private:
     void give(Workload& load, Group& group) {
         if (group.waiting.empty()) return;
         group.work = group.options.group + "/" + std::to_string(++given_);
+        if (node::is_mail(group.options.type)) {
+            const MailDelivery delivery{group.work, mail_of(group.waiting.front())};
+            return answer(load, group.member, delivery, false);
+        }
         answer(load, group.member, GroupWork{group.work, {group.waiting.front()}, 1}, false);
     }
 
@@ -131,6 +152,7 @@ private:
         const std::vector<std::optional<CloudEvent>> events{group.waiting.front()};
         const node::HandledEvents handled{group.options.group, group.reset, events};
         group.waiting.pop_front();
+        group.work.clear();
         if (const auto* sets = report.set.as<Value::Map>()) {
             for (const auto& [key, value] : *sets)
                 state_[key] = *value.as<std::int64_t>() + miscounts;
