@@ -3,25 +3,38 @@ target_sources(starling_auction PRIVATE
   announcer_awards.cpp
   announcer_ends.cpp
   announcer_ledger.cpp
+  announcer_quotes.cpp
   announcer_rounds.cpp
   auctions.cpp
   auctions_answers.cpp
+  auctions_bids.cpp
+  bid_values.cpp
+  bids.cpp
   custodian.cpp
   custodian_contents.cpp
   custodian_upkeep.cpp
+  digest_messages.cpp
   digests.cpp
   late_answers.cpp
   ledger.cpp
   long_results.cpp
+  market.cpp
+  market_rounds.cpp
   members.cpp
   messages.cpp
   participant.cpp
   participant_reports.cpp
+  participant_workers.cpp
   pickups.cpp
   piece_list.cpp
+  quote_messages.cpp
+  quote_round.cpp
+  quoter.cpp
   retry.cpp
+  roster.cpp
   round.cpp
   task.cpp
   timing.cpp
+  track_record.cpp
   turned_away.cpp
   view.cpp)

@@ -22,6 +22,10 @@ bool talks_to_ledger(Stage stage) {
            stage == Stage::storing;
 }
 
+bool has_callers_to_expire(const Work& work) {
+    return talks_to_ledger(work.stage) && (!work.offers.empty() || !work.cancels.empty());
+}
+
 // Its end is decided, or it is somebody else's: no deadline of its own any more.
 bool is_settled(const Work& work) {
     return work.stage == Stage::storing || work.stage == Stage::joining ||
@@ -73,6 +77,8 @@ TaskView show(const Work& work) {
     view.state = state_of(work);
     view.reason = reason_of(work);
     if (work.winner) view.winner = work.winner->node;
+    const Attempt* attempt = work.winner ? find_attempt(work.attempts, work.epoch) : nullptr;
+    if (attempt != nullptr) view.worker = attempt->worker.agent;
     view.permille = work.permille;
     view.text = work.note;
     return view;
@@ -80,7 +86,8 @@ TaskView show(const Work& work) {
 
 }  // namespace
 
-Announcer::Announcer(Shared shared, std::uint64_t seed) : shared_(shared), rng_(seed, 2) {}
+Announcer::Announcer(Shared shared, std::uint64_t seed)
+    : shared_(shared), rng_(seed, 2), market_(shared, seed) {}
 
 // ------------------------------------------------------------------------------------ local calls
 
@@ -130,6 +137,7 @@ void Announcer::join_calls(Work& work, CallId call, BootTime now) {
     } else {
         work.offers.push_back(call);
         work.since = now;  // the newest call waits as long as the first did
+        arm(work);
     }
 }
 
@@ -216,6 +224,7 @@ void Announcer::arm(const Work& work) {
     if (work.homeless_since && may_move(work)) {
         at = earlier(at, *work.homeless_since + shared_.timing.rehome_after);
     }
+    if (has_callers_to_expire(work)) at = earlier(at, work.since + shared_.timing.offer_within);
     timers_.set(work.record.id, *at);
 }
 
@@ -228,6 +237,7 @@ void Announcer::act(Work& work, Moment now, Effects& out) {
     const bool homeless =
         work.homeless_since && time >= *work.homeless_since + shared_.timing.rehome_after;
     if (homeless && may_move(work)) return rehome(work, now, out);
+    if (has_callers_to_expire(work)) expire_calls(work, time);
     if (time < work.act_at) {
         arm(work);
         return;
@@ -237,7 +247,6 @@ void Announcer::act(Work& work, Moment now, Effects& out) {
         case Stage::joining:
         case Stage::granting:
         case Stage::storing:
-            expire_calls(work, time);
             send_ledger(work, now, out);
             if (!work.rivals.empty()) judge_rivals(work, now, out);
             break;
@@ -362,6 +371,8 @@ void Announcer::on_member_gone(const NodeId& node, AttemptEnd end, Moment now, E
             if (work.stage == Stage::awarded) next_award(work, now, out);
         }
     }
+    market_.on_member_gone(node, now, out);
+    award_sales(now, out);
     look_everywhere_ = true;
 }
 
@@ -391,16 +402,19 @@ void Announcer::on_tick(Moment now, Effects& out) {
         for (const auto& [skill, queue] : queues_) skills.push_back(skill);
         for (const std::string& skill : skills) look(skill, now, out);
     }
+    market_.on_tick(now, out);
+    award_sales(now, out);
+    market_.start_rounds(now, out);
     if (notes_at_ && now.boot_time >= *notes_at_) flush_notes(out);
     forget_concluded(now.boot_time);
 }
 
 std::optional<BootTime> Announcer::next_deadline() const {
-    return earlier(timers_.next(), earlier(look_at_, notes_at_));
+    return earlier(earlier(timers_.next(), market_.next_deadline()), earlier(look_at_, notes_at_));
 }
 
 std::size_t Announcer::waiting_count() const {
-    std::size_t count = 0;
+    std::size_t count = market_.size();
     for (const auto& [skill, queue] : queues_) count += queue.size();
     return count;
 }
@@ -409,6 +423,7 @@ std::optional<TaskView> Announcer::view(const TaskId& task, BootTime now) const 
     const auto found = works_.find(task);
     if (found != works_.end() && found->second.stage != Stage::joining) {
         TaskView view = show(found->second);
+        market_.describe(view);
         view.deadline_left = left_until(found->second.deadline, now);
         return view;
     }
@@ -431,7 +446,7 @@ std::vector<TaskView> Announcer::views_after(const TaskId& after, ListFilter fil
     const std::size_t most = views.size() + limit;
     for (auto each = works_.upper_bound(after); each != works_.end(); ++each) {
         if (views.size() >= most) break;
-        if (!may_be_over(each->second)) views.push_back(show(each->second));
+        if (!may_be_over(each->second)) market_.describe(views.emplace_back(show(each->second)));
     }
     return views;
 }

@@ -22,6 +22,7 @@
 #include "auction/counters.hpp"
 #include "auction/custodian.hpp"
 #include "auction/digests.hpp"
+#include "auction/market.hpp"
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
 #include "auction/shared.hpp"
@@ -63,6 +64,14 @@ public:
     // its disk, and so would every further answer.
     void ask_self_once(bool once) { asks_self_once_ = once; }
 
+    bool collect_bids(CallId call, const TaskSpec& spec, Moment now, Effects& out) {
+        return market_.collect(call, spec, now, out);
+    }
+
+    [[nodiscard]] std::vector<BidsCollected> take_bids_collected() {
+        return market_.take_collected();
+    }
+
     // Takes a task over.  With a call it is taken over to be cancelled.
     void adopt(const Custody& custody, Moment now, Effects& out);
     void adopt_to_cancel(const Record& record, const Cancellation& asked, Moment now, Effects& out);
@@ -73,6 +82,7 @@ public:
     Verdict on_refuse(const NodeId& from, const Refuse& message, Moment now, Effects& out);
     Verdict on_agree(const NodeId& from, const Agree& message, Moment now, Effects& out);
     Verdict on_failure(const NodeId& from, const Failure& message, Moment now, Effects& out);
+    Verdict on_quotes(const NodeId& from, const Quotes& message, Moment now, Effects& out);
     // Nothing when this node does not run the task: then its custodians may know.
     std::optional<Verdict> on_inform(const NodeId& from, const Inform& message, Moment now,
                                      Effects& out);
@@ -200,6 +210,11 @@ private:
     Verdict on_stray_bid(const NodeId& from, const Propose& message, Moment now, Effects& out);
     [[nodiscard]] static bool rests_unsold(const Work& work, const Bid& bid);
 
+    // announcer_quotes.cpp
+    [[nodiscard]] bool needs_quotes(const Work& work, Moment now) const;
+    void enter_market(Work& work, Moment now, Effects& out);
+    void award_sales(Moment now, Effects& out);
+
     // announcer_awards.cpp
     void award(Work& work, const Bid& bid, Moment now, Effects& out);
     void send_award(const Work& work, BootTime now, Effects& out) const;
@@ -215,6 +230,7 @@ private:
 
     Shared shared_;
     Rng rng_;
+    Market market_;
     bool asks_self_once_ = false;
     std::uint64_t offered_ = 0;
     std::uint64_t terms_ = 0;

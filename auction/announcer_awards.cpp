@@ -28,7 +28,10 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     work.winner = bid;
     work.permille = 0;
     work.note.clear();
+    const Attempts earlier = attempts_since(work.attempts, work.record.home.life);
     Attempt& attempt = attempt_of(work.attempts, work.epoch, bid.node);
+    attempt.failures_before = static_cast<std::uint32_t>(failures_in(earlier));
+    attempt.lost_before = static_cast<std::uint32_t>(lost_in(earlier));
     attempt.started_ms = wall_ms(now.wall);
     if (bid.standing != Standing::able) attempt.run = last_run_at(work.attempts, bid.node);
     ++shared_.counters.awarded;
@@ -47,7 +50,7 @@ void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
     out.send(work.winner->node,
              AcceptProposal{work.record, work.epoch, work.winner->boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),
-                            runs_in(work.attempts) + 1});
+                            runs_in(work.attempts) + 1, work.winner->chosen});
 }
 
 bool Announcer::is_winner(const Work& work, const NodeId& from, const Epoch& epoch) {
@@ -61,6 +64,7 @@ Verdict Announcer::on_agree(const NodeId& from, const Agree& message, Moment now
     if (work == nullptr) return Verdict::unknown_task;
     shared_.digests.on_told(from, work->record.spec.skill, message.free);
     if (!is_winner(*work, from, message.epoch)) return Verdict::stale;
+    attempt_of(work->attempts, work->epoch, from).worker = message.worker;
     if (work->stage == Stage::running) return Verdict::repeated;
     run(*work, now, out);
     return Verdict::done;
@@ -130,6 +134,7 @@ void Announcer::end_attempt(Work& work, AttemptEnd end, const std::string& reaso
     attempt.reason = reason;
     work.excluded = work.winner->node;
     work.winner.reset();
+    work.note.clear();
 }
 
 // The winner is gone, silent or too slow.
@@ -167,13 +172,23 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
         look_everywhere_ = true;
     }
     if (!is_winner(*work, from, message.epoch)) return Verdict::stale;
+    if (message.reason != FailureReason::declined) {
+        attempt_of(work->attempts, work->epoch, from).worker = message.worker;
+    }
     switch (message.reason) {
+        case FailureReason::unwanted:
+            note_run(work->attempts, work->epoch, from);
+            work->runners_up.clear();
+            [[fallthrough]];
         case FailureReason::declined:
             end_attempt(*work, AttemptEnd::declined, message.text, now);
             ask(*work, Intent::award, now, out);
             return Verdict::done;
         case FailureReason::released:
             lose(*work, AttemptEnd::left, now, out);
+            return Verdict::done;
+        case FailureReason::stopped:
+            lose(*work, AttemptEnd::stopped, now, out);
             return Verdict::done;
         case FailureReason::failed:
             end_attempt(*work, message.retry_after ? AttemptEnd::postponed : AttemptEnd::failed,
@@ -220,7 +235,8 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
         answer(InformVerdict::stale);
         return Verdict::not_invited;
     }
-    const Outcome outcome{Ending::done, message.result, {}, from, message.epoch};
+    const Outcome outcome{Ending::done, message.result, {}, from, message.epoch,
+                          false,        message.worker};
     const bool same = work->outcome && work->outcome->origin == message.epoch;
     if (same) {
         answer(InformVerdict::stored);

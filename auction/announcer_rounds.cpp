@@ -35,6 +35,7 @@ void Announcer::open(Work& work, Moment now, Effects& out) {
         return;
     }
     work.rest_until.reset();
+    if (needs_quotes(work, now)) return enter_market(work, now, out);
     queues_[work.record.spec.skill].emplace(work.order, work.record.id);
     if (work.intent == Intent::resume) {
         // After an adoption those who run the task count, not who is free.
@@ -53,6 +54,11 @@ void Announcer::open(Work& work, Moment now, Effects& out) {
 void Announcer::look(const std::string& skill, Moment now, Effects& out) {
     const auto queue = queues_.find(skill);
     if (queue == queues_.end()) return;
+    if (shared_.digests.asks_for_quotes(skill)) {
+        const auto waiting = queues_.extract(queue);
+        for (const auto& [order, task] : waiting.mapped()) enter_market(works_.at(task), now, out);
+        return;
+    }
     const std::uint64_t free = shared_.digests.free_workers(skill);
     std::vector<TaskId> first;
     for (const auto& [order, task] : queue->second) {
@@ -108,6 +114,7 @@ void Announcer::wait_for_worker(Work& work, WaitReason reason, BootTime now, Eff
 
 void Announcer::leave_queue(const Work& work) {
     if (work.stage != Stage::open) return;
+    market_.withdraw(work.record.id);
     const auto queue = queues_.find(work.record.spec.skill);
     if (queue == queues_.end()) return;
     queue->second.erase({work.order, work.record.id});
@@ -174,7 +181,7 @@ bool Announcer::use_bid(const Bid& bid, Moment now, Effects& out) {
     const std::string* skill = skill_of(bid.task);
     if (skill == nullptr || !shared_.digests.is_able(bid.node, *skill)) return false;
     Work* work = find(bid.task);
-    if (work != nullptr && rests_unsold(*work, bid)) {
+    if (work != nullptr && rests_unsold(*work, bid) && !needs_quotes(*work, now)) {
         STARLING_PROBE(bid_late_but_welcome);
     } else {
         work = first_waiting(*skill, bid.node, now.boot_time);

@@ -1,5 +1,6 @@
 #include "auction/auctions.hpp"
 
+#include "auction/auctions_step.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -35,27 +36,6 @@ Auctions::Auctions(Setup setup, const RecordSource& records, Moment now)
     long_results_.load(records);
     custodian_.load(records, now);
     participant_.load(records, now);
-}
-
-// Runs one part, then carries to the other parts what they must know, and counts what is sent.
-template <class Action>
-auto Auctions::step(Moment now, Effects& out, const Action& action) {
-    const std::size_t sent_before = out.outgoing().size();
-    const auto finish = [&] {
-        route(now, out);
-        const auto sent = out.outgoing().subspan(sent_before);
-        counters_.messages += static_cast<std::uint64_t>(
-            std::count_if(sent.begin(), sent.end(),
-                          [&](const Outgoing& each) { return each.to != members_.self(); }));
-    };
-    if constexpr (std::is_void_v<decltype(action())>) {
-        action();
-        finish();
-    } else {
-        auto result = action();
-        finish();
-        return result;
-    }
 }
 
 void Auctions::route(Moment now, Effects& out) {
@@ -375,10 +355,10 @@ void Auctions::forget(CallId call) {
 }
 
 WorkerVerdict Auctions::worker_waiting(const std::string& skill, WorkerId worker, Moment now,
-                                       Effects& out) {
+                                       Effects& out, const SlotOwner& owner) {
     return step(now, out, [&] {
         announcer_.on_capacity();
-        return participant_.worker_waiting(skill, worker, now.boot_time);
+        return participant_.worker_waiting(skill, worker, now.boot_time, owner);
     });
 }
 

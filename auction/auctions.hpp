@@ -100,6 +100,9 @@ public:
     Verdict on_piece_wanted(const NodeId& from, const PieceWanted& message, Moment now,
                             Effects& out);
     Verdict on_piece(const NodeId& from, const Piece& message, Moment now, Effects& out);
+    Verdict on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
+                            Effects& out);
+    Verdict on_quotes(const NodeId& from, const Quotes& message, Moment now, Effects& out);
     Verdict on_digest(const NodeId& from, const DigestNews& message, Moment now, Effects& out);
 
     // Records of the journal that this folder asked for.  False: the tag is none of its own.
@@ -145,18 +148,27 @@ public:
     void drop(const DeadLetter& letter, CallId call, Moment now, Effects& out);
     AskVerdict show(CallId call, const TaskId& task, Moment now, Effects& out);
     AskVerdict list(CallId call, const ListRequest& request, Moment now, Effects& out);
+    // `call` gets a BidsCollected. Returns false if too many rounds are open.
+    bool collect_bids(CallId call, const TaskSpec& spec, Moment now, Effects& out);
     // The caller is gone.
     void forget(CallId call);
 
     // ---- local workers (participant.hpp)
     WorkerVerdict worker_waiting(const std::string& skill, WorkerId worker, Moment now,
-                                 Effects& out);
+                                 Effects& out, const SlotOwner& owner = {});
     void worker_gone(WorkerId worker, Moment now, Effects& out);
     ReportVerdict finish(const Award& award, Bytes result, Afterwards afterwards, Moment now,
                          Effects& out);
     ReportVerdict fail(const Award& award, const Fault& fault, Afterwards afterwards, Moment now,
                        Effects& out);
     ReportVerdict progress(const Award& award, std::uint32_t permille, std::string note);
+    // The answer of a bid function: see Quoter::on_bid.
+    bool bid(const BidTicket& ticket, BidOutcome outcome, const Price& price, Moment now,
+             Effects& out);
+
+    void drain_agent(AgentId id, Moment now) { participant_.drain_agent(id, now.boot_time); }
+
+    [[nodiscard]] const Roster& roster() const { return participant_.roster(); }
 
     // ---- time
     void on_tick(Moment now, Effects& out);
@@ -172,6 +184,14 @@ public:
     [[nodiscard]] std::vector<Assignment> take_assignments();
     [[nodiscard]] std::vector<Stopped> take_stopped();
     [[nodiscard]] std::vector<Settled> take_settled();
+
+    [[nodiscard]] std::vector<BidWanted> take_bids_wanted() {
+        return participant_.take_bids_wanted();
+    }
+
+    [[nodiscard]] std::vector<BidsCollected> take_bids_collected() {
+        return announcer_.take_bids_collected();
+    }
 
     // Skills that have workers somewhere.
     [[nodiscard]] std::vector<std::string> skills() const { return digests_.skills(); }

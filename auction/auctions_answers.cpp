@@ -11,7 +11,7 @@ namespace {
 
 std::size_t size_of(const TaskView& view) {
     return 256 + view.skill.size() + view.key.size() + view.text.size() + view.agent.size() +
-           view.trace.size() + view.custodians.size() * 40;
+           view.trace.size() + view.worker.size() + view.custodians.size() * 40;
 }
 
 }  // namespace
@@ -53,6 +53,7 @@ QueryAnswer Auctions::page_of(const Query& query, BootTime now) const {
         }
         view.attempts.clear();
         view.result.clear();
+        view.bids.clear();
         answer.views.push_back(std::move(view));
     }
     return answer;

@@ -360,7 +360,8 @@ Verdict Custodian::on_inform(const NodeId& from, const Inform& message, Moment n
         answer(InformVerdict::elsewhere, runner);
         return Verdict::stale;
     }
-    const Outcome outcome{Ending::done, message.result, {}, from, message.epoch};
+    const Outcome outcome{Ending::done, message.result, {}, from, message.epoch,
+                          false,        message.worker};
     if (long_results_.lacks(message.task, message.result)) {
         return collect(wish_for(entry, from, outcome), Waiting{from, message}, now.boot_time, out);
     }

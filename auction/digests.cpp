@@ -14,7 +14,7 @@ constexpr std::size_t digest_message_bytes = 96 * 1024;
 
 std::size_t size_of(const NodeDigest& digest) {
     std::size_t size = 64;
-    for (const SkillCount& count : digest.skills) size += count.skill.size() + 16;
+    for (const SkillCount& count : digest.skills) size += count.skill.size() + 28;
     return size;
 }
 
@@ -26,14 +26,19 @@ Digests::Digests(const Members& members, const Timing& timing)
 }
 
 void Digests::set_own(const std::string& skill, std::uint32_t free, std::uint32_t total,
-                      BootTime now) {
+                      BootTime now, const WorkerMarks& marks) {
     Known& own = known_[members_.self()];
     if (!has_room(skill)) return;  // I4
     ++own.sequence;
     if (total == 0) {
         own.skills.erase(skill);
     } else {
-        own.skills[skill] = {skill, free, total};
+        SkillCount& count = own.skills[skill];
+        if (count.marks != marks) {
+            has_new_marks_ = true;
+            flood_within(edge_pause(), now);
+        }
+        count = {skill, free, total, marks};
     }
     const auto shown = shown_free_.find(skill);
     const bool was_free = shown != shown_free_.end() && shown->second;
@@ -59,7 +64,7 @@ Duration Digests::edge_pause() const {
 
 bool Digests::differs_from_shown() const {
     const auto& skills = known_.at(members_.self()).skills;
-    if (skills.size() != shown_free_.size()) return true;
+    if (has_new_marks_ || skills.size() != shown_free_.size()) return true;
     return std::any_of(skills.begin(), skills.end(), [&](const auto& entry) {
         const auto shown = shown_free_.find(entry.first);
         return shown == shown_free_.end() || shown->second != (entry.second.free > 0);
@@ -143,6 +148,7 @@ void Digests::on_tick(BootTime now, Effects& out) {
 
 void Digests::flood_own() {
     fresh_.insert(members_.self());
+    has_new_marks_ = false;
     shown_free_.clear();
     for (const auto& [skill, count] : known_.at(members_.self()).skills) {
         shown_free_[skill] = count.free > 0;
@@ -215,6 +221,25 @@ std::uint64_t Digests::free_workers(const std::string& skill) const {
 
 bool Digests::is_able(const NodeId& node, const std::string& skill) const {
     return count_of(node, skill) != nullptr && !members_.is_behind(node);
+}
+
+std::size_t Digests::able_count(const std::string& skill) const {
+    return static_cast<std::size_t>(std::ranges::count_if(
+        known_, [&](const auto& entry) { return is_able(entry.first, skill); }));
+}
+
+WorkerMarks Digests::marks(const std::string& skill) const {
+    WorkerMarks all;
+    for (const auto& [node, known] : known_) {
+        const auto count = known.skills.find(skill);
+        if (count == known.skills.end() || !members_.is_alive(node) || members_.is_behind(node))
+            continue;
+        const WorkerMarks& marks = count->second.marks;
+        all.version ^= draw(node.prefix(), known.boot.value, marks.version);
+        all.has_bids = all.has_bids || marks.has_bids;
+        all.has_open_breaker = all.has_open_breaker || marks.has_open_breaker;
+    }
+    return all;
 }
 
 std::vector<std::string> Digests::skills() const {

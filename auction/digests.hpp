@@ -36,7 +36,8 @@ public:
     Digests(const Members& members, const Timing& timing);
 
     // Own workers.  Counts of a skill without workers are dropped.
-    void set_own(const std::string& skill, std::uint32_t free, std::uint32_t total, BootTime now);
+    void set_own(const std::string& skill, std::uint32_t free, std::uint32_t total, BootTime now,
+                 const WorkerMarks& marks = {});
     [[nodiscard]] bool has_room(const std::string& skill) const;
     // The own count for a message to another node.
     [[nodiscard]] FreeWorkers tell_own(const std::string& skill);
@@ -66,6 +67,15 @@ public:
     [[nodiscard]] std::vector<std::string> skills() const;
     // It is alive, not behind, and has workers of the skill, free or not.
     [[nodiscard]] bool is_able(const NodeId& node, const std::string& skill) const;
+    [[nodiscard]] std::size_t able_count(const std::string& skill) const;
+    // The marks of all able nodes together. The version changes when theirs do, or the nodes.
+    [[nodiscard]] WorkerMarks marks(const std::string& skill) const;
+
+    // Some worker of the skill takes tasks only through quotes.
+    [[nodiscard]] bool asks_for_quotes(const std::string& skill) const {
+        const WorkerMarks all = marks(skill);
+        return all.has_bids || all.has_open_breaker;
+    }
 
 private:
     struct Known {
@@ -91,6 +101,7 @@ private:
     std::set<NodeId> links_;
     std::set<NodeId> fresh_;                               // digests to pass on
     std::map<std::string, bool, std::less<>> shown_free_;  // own skills: whether free, as told last
+    bool has_new_marks_ = false;                           // own ones, since the last flood
     std::optional<BootTime> flood_at_;
     BootTime flooded_at_{};
 };

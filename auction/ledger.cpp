@@ -23,6 +23,7 @@ Outcome outcome_of(const TaskView& view) {
     outcome.result = view.result;
     outcome.reason = view.text;
     outcome.executor = view.winner;
+    outcome.worker = view.worker;
     outcome.origin = view.epoch;
     for (const Attempt& attempt : view.attempts) {
         if (attempt.end == AttemptEnd::done) outcome.origin = attempt.epoch;

@@ -211,8 +211,8 @@ bool Refuse::decode(Reader& in, Refuse& message) {
 }
 
 void AcceptProposal::encode(Writer& out) const {
-    const bool more = deadline_left != Duration{0} || run > 0;
-    out.list(more ? 7 : 5);
+    const bool more = deadline_left != Duration{0} || run > 0 || chosen;
+    out.list((more ? 7U : 5U) + (chosen ? 1U : 0U));
     record.encode(out);
     epoch.encode(out);
     out.ordinal(boot);
@@ -221,6 +221,7 @@ void AcceptProposal::encode(Writer& out) const {
     if (!more) return;
     out.duration(deadline_left);
     out.uint(run);
+    if (chosen) chosen->encode(out);
 }
 
 bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
@@ -233,6 +234,7 @@ bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
         message.deadline_left = take_duration(in);
         message.run = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
     }
+    if (in.remaining() > 0) take(in, message.chosen.emplace());
     return in.ok();
 }
 
@@ -249,21 +251,25 @@ bool RejectProposal::decode(Reader& in, RejectProposal& message) {
 }
 
 void Agree::encode(Writer& out) const {
-    out.list(3);
+    const bool is_named = worker != WorkerName{};
+    out.list(is_named ? 4 : 3);
     out.id(task);
     epoch.encode(out);
     free.encode(out);
+    if (is_named) worker.encode(out);
 }
 
 bool Agree::decode(Reader& in, Agree& message) {
     message.task = in.id<TaskId>();
     take(in, message.epoch);
     take(in, message.free);
+    if (in.remaining() > 0) take(in, message.worker);
     return in.ok();
 }
 
 void Failure::encode(Writer& out) const {
-    out.list(retry_after ? 7 : 6);
+    const bool is_named = worker != WorkerName{};
+    out.list((retry_after || is_named ? 7U : 6U) + (is_named ? 1U : 0U));
     out.id(task);
     epoch.encode(out);
     put_enum(out, reason);
@@ -271,25 +277,34 @@ void Failure::encode(Writer& out) const {
     out.text(text);
     free.encode(out);
     if (retry_after) out.duration(*retry_after);
+    if (!is_named) return;
+    if (!retry_after) out.nil();
+    worker.encode(out);
 }
 
 bool Failure::decode(Reader& in, Failure& message) {
     message.task = in.id<TaskId>();
     take(in, message.epoch);
-    message.reason = take_enum<FailureReason>(in, 4);
+    message.reason = take_enum<FailureReason>(in, 6);
     message.retryable = in.boolean();
     message.text = take_text(in, limits::name_bytes);
     take(in, message.free);
-    if (in.remaining() > 0) message.retry_after = take_duration(in);
+    if (in.remaining() > 1 && in.shape() == Shape::nil) {
+        in.nil();
+    } else if (in.remaining() > 0) {
+        message.retry_after = take_duration(in);
+    }
+    if (in.remaining() > 0) take(in, message.worker);
     return in.ok();
 }
 
 void Inform::encode(Writer& out) const {
-    out.list(4);
+    out.list(worker.empty() ? 4 : 5);
     out.id(task);
     epoch.encode(out);
     out.bytes(result);
     free.encode(out);
+    if (!worker.empty()) out.text(worker);
 }
 
 bool Inform::decode(Reader& in, Inform& message) {
@@ -298,6 +313,7 @@ bool Inform::decode(Reader& in, Inform& message) {
     message.result = take_bytes(in, limits::result_bytes);
     if (is_piece_list(message.result) && !PieceList::from(message.result)) in.fail();
     take(in, message.free);
+    if (in.remaining() > 0) message.worker = take_text(in, limits::name_bytes);
     return in.ok();
 }
 
@@ -382,46 +398,6 @@ void Progress::encode(Writer& out) const {
 
 bool Progress::decode(Reader& in, Progress& message) {
     take_list(in, message.duties, limits::list_entries);
-    return in.ok();
-}
-
-void SkillCount::encode(Writer& out) const {
-    out.list(3);
-    out.text(skill);
-    out.uint(free);
-    out.uint(total);
-}
-
-bool SkillCount::decode(Reader& in, SkillCount& count) {
-    count.skill = take_text(in, limits::name_bytes);
-    count.free = static_cast<std::uint32_t>(in.uint(limits::workers));
-    count.total = static_cast<std::uint32_t>(in.uint(limits::workers));
-    return in.ok();
-}
-
-void NodeDigest::encode(Writer& out) const {
-    out.list(4);
-    out.id(node);
-    out.ordinal(boot);
-    out.uint(sequence);
-    put_list(out, skills);
-}
-
-bool NodeDigest::decode(Reader& in, NodeDigest& digest) {
-    digest.node = in.id<NodeId>();
-    digest.boot = in.ordinal<Boot>();
-    digest.sequence = in.uint();
-    take_list(in, digest.skills, limits::skills_per_node);
-    return in.ok();
-}
-
-void DigestNews::encode(Writer& out) const {
-    out.list(1);
-    put_list(out, digests);
-}
-
-bool DigestNews::decode(Reader& in, DigestNews& message) {
-    take_list(in, message.digests, limits::list_entries);
     return in.ok();
 }
 

@@ -219,6 +219,7 @@ struct AcceptProposal {
     TaskId bid;                // the task that the winner's bid was for: often this one
     Duration deadline_left{};  // zero: none
     std::uint32_t run = 0;     // of the task's runs the one that begins now, from 1; zero: unknown
+    std::optional<Chosen> chosen{};  // after quotes; empty: the node picks the worker
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, AcceptProposal& message);
@@ -240,6 +241,7 @@ struct Agree {
     TaskId task;
     Epoch epoch;
     FreeWorkers free;
+    WorkerName worker{};
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Agree& message);
@@ -250,6 +252,8 @@ enum class FailureReason : std::uint8_t {
     failed,     // the worker said so
     run_limit,  // it ran longer than the task allows
     released,   // the worker or the node goes away: no fault of the task
+    stopped,    // the worker or the node stops cleanly
+    unwanted,   // the handler declined the task
 };
 
 struct Failure {
@@ -262,6 +266,7 @@ struct Failure {
     std::string text;
     FreeWorkers free;
     std::optional<Duration> retry_after{};  // see Fault
+    WorkerName worker{};
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Failure& message);
@@ -275,6 +280,7 @@ struct Inform {
     Epoch epoch;
     Bytes result;
     FreeWorkers free;
+    std::string worker{};  // the agent that made it
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Inform& message);
@@ -405,6 +411,7 @@ struct SkillCount {
     std::string skill;
     std::uint32_t free = 0;
     std::uint32_t total = 0;
+    WorkerMarks marks{};
 
     friend bool operator==(const SkillCount&, const SkillCount&) = default;
 

@@ -112,7 +112,8 @@ struct Assignment {
     Record record;
     Epoch epoch;
     std::uint32_t attempt = 1;
-    Duration deadline_left{};  // zero: none
+    Duration deadline_left{};      // zero: none
+    std::optional<Price> price{};  // with which the worker won
 };
 
 enum class StopReason : std::uint8_t {

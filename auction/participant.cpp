@@ -23,11 +23,13 @@ Participant::Participant(const Shared& shared, LongResults& long_results, std::u
       counters_(shared.counters),
       digests_(shared.digests),
       long_results_(long_results),
-      rng_(seed, 3) {}
+      rng_(seed, 3),
+      quoter_(shared.members, roster_, seed) {}
 
 // ---------------------------------------------------------------------------------------- workers
 
-WorkerVerdict Participant::worker_waiting(const std::string& skill, WorkerId worker, BootTime now) {
+WorkerVerdict Participant::worker_waiting(const std::string& skill, WorkerId worker, BootTime now,
+                                          const SlotOwner& owner) {
     if (skill.empty() || skill.size() > limits::name_bytes) return WorkerVerdict::bad_skill;
     const auto known = workers_.find(worker);
     if (known == workers_.end() && workers_.size() >= limits::workers) {
@@ -37,6 +39,8 @@ WorkerVerdict Participant::worker_waiting(const std::string& skill, WorkerId wor
         return WorkerVerdict::busy;
     }
     if (!digests_.has_room(skill)) return WorkerVerdict::too_many;
+    roster_.add(skill, owner.id, owner.profile);
+    workers_[worker].owner = owner.id;
     workers_[worker].skills.insert(skill);
     workers_[worker].winding_down.reset();
     set_state(worker, WorkerState::waiting, now);
@@ -48,12 +52,20 @@ void Participant::worker_gone(WorkerId worker, Moment now, Effects& out) {
     if (known == workers_.end()) return;
     if (known->second.held_for) release(*known->second.held_for, now.boot_time);
     const std::set<std::string> skills = known->second.skills;
+    const AgentId owner = known->second.owner;
     workers_.erase(known);
+    FailureReason reason = FailureReason::released;
+    for (const std::string& skill : skills) {
+        const RosterEntry& entry = *roster_.find(skill, owner);
+        if (entry.is_draining) reason = FailureReason::stopped;
+        if (entry.slots.total > 1) continue;
+        roster_.remove(skill, owner);
+        quoter_.on_worker_gone(skill, owner, out);
+    }
     show_workers(skills, now.boot_time);
     for (auto& [task, job] : jobs_) {
         if (job.report || job.worker != worker) continue;
-        report(task, {.result = {}, .reason = FailureReason::released, .fault = {"worker gone"}},
-               now, out);
+        report(task, {.result = {}, .reason = reason, .fault = {"worker gone"}}, now, out);
         break;  // I1
     }
 }
@@ -63,20 +75,6 @@ void Participant::set_state(WorkerId worker, WorkerState state, BootTime now) {
     if (known == workers_.end()) return;
     known->second.state = state;
     show_workers(known->second.skills, now);
-}
-
-void Participant::show_workers(const std::set<std::string>& skills, BootTime now) {
-    for (const std::string& skill : skills) {
-        std::uint32_t free = 0;
-        std::uint32_t total = 0;
-        for (const auto& [id, worker] : workers_) {
-            if (!worker.skills.contains(skill)) continue;
-            ++total;
-            if (worker.state == WorkerState::waiting && !worker.held_for) ++free;
-        }
-        freed_ = freed_ || free > 0;
-        digests_.set_own(skill, free, total, now);
-    }
 }
 
 // ------------------------------------------------------------------------------------------- bids
@@ -141,9 +139,11 @@ std::optional<RefuseReason> Participant::objection(const Cfp& message) const {
 std::optional<WorkerId> Participant::pick(const std::string& skill, const TaskId& task) const {
     std::optional<WorkerId> picked;
     for (const auto& [id, worker] : workers_) {
-        if (worker.state != WorkerState::waiting || !worker.skills.contains(skill)) continue;
-        if (worker.held_for == task) return id;
-        if (!worker.held_for && !picked) picked = id;
+        const bool is_better = worker.held_for ? worker.held_for == task : !picked;
+        if (worker.state != WorkerState::waiting || !is_better) continue;
+        if (!takes_plain_award(worker, skill)) continue;
+        if (worker.held_for) return id;
+        picked = id;
     }
     return picked;
 }
@@ -210,13 +210,15 @@ Verdict Participant::on_accept(const NodeId& from, const AcceptProposal& message
 
 // The worker of the bid that was accepted, whose hold ends (I2).
 std::optional<WorkerId> Participant::worker_for(const AcceptProposal& message, BootTime now) {
+    if (message.chosen) return chosen_slot(message, now);
+    if (message.record.spec.has_terms()) return std::nullopt;  // its run here has ended meanwhile
     const std::string& skill = message.record.spec.skill;
     const auto hold = holds_.find(message.bid);
     const bool is_his = hold != holds_.end() && hold->second.epoch.granter == message.epoch.granter;
     if (!is_his) return pick(skill, message.record.id);
     const WorkerId worker = hold->second.worker;
     release(message.bid, now);
-    return workers_.at(worker).skills.contains(skill) ? worker : pick(skill, message.record.id);
+    return takes_plain_award(workers_.at(worker), skill) ? worker : pick(skill, message.record.id);
 }
 
 void Participant::decline(const NodeId& to, const AcceptProposal& message, Effects& out) {
@@ -254,8 +256,13 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     if (held_for) release(*held_for, now.boot_time);
     const TaskId task = message.record.id;
     const std::uint32_t attempt = message.run > 0 ? message.run : message.epoch.round;
-    assignments_.push_back({worker, message.record, message.epoch, attempt, message.deadline_left});
+    const AgentId owner = workers_.at(worker).owner;
     Job job;
+    job.name = {owner, roster_.find(message.record.spec.skill, owner)->profile.agent};
+    if (message.chosen) job.price = message.chosen->price;
+    assignments_.push_back(
+        {worker, message.record, message.epoch, attempt, message.deadline_left, job.price});
+    job.renewal_sent = now.boot_time;
     job.record = message.record;
     job.record.spec.payload = Bytes();
     job.epoch = message.epoch;
@@ -274,7 +281,8 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
 }
 
 void Participant::agree(const Job& job, Effects& out) {
-    out.send(job.runner, Agree{job.record.id, job.epoch, digests_.tell_own(job.record.spec.skill)});
+    out.send(job.runner,
+             Agree{job.record.id, job.epoch, digests_.tell_own(job.record.spec.skill), job.name});
 }
 
 bool Participant::ended(const TaskId& task, const Epoch& epoch) const {

@@ -27,6 +27,8 @@
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
 #include "auction/news.hpp"
+#include "auction/quoter.hpp"
+#include "auction/roster.hpp"
 #include "auction/shared.hpp"
 #include "auction/timers.hpp"
 #include "auction/timing.hpp"
@@ -62,6 +64,13 @@ struct Fault {
     // The worker cannot do it now: that is no failure.  The task rests so long; zero: as its offer
     // says.
     std::optional<Duration> retry_after{};
+    FailureReason kind = FailureReason::failed;  // or stopped, or unwanted
+};
+
+// The serve call that a slot belongs to.
+struct SlotOwner {
+    AgentId id{};
+    Profile profile{};
 };
 
 class Participant {
@@ -72,8 +81,9 @@ public:
     void load(const RecordSource& records, Moment now);
 
     // A local worker waits for one task of this skill; called once for each of its skills.
-    WorkerVerdict worker_waiting(const std::string& skill, WorkerId worker, BootTime now);
-    // It is gone: what it ran is handed back.
+    WorkerVerdict worker_waiting(const std::string& skill, WorkerId worker, BootTime now,
+                                 const SlotOwner& owner = {});
+    // It is gone: what it ran is handed back. That costs nothing if its agent was draining.
     void worker_gone(WorkerId worker, Moment now, Effects& out);
     // Whatever the verdict, but for too_large, the worker is free afterwards.
     ReportVerdict finish(const Award& award, Bytes result, Afterwards afterwards, Moment now,
@@ -82,6 +92,17 @@ public:
                        Effects& out);
     ReportVerdict progress(const Award& award, std::uint32_t permille, std::string note);
 
+    // The agent gets no further tasks.
+    void drain_agent(AgentId id, BootTime now);
+    bool on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& price, BootTime now,
+                Effects& out);
+
+    [[nodiscard]] const Roster& roster() const { return roster_; }
+
+    [[nodiscard]] std::vector<BidWanted> take_bids_wanted() { return quoter_.take_bids_wanted(); }
+
+    Verdict on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
+                            Effects& out);
     Verdict on_cfp(const NodeId& from, const Cfp& message, Moment now, Effects& out);
     Verdict on_accept(const NodeId& from, const AcceptProposal& message, Moment now, Effects& out);
     Verdict on_reject(const NodeId& from, const RejectProposal& message, BootTime now);
@@ -119,6 +140,7 @@ private:
 
     struct Worker {
         WorkerState state{};
+        AgentId owner;
         std::set<std::string> skills;
         std::optional<TaskId> held_for;
         std::optional<Award> winding_down;  // it was told to stop; its report frees it
@@ -143,12 +165,15 @@ private:
         Epoch given;  // what the worker was told; an award may go on under a later epoch
         NodeId runner;
         WorkerId worker;
+        WorkerName name;
+        std::optional<Price> price;
         std::optional<Report> report;  // nothing while it runs
         bool fenced = false;
         bool told = false;  // the worker, to stop
         bool asks_custodians = false;
         BootTime renewed{};  // last time the runner said that the lease holds
         BootTime renew_at{};
+        BootTime renewal_sent{};  // or when the job began
         BootTime run_until{};
         std::uint32_t permille = 0;
         std::string note;
@@ -169,8 +194,15 @@ private:
     void decline(const NodeId& to, const AcceptProposal& message, Effects& out);
     void agree(const Job& job, Effects& out);
     void set_state(WorkerId worker, WorkerState state, BootTime now);
-    void show_workers(const std::set<std::string>& skills, BootTime now);
     [[nodiscard]] bool ended(const TaskId& task, const Epoch& epoch) const;
+
+    // participant_workers.cpp
+    void show_workers(const std::set<std::string>& skills, BootTime now);
+    void show_skill(const std::string& skill, BootTime now);
+    [[nodiscard]] std::optional<WorkerId> chosen_slot(const AcceptProposal& message,
+                                                      BootTime now) const;
+    [[nodiscard]] bool takes_plain_award(const Worker& worker, const std::string& skill) const;
+    void record_end(const Job& job, bool accepted, BootTime now, Effects& out);
 
     // participant_reports.cpp
     void tell_worker(Job& job, StopReason reason);
@@ -194,7 +226,9 @@ private:
     Digests& digests_;
     LongResults& long_results_;
     Rng rng_;
-    std::map<WorkerId, Worker> workers_;
+    Roster roster_;
+    Quoter quoter_;
+    std::map<WorkerId, Worker> workers_;  // slots
     std::map<TaskId, Hold> holds_;
     Timers<TaskId> hold_timers_;
     TurnedAway turned_away_;

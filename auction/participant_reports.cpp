@@ -15,23 +15,29 @@ namespace {
 // Nodes that never heard of the task were asked so often: its record is gone for good.
 constexpr std::size_t unknown_max = 24;
 
+// A new progress note is sent this long after the last renewal at the latest.
+constexpr Duration note_within = std::chrono::milliseconds{250};
+
 // A result in the journal.
 struct KeptResult {
     Record record;
     Epoch epoch;
     Bytes result;
+    std::string worker;
 
     void encode(Writer& out) const {
-        out.list(3);
+        out.list(worker.empty() ? 3 : 4);
         record.encode(out);
         epoch.encode(out);
         out.bytes(result);
+        if (!worker.empty()) out.text(worker);
     }
 
     static bool decode(Reader& in, KeptResult& kept) {
         take(in, kept.record);
         take(in, kept.epoch);
         kept.result = take_bytes(in, limits::result_bytes);
+        if (in.remaining() > 0) kept.worker = take_text(in, limits::name_bytes);
         return in.ok();
     }
 };
@@ -64,7 +70,7 @@ ReportVerdict Participant::fail(const Award& award, const Fault& fault, Afterwar
     const bool runs = running(award) != nullptr;
     free_worker(award, afterwards, now.boot_time);
     if (!runs) return ReportVerdict::unknown_task;
-    Report failure{.result = {}, .reason = FailureReason::failed, .fault = fault};
+    Report failure{.result = {}, .reason = fault.kind, .fault = fault};
     failure.fault.reason = cut_text(fault.reason);
     report(award.task, std::move(failure), now, out);
     return ReportVerdict::taken;
@@ -102,7 +108,11 @@ ReportVerdict Participant::progress(const Award& award, std::uint32_t permille, 
     Job* job = running(award);
     if (job == nullptr) return ReportVerdict::unknown_task;
     job->permille = std::min(permille, 1000U);
-    job->note = cut_text(std::move(note));
+    note = cut_text(std::move(note));
+    if (note == job->note) return ReportVerdict::taken;
+    job->note = std::move(note);
+    job->renew_at = std::min(job->renew_at, job->renewal_sent + note_within);
+    arm(*job);
     return ReportVerdict::taken;
 }
 
@@ -114,7 +124,7 @@ void Participant::drain(Moment now, Effects& out) {
     }
     for (const TaskId& task : tasks) {
         stop_worker(jobs_.at(task), StopReason::leaving, now.boot_time);
-        report(task, {.result = {}, .reason = FailureReason::released, .fault = {"node leaves"}},
+        report(task, {.result = {}, .reason = FailureReason::stopped, .fault = {"node leaves"}},
                now, out);
     }
 }
@@ -126,6 +136,10 @@ void Participant::report(const TaskId& task, Report report, Moment now, Effects&
     STARLING_ASSERT(!job.report.has_value());
     // It stood still: the runner may have given the task to another meanwhile.
     if (now.boot_time > job.renew_at + timing_.renew_every()) renew(job, now.boot_time, out);  // I4
+    const bool is_own_fault = report.reason == FailureReason::run_limit ||
+                              (report.reason == FailureReason::failed && report.fault.retryable &&
+                               !report.fault.retry_after);
+    if (!report.result && is_own_fault) record_end(job, false, now.boot_time, out);
     job.report = std::move(report);
     if (STARLING_MUTANT(60, job.report->result.has_value(), false)) keep(job, out);  // I3
     send_next(task, now, out);
@@ -133,7 +147,7 @@ void Participant::report(const TaskId& task, Report report, Moment now, Effects&
 
 void Participant::keep(const Job& job, Effects& out) const {
     out.persist(Table::results, job.record.id.view(),
-                KeptResult{job.record, job.epoch, *job.report->result});
+                KeptResult{job.record, job.epoch, *job.report->result, job.name.agent});
 }
 
 void Participant::load(const RecordSource& records, Moment now) {
@@ -155,6 +169,7 @@ void Participant::load(const RecordSource& records, Moment now) {
         job.record = std::move(kept->record);
         job.epoch = kept->epoch;
         job.given = kept->epoch;
+        job.name.agent = std::move(kept->worker);
         job.runner = kept->epoch.granter;
         job.report = Report{std::move(kept->result), {}, {}};
         job_timers_.set(task, now.boot_time + rng_.between(Duration{0}, timing_.resend_base));
@@ -195,10 +210,10 @@ void Participant::send_report(Job& job, const NodeId& to, Effects& out) {
     const FreeWorkers free = digests_.tell_own(job.record.spec.skill);
     const Report& report = *job.report;
     if (report.result) {
-        out.send(to, Inform{job.record.id, job.epoch, *report.result, free});
+        out.send(to, Inform{job.record.id, job.epoch, *report.result, free, job.name.agent});
     } else {
         out.send(to, Failure{job.record.id, job.epoch, report.reason, report.fault.retryable,
-                             report.fault.reason, free, report.fault.retry_after});
+                             report.fault.reason, free, report.fault.retry_after, job.name});
     }
 }
 
@@ -215,6 +230,7 @@ Verdict Participant::on_informed(const NodeId& from, const Informed& message, Mo
     }
     switch (message.verdict) {
         case InformVerdict::accepted:
+            record_end(job, true, now.boot_time, out);
             settle(message.task, true, out);
             break;
         case InformVerdict::stale:
@@ -281,6 +297,7 @@ void Participant::renew(Job& job, BootTime now, Effects& out) {
     for (const NodeId& node : job.record.custodians) {
         if (job.asks_custodians && node != job.runner) out.send(node, renewal);
     }
+    job.renewal_sent = now;
     job.renew_at = now + timing_.renew_every();
     const bool silent = now > job.renewed + timing_.lease / 5 * 4;
     if (silent && !std::exchange(job.fenced, true)) {
@@ -343,10 +360,11 @@ void Participant::on_tick(Moment now, Effects& out) {
     while (const auto task = hold_timers_.take_due(now.boot_time)) release(*task, now.boot_time);
     while (const auto task = job_timers_.take_due(now.boot_time)) look_after(*task, now, out);
     serve_turned_away(now.boot_time, out);
+    quoter_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Participant::next_deadline() const {
-    return earlier(hold_timers_.next(), job_timers_.next());
+    return earlier(earlier(hold_timers_.next(), job_timers_.next()), quoter_.next_deadline());
 }
 
 }  // namespace starling::auction

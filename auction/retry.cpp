@@ -18,6 +18,17 @@ std::size_t count_of(const Attempts& attempts, AttemptEnd end) {
                                                   [&](const Attempt& a) { return a.end == end; }));
 }
 
+// Each attempt knows the count before it, so attempts that were forgotten still count.
+std::size_t total_of(const Attempts& attempts, std::uint32_t Attempt::*before,
+                     std::initializer_list<AttemptEnd> ends) {
+    std::size_t total = 0;
+    for (const Attempt& attempt : attempts) {
+        total = std::max<std::size_t>(total, attempt.*before);
+        if (std::ranges::find(ends, attempt.end) != ends.end()) ++total;
+    }
+    return total;
+}
+
 std::string last_reason(const Attempts& attempts) {
     return attempts.empty() ? std::string() : attempts.back().reason;
 }
@@ -54,7 +65,14 @@ Attempts attempts_since(const Attempts& attempts, std::uint32_t life) {
 }
 
 std::size_t failures_in(const Attempts& attempts) {
-    return count_of(attempts, AttemptEnd::failed) + count_of(attempts, AttemptEnd::run_limit);
+    return total_of(attempts, &Attempt::failures_before,
+                    {AttemptEnd::failed, AttemptEnd::run_limit});
+}
+
+std::size_t lost_in(const Attempts& attempts) {
+    return total_of(
+        attempts, &Attempt::lost_before,
+        {AttemptEnd::crashed, AttemptEnd::lease_lost, AttemptEnd::left, AttemptEnd::superseded});
 }
 
 std::size_t rests_in(const Attempts& attempts) {
@@ -78,10 +96,7 @@ std::optional<std::string> given_up(const Attempts& attempts, std::size_t failur
     }
     if (crashed.size() > limits::crashes_tolerated) return "poison: nodes died while they ran it";
     if (failures_in(attempts) >= failures_max) return "attempts: " + last_reason(attempts);
-    const std::size_t lost =
-        count_of(attempts, AttemptEnd::crashed) + count_of(attempts, AttemptEnd::lease_lost) +
-        count_of(attempts, AttemptEnd::left) + count_of(attempts, AttemptEnd::superseded);
-    if (lost >= limits::attempts_lost) return "lost: too many workers went away";
+    if (lost_in(attempts) >= limits::attempts_lost) return "lost: too many workers went away";
     return std::nullopt;
 }
 

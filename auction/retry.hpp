@@ -35,7 +35,10 @@ struct Backoff {
 // Attempts that ended by the worker's fault: it failed, or ran too long.
 [[nodiscard]] std::size_t failures_in(const Attempts& attempts);
 
-// Attempts after which it rested: those, and the ones that were put off.
+// Attempts that ended because the worker or its node vanished. A clean stop is not one of them.
+[[nodiscard]] std::size_t lost_in(const Attempts& attempts);
+
+// Attempts after which it rested: the failures, and the ones that were put off.
 [[nodiscard]] std::size_t rests_in(const Attempts& attempts);
 
 // Until when a task that another runner let rest goes on resting; nothing: it need not.

@@ -33,8 +33,9 @@ struct Bid {
     Boot boot;
     std::uint64_t cost = 0;
     Standing standing{};
-    TaskId task;        // bid for
-    bool late = false;  // for the round that it was called to: it is far away
+    TaskId task;                     // bid for
+    bool late = false;               // for the round that it was called to: it is far away
+    std::optional<Chosen> chosen{};  // by a round of quotes
 };
 
 // Whether the first bid draws the deadline nearer.

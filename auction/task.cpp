@@ -21,6 +21,15 @@ TaskId id_from(Hash256 hash) {
     return id;
 }
 
+// A table for each attempt would not fit into a frame.
+void drop_earlier_tables(Attempts& attempts) {
+    bool has_later = false;
+    for (auto each = attempts.rbegin(); each != attempts.rend(); ++each) {
+        if (has_later) each->bids = Bytes();
+        has_later = has_later || !each->bids.empty();
+    }
+}
+
 }  // namespace
 
 void Epoch::encode(Writer& out) const {
@@ -41,10 +50,11 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
-    const bool more = !agent.empty() || !trace.empty() || backoff_min != Duration{0} ||
+    const bool has_bids = has_terms() || bid_within != Duration{0};
+    const bool more = has_bids || !agent.empty() || !trace.empty() || backoff_min != Duration{0} ||
                       backoff_max != Duration{0} || imprint != 0 || !within.empty() ||
                       !position.empty();
-    out.list(more ? 15 : 8);
+    out.list((more ? 15U : 8U) + (has_bids ? 3U : 0U));
     out.text(skill);
     out.bytes(payload);
     out.duration(estimate);
@@ -61,6 +71,10 @@ void TaskSpec::encode(Writer& out) const {
     out.uint(imprint);
     out.text(within);
     out.bytes(position);
+    if (!has_bids) return;
+    out.text(require);
+    put_optional(out, prefer);
+    out.duration(bid_within);
 }
 
 bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
@@ -81,6 +95,11 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         spec.within = take_text(in, limits::name_bytes);
     }
     if (in.remaining() > 0) spec.position = take_bytes(in, limits::position_bytes);
+    if (in.remaining() > 0) {
+        spec.require = take_text(in, limits::require_bytes);
+        take_optional(in, spec.prefer);
+        spec.bid_within = in.duration();
+    }
     if (fault_of(spec) != SpecFault::none) in.fail();
     return in.ok();
 }
@@ -116,7 +135,8 @@ SpecFault fault_of(const TaskSpec& spec) {
         return SpecFault::attempts_out_of_range;
     }
     if (!is_sane(spec.estimate) || !is_sane(spec.deadline) || !is_sane(spec.run_limit) ||
-        spec.run_limit == Duration{0}) {
+        spec.run_limit == Duration{0} || !is_sane(spec.bid_within) ||
+        spec.bid_within > limits::bid_within_max) {
         return SpecFault::duration_out_of_range;
     }
     const bool turned = spec.backoff_max > Duration{0} && spec.backoff_max < spec.backoff_min;
@@ -215,13 +235,15 @@ TaskId numbered_id(const NodeId& announcer, Boot boot, std::uint64_t sequence) {
 }
 
 void Outcome::encode(Writer& out) const {
-    out.list(dropped ? 6 : 5);
+    const bool more = dropped || !worker.empty();
+    out.list((more ? 6U : 5U) + (worker.empty() ? 0U : 1U));
     put_enum(out, ending);
     out.bytes(result);
     out.text(reason);
     out.id(executor);
     origin.encode(out);
-    if (dropped) out.boolean(dropped);
+    if (more) out.boolean(dropped);
+    if (!worker.empty()) out.text(worker);
 }
 
 bool Outcome::decode(Reader& in, Outcome& outcome) {
@@ -231,6 +253,7 @@ bool Outcome::decode(Reader& in, Outcome& outcome) {
     outcome.executor = in.id<NodeId>();
     take(in, outcome.origin);
     if (in.remaining() > 0) outcome.dropped = in.boolean();
+    if (in.remaining() > 0) outcome.worker = take_text(in, limits::name_bytes);
     return in.ok();
 }
 
@@ -268,13 +291,17 @@ std::string_view name_of(AttemptEnd end) {
             return "superseded";
         case AttemptEnd::postponed:
             return "postponed";
+        case AttemptEnd::stopped:
+            return "stopped";
     }
     return "unknown";
 }
 
 void Attempt::encode(Writer& out) const {
-    const bool more = rest != Duration{0} || run > 0;
-    out.list(more ? 10 : 8);
+    const bool has_worker =
+        worker != WorkerName{} || failures_before > 0 || lost_before > 0 || !bids.empty();
+    const bool more = rest != Duration{0} || run > 0 || has_worker;
+    out.list((more ? 10U : 8U) + (has_worker ? 4U : 0U));
     epoch.encode(out);
     out.id(node);
     out.uint(started_ms);
@@ -286,6 +313,11 @@ void Attempt::encode(Writer& out) const {
     if (!more) return;
     out.duration(rest);
     out.uint(run);
+    if (!has_worker) return;
+    worker.encode(out);
+    out.uint(failures_before);
+    out.uint(lost_before);
+    out.bytes(bids);
 }
 
 bool Attempt::decode(Reader& in, Attempt& attempt) {
@@ -293,13 +325,19 @@ bool Attempt::decode(Reader& in, Attempt& attempt) {
     attempt.node = in.id<NodeId>();
     attempt.started_ms = in.uint();
     attempt.ended_ms = in.uint();
-    attempt.end = take_enum<AttemptEnd>(in, 10);
+    attempt.end = take_enum<AttemptEnd>(in, 11);
     attempt.executed = in.boolean();
     attempt.refused = in.boolean();
     attempt.reason = take_text(in, limits::name_bytes);
     if (in.remaining() > 0) {
         attempt.rest = in.duration();
         attempt.run = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
+    }
+    if (in.remaining() > 0) {
+        take(in, attempt.worker);
+        attempt.failures_before = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
+        attempt.lost_before = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
+        attempt.bids = take_bytes(in, limits::bid_table_bytes);
     }
     return in.ok();
 }
@@ -316,15 +354,26 @@ std::string cut_text(std::string text) {
 void merge(Attempts& into, const Attempts& news) {
     for (const Attempt& fresh : news) {
         Attempt& known = attempt_of(into, fresh.epoch, fresh.node);
-        const bool refused = known.refused || fresh.refused;
-        const bool executed = known.executed || fresh.executed;
-        const std::uint32_t run = std::max(known.run, fresh.run);
+        Attempt other = fresh;
         // Nobody goes back to running.
-        if (known.end == AttemptEnd::running || fresh.end != AttemptEnd::running) known = fresh;
-        known.refused = refused;
-        known.executed = executed;
-        known.run = run;
+        if (known.end == AttemptEnd::running || fresh.end != AttemptEnd::running) {
+            std::swap(known, other);
+        }
+        known.refused = known.refused || other.refused;
+        known.executed = known.executed || other.executed;
+        known.run = std::max(known.run, other.run);
+        known.failures_before = std::max(known.failures_before, other.failures_before);
+        known.lost_before = std::max(known.lost_before, other.lost_before);
+        if (known.worker == WorkerName{}) known.worker = std::move(other.worker);
+        if (known.bids.empty()) known.bids = std::move(other.bids);
     }
+    drop_earlier_tables(into);
+}
+
+void set_table(Attempts& attempts, const Epoch& epoch, Bytes table) {
+    const auto attempt = std::ranges::find(attempts, epoch, &Attempt::epoch);
+    if (attempt != attempts.end()) attempt->bids = std::move(table);
+    drop_earlier_tables(attempts);
 }
 
 // Old attempts are forgotten, but not how many they were: runs are numbered.  Two runners of which

@@ -16,6 +16,7 @@
 // Values: thread safe to read.
 #pragma once
 
+#include "auction/bids.hpp"
 #include "auction/epoch.hpp"
 #include "base/bytes.hpp"
 #include "base/codec.hpp"
@@ -49,6 +50,11 @@ struct TaskSpec {
     Duration backoff_min{};  // rest after the first failure; zero: as Timing says
     Duration backoff_max{};  // after any
     Bytes position;          // what the node had seen where it was offered (node/kit/position.hpp)
+    std::string require{};   // a condition on the worker; empty: none
+    std::optional<Preference> prefer{};  // empty: the cheapest, if workers bid
+    Duration bid_within{};               // zero: limits::bid_within_default
+
+    [[nodiscard]] bool has_terms() const { return !require.empty() || prefer.has_value(); }
 
     friend bool operator==(const TaskSpec&, const TaskSpec&) = default;
 
@@ -139,6 +145,7 @@ struct Outcome {
     NodeId executor;       // who ran it; of a dead or cancelled task who said so
     Epoch origin;          // the award it was made under
     bool dropped = false;  // a dead letter that nobody needs any more
+    std::string worker{};  // the agent that made the result
 
     friend bool operator==(const Outcome&, const Outcome&) = default;
 
@@ -165,9 +172,10 @@ enum class AttemptEnd : std::uint8_t {
     lease_lost,  // it did not renew in time
     left,        // the node left, or handed the task back
     run_limit,   // it took longer than the task's run limit
-    declined,    // it took back its bid, or did not answer the award
+    declined,    // the node refused the award or did not answer, or the handler declined
     superseded,  // an epoch of somebody else ended it
     postponed,   // the worker could not do it now, and said so: no failure
+    stopped,     // the worker or its node stopped cleanly: no failure
 };
 [[nodiscard]] std::string_view name_of(AttemptEnd end);
 
@@ -183,6 +191,11 @@ struct Attempt {
     std::string reason;
     Duration rest{};        // how long nobody tries the task after this
     std::uint32_t run = 0;  // of the runs of the task, from 1; one may go on under a later epoch
+    WorkerName worker{};
+    // The counts of this life before this attempt, because old attempts are forgotten.
+    std::uint32_t failures_before = 0;
+    std::uint32_t lost_before = 0;
+    Bytes bids{};  // a stored table (bids.hpp); only the latest attempt that had one keeps it
 
     friend bool operator==(const Attempt&, const Attempt&) = default;
 
@@ -198,6 +211,9 @@ using Attempts = std::vector<Attempt>;
 
 // What `news` knows replaces what `into` knew of the same epoch; a refusal stays.
 void merge(Attempts& into, const Attempts& news);
+
+// Stores the table of bids with the attempt of this epoch, and drops earlier tables.
+void set_table(Attempts& attempts, const Epoch& epoch, Bytes table);
 
 // The attempt of an epoch, made when there is none.
 Attempt& attempt_of(Attempts& attempts, const Epoch& epoch, const NodeId& node);

@@ -57,13 +57,17 @@ std::string_view name_of(WaitReason reason) {
             return "no_majority";
         case WaitReason::settling:
             return "settling";
+        case WaitReason::no_match:
+            return "no_match";
     }
     return "unknown";
 }
 
 void TaskView::encode(Writer& out) const {
-    const bool more = !agent.empty() || !trace.empty() || deadline_left != Duration{0} || dropped;
-    out.list(more ? 24 : 20);
+    const bool has_worker = !worker.empty() || !bids.empty();
+    const bool more =
+        has_worker || !agent.empty() || !trace.empty() || deadline_left != Duration{0} || dropped;
+    out.list((more ? 24U : 20U) + (has_worker ? 2U : 0U));
     out.id(id);
     out.text(skill);
     out.text(key);
@@ -89,6 +93,9 @@ void TaskView::encode(Writer& out) const {
     out.text(trace);
     out.duration(deadline_left);
     out.boolean(dropped);
+    if (!has_worker) return;
+    out.text(worker);
+    out.bytes(bids);
 }
 
 bool TaskView::decode(Reader& in, TaskView& view) {
@@ -96,7 +103,7 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     view.skill = take_text(in, limits::name_bytes);
     view.key = take_text(in, limits::name_bytes);
     view.state = take_enum<TaskState>(in, 7);
-    view.reason = take_enum<WaitReason>(in, 8);
+    view.reason = take_enum<WaitReason>(in, 9);
     view.source = take_enum<Source>(in, 2);
     view.announcer = in.id<NodeId>();
     view.offered_ms = in.uint();
@@ -117,6 +124,10 @@ bool TaskView::decode(Reader& in, TaskView& view) {
         view.trace = take_text(in, limits::name_bytes);
         view.deadline_left = in.duration();
         view.dropped = in.boolean();
+    }
+    if (in.remaining() > 0) {
+        view.worker = take_text(in, limits::name_bytes);
+        view.bids = take_bytes(in, limits::bid_table_bytes);
     }
     return in.ok();
 }
@@ -144,6 +155,7 @@ void show_outcome(TaskView& view, const Outcome& outcome) {
     view.state = state_of(outcome.ending);
     view.reason = WaitReason::none;
     view.winner = outcome.ending == Ending::done ? outcome.executor : NodeId{};
+    view.worker = outcome.worker;
     view.text = outcome.reason;
     view.result = outcome.result;
     view.deadline_left = {};

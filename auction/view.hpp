@@ -27,6 +27,7 @@ enum class WaitReason : std::uint8_t {
     backoff,       // it failed and is tried again after a while
     no_majority,   // too few of its custodians are reachable
     settling,      // an epoch is being granted, or an outcome stored
+    no_match,      // no worker meets the task's `require`
 };
 [[nodiscard]] std::string_view name_of(WaitReason reason);
 
@@ -60,6 +61,8 @@ struct TaskView {
     std::string trace;
     Duration deadline_left{};  // of an unfinished task; zero: none
     bool dropped = false;      // a dead letter that nobody needs any more
+    std::string worker{};      // the agent at `winner`
+    Bytes bids{};              // of a waiting task; otherwise its attempts have the table
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, TaskView& view);

@@ -70,8 +70,12 @@ target_sources(starling_node PRIVATE
   services/state/state_values.cpp
   services/state/strict_errors.cpp
   services/state/strict_keys.cpp
-  services/tasks/task_contracts.cpp
   services/tasks/task_service.cpp
   services/tasks/task_values.cpp
   services/tasks/task_waits.cpp
+  services/tasks/task_watches.cpp
+  services/tasks/worker_bids.cpp
+  services/tasks/worker_contracts.cpp
+  services/tasks/worker_service.cpp
+  services/tasks/worker_slots.cpp
 )

@@ -52,7 +52,7 @@ VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp",
                "base/json_numbers.cpp"}
 # Programs give and read bids as doubles. One file converts them to and from the cores' integers.
 BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/fields.hpp",
-             "node/policy/millionths.hpp", "node/policy/millionths.cpp"}
+             "auction/bid_values.hpp", "auction/bid_values.cpp"}
 
 
 @dataclass

@@ -280,9 +280,22 @@ struct TaskWatchAsk {
     STARLING_FIELDS(task, changes, wait_for)
 };
 
-// Every call of this file: what a node serves.
-using WorkAsks = std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, TaskServeAsk,
-                            TaskFinishAsk, TaskFailAsk, TaskProgressAsk, DeadLetterListAsk,
-                            DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk>;
+// Between services: until this call ends, the running task with this id lends its slot. It is
+// answered only if no such task runs here.
+struct SlotLendAsk {
+    static constexpr Call call{188, Effect::none};
+    using Answer = Done;
+
+    std::string task;
+
+    STARLING_FIELDS(task)
+};
+
+using TaskAsks =
+    std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, DeadLetterListAsk,
+               DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk>;
+using WorkerAsks =
+    std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, BidAnswerAsk,
+               TaskDeclineAsk, TaskHandBackAsk, WorkersDrainAsk, SlotLendAsk>;
 
 }  // namespace starling::node

@@ -140,9 +140,9 @@ void on(const Serving& request, const TaskOfferAsk& ask) {
 }
 
 void on(const Serving& request, const TaskServeAsk& ask) {
-    TaskService& tasks = request.parts.the<TaskService>();
-    tasks.on(request.call, ask, request.turn);
-    if (!tasks.is_serving(request.call)) return;  // refused
+    WorkerService& workers = request.parts.the<WorkerService>();
+    workers.on(request.call, ask, request.turn);
+    if (!workers.is_serving(request.call)) return;  // refused
     request.parts.the<AgentService>().on_serving(request.call, ask.options);
 }
 

@@ -16,13 +16,15 @@
 #include "node/services/state/history_service.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/tasks/task_service.hpp"
+#include "node/services/tasks/worker_service.hpp"
 
 #include <tuple>
 
 namespace starling::node {
 
-using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
-                            EventExchange, EventSweeper, GroupService, SurveyService, MailService,
-                            SeenByService, AgreementService, TaskService, AgentService>;
+using Services =
+    std::tuple<StateService, HistoryService, ContractService, EventService, EventExchange,
+               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
+               AgreementService, TaskService, WorkerService, AgentService>;
 
 }  // namespace starling::node

@@ -1,5 +1,6 @@
 #include "node/policy/policy.hpp"
 
+#include "auction/bid_values.hpp"
 #include "base/durations.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
@@ -151,11 +152,19 @@ private:
             for (const auto& [field, value] : *fields) {
                 if (field == "contract") {
                     policy_.governed_[what][name] = contract_at(below(place, field), value);
+                } else if (field == "prefer" && what == Governed::tasks) {
+                    take_preference(name, value);
                 } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
                     unknown(below(place, field));
                 }
             }
         }
+    }
+
+    void take_preference(const std::string& skill, const Value& value) {
+        const auto preference = auction::preference_of(value);
+        if (!preference) return fault(below("skills", skill), preference.error().message);
+        policy_.preferences_[skill] = *preference;
     }
 
     Duration time_at(const std::string& place, const Value& value) {
@@ -432,6 +441,11 @@ const Duration* Policy::max_lag_of(std::string_view type) const {
 
 const Policy::Notice* Policy::notice_of(std::string_view type) const {
     return rule_for(notices_, type);
+}
+
+std::optional<auction::Preference> Policy::preference_of(std::string_view skill) const {
+    const auto found = preferences_.find(skill);
+    return found == preferences_.end() ? std::nullopt : std::optional(found->second);
 }
 
 std::optional<Duration> Policy::longest_keep() const {

@@ -5,7 +5,7 @@
 //                              "defer": [{"agents": "*", "to": "support", "while": ".ticket"}]},
 //                "note/": {"strict": false, "contract": "note/2"}},
 //    "events": {"log.raw": {"contract": "line/1"}, "order.*": {"contract": "order/4"}},
-//    "skills": {"discount": {"contract": "order/4"}},
+//    "skills": {"discount": {"contract": "order/4", "prefer": "fastest"}},
 //    "results": {"discount": {"contract": "discount/1"}},
 //    "agents": {"auditor": {"nodes": ["dev-1"]}},
 //    "may_apply": ["human:eva"]}
@@ -25,6 +25,7 @@
 // Values, thread safe to read.
 #pragma once
 
+#include "auction/bids.hpp"
 #include "base/bytes.hpp"
 #include "base/condition.hpp"
 #include "node/policy/conflicts.hpp"
@@ -104,6 +105,9 @@ public:
     [[nodiscard]] const Duration* max_lag_of(std::string_view type) const;
     [[nodiscard]] const Notice* notice_of(std::string_view type) const;
 
+    // The `prefer` for tasks of this skill whose offer has none.
+    [[nodiscard]] std::optional<auction::Preference> preference_of(std::string_view skill) const;
+
     // Nothing: no type has a time of its own.
     [[nodiscard]] std::optional<Duration> longest_keep() const;
 
@@ -146,6 +150,7 @@ private:
     std::map<std::string, Duration, std::less<>> keeps_;  // these by type or pattern
     std::map<std::string, Duration, std::less<>> max_lags_;
     std::map<std::string, Notice, std::less<>> notices_;
+    std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
 };
 
 }  // namespace starling::node

@@ -39,6 +39,8 @@ std::pair<const Kind, Deliver> row(Verdict (Auctions::*handler)(const NodeId&, c
 const std::map<Kind, Deliver>& deliveries() {
     static const std::map<Kind, Deliver> table = {
         row(&Auctions::on_cfp),
+        row(&Auctions::on_quote_wanted),
+        row(&Auctions::on_quotes),
         row(&Auctions::on_propose),
         row(&Auctions::on_refuse),
         row(&Auctions::on_accept_proposal),

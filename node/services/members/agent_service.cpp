@@ -1,6 +1,9 @@
 #include "node/services/members/agent_service.hpp"
 
+#include "auction/auctions.hpp"
+#include "auction/bid_values.hpp"
 #include "base/limits.hpp"
+#include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -11,7 +14,10 @@ namespace {
 std::size_t size_of(const AttachedAgent& agent) {
     std::size_t size = agent.agent.size() + agent.node.size() + agent.session.size() + 16;
     for (const std::string& skill : agent.skills) size += skill.size() + 4;
-    return size;
+    Bytes workers;
+    Writer out(workers);
+    write_field(out, agent.workers);
+    return size + workers.size();
 }
 
 Failed too_long() {
@@ -30,7 +36,7 @@ void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) 
 }
 
 void AgentService::on_serving(CallId call, const WorkerOptions& options) {
-    attached_[call] = {options.agent, options.session, options.skills};
+    attached_[call] = {options.agent, options.session, options.skills, options.description};
 }
 
 void AgentService::on_call_ended(CallId call) {
@@ -38,8 +44,29 @@ void AgentService::on_call_ended(CallId call) {
     std::erase_if(surveys_, [&](const auto& each) { return each.second.call == call; });
 }
 
+void AgentService::add_workers(AttachedAgent& agent, CallId call, const Attached& attached,
+                               BootTime now) const {
+    const auto contract = [&](Governed what, const std::string& skill) {
+        const std::string* name = rules_.policy().contract_of(what, skill);
+        return name == nullptr ? std::string() : *name;
+    };
+    for (const std::string& skill : std::set(attached.skills.begin(), attached.skills.end())) {
+        const auto* worker = auctions_.roster().find(skill, auction::AgentId{call.value});
+        if (worker == nullptr) continue;
+        const auction::Profile& profile = worker->profile;
+        const auto& fixed = profile.fixed_bid;
+        agent.workers.push_back(
+            {skill, attached.description, profile.labels,
+             fixed ? std::optional(auction::public_bid(*fixed)) : std::nullopt,
+             profile.has_bid_function, worker->slots.total, worker->slots.running,
+             auction::from_millionths(worker->record.reliability(now)),
+             std::string(name_of(worker->record.breaker(now))), contract(Governed::tasks, skill),
+             contract(Governed::results, skill)});
+    }
+}
+
 // The calls of one session are one agent.
-AgentsTold AgentService::told_here() const {
+AgentsTold AgentService::told_here(BootTime now) const {
     std::vector<std::pair<std::string, AttachedAgent>> agents;
     for (const auto& entry : attached_) {
         const Attached& attached = entry.second;
@@ -53,6 +80,7 @@ AgentsTold AgentService::told_here() const {
         }
         std::vector<std::string>& skills = known->second.skills;
         skills.insert(skills.end(), attached.skills.begin(), attached.skills.end());
+        add_workers(known->second, entry.first, attached, now);
     }
     AgentsTold told;
     std::size_t size = 0;
@@ -60,6 +88,9 @@ AgentsTold AgentService::told_here() const {
         std::ranges::sort(agent.skills);
         agent.skills.erase(std::unique(agent.skills.begin(), agent.skills.end()),
                            agent.skills.end());
+        std::stable_sort(
+            agent.workers.begin(), agent.workers.end(),
+            [](const WorkerInfo& a, const WorkerInfo& b) { return a.skill < b.skill; });
         size += size_of(agent);
         told.partial = told.partial || size > told_bytes;
         if (!told.partial) told.agents.push_back(std::move(agent));
@@ -88,7 +119,7 @@ void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
         if (survey.more) break;
         survey.last = member.id;
         if (member.id == gossip_.id()) {
-            survey.told[member.id] = told_here();
+            survey.told[member.id] = told_here(turn.now.boot_time);
         } else {
             survey.awaited.insert(member.id);
             turn.out.send(member.id, AgentsAsked{number});
@@ -98,7 +129,7 @@ void AgentService::on(CallId call, const AgentsAsk& ask, const Turn& turn) {
 }
 
 void AgentService::on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const {
-    AgentsTold told = told_here();
+    AgentsTold told = told_here(turn.now.boot_time);
     told.survey = asked.survey;
     turn.out.send(from, told);
 }

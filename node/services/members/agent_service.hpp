@@ -62,7 +62,8 @@ public:
     static constexpr std::size_t told_bytes = 64 * 1024;  // about, of one node
     static constexpr Duration answer_within = std::chrono::seconds{1};
 
-    explicit AgentService(const Cores& cores) : gossip_(cores.gossip) {}
+    explicit AgentService(const Cores& cores)
+        : gossip_(cores.gossip), auctions_(cores.auctions), rules_(cores.rules) {}
 
     void on(CallId call, const AgentAttachAsk& ask, const Turn& turn);
     void on(CallId call, const AgentsAsk& ask, const Turn& turn);
@@ -80,6 +81,7 @@ private:
         std::string agent;
         std::string session;
         std::vector<std::string> skills;
+        std::string description{};
     };
 
     struct Survey {
@@ -91,10 +93,14 @@ private:
         bool more = false;
     };
 
-    [[nodiscard]] AgentsTold told_here() const;
+    [[nodiscard]] AgentsTold told_here(BootTime now) const;
+    void add_workers(AttachedAgent& agent, CallId call, const Attached& attached,
+                     BootTime now) const;
     [[nodiscard]] static AgentPage page_of(const Survey& survey);
 
     const gossip::Gossip& gossip_;
+    const auction::Auctions& auctions_;
+    const StandingRules& rules_;
     std::map<CallId, Attached> attached_;
     std::map<std::uint64_t, Survey> surveys_;
     std::uint64_t last_survey_ = 0;

@@ -12,34 +12,6 @@
 namespace starling::node {
 namespace {
 
-using auction::WorkerId;
-
-// A result that is neither accepted nor refused by then goes on being offered, unheard.  Its
-// custodians have to fetch a long one.
-Duration settle_within(const Bytes& result) {
-    constexpr std::size_t fetched_a_second = 1024 * 1024;
-    return std::chrono::seconds{5 + result.size() / fetched_a_second};
-}
-
-TaskStop stop_of(auction::StopReason reason) {
-    switch (reason) {
-        case auction::StopReason::cancelled:
-            return TaskStop::cancelled;
-        case auction::StopReason::lost:
-            return TaskStop::lost;
-        case auction::StopReason::run_limit:
-            return TaskStop::run_limit;
-        case auction::StopReason::leaving:
-            return TaskStop::leaving;
-    }
-    return TaskStop::lost;
-}
-
-// Its custodians keep the newest only (limits::results_kept_bytes).
-bool is_result_gone(const TaskInfo& info) {
-    return info.state == TaskState::done && !info.result;
-}
-
 auction::ListFilter filter_of(std::optional<TaskState> state) {
     if (!state) return auction::ListFilter::all;
     if (*state == TaskState::dead) return auction::ListFilter::dead;
@@ -49,28 +21,59 @@ auction::ListFilter filter_of(std::optional<TaskState> state) {
 
 }  // namespace
 
+bool TaskService::refuses_offer(CallId call, const std::string& skill, const Value& payload,
+                                const Turn& turn) {
+    const auto fault = rules_.fault_in(Governed::tasks, skill, payload);
+    if (fault) turn.out.answer(call, Failed{*fault});
+    return fault.has_value();
+}
+
+// The offer keeps the policy's `prefer`, so that every later runner ranks by the same rule.
+std::optional<auction::TaskSpec> TaskService::checked_spec(CallId call, const TaskOffer& offer,
+                                                           const Turn& turn) {
+    auto spec = spec_of(offer);
+    if (!spec) turn.out.answer(call, Failed{spec.error()});
+    if (!spec || refuses_offer(call, offer.skill, offer.payload, turn)) return std::nullopt;
+    if (!spec->prefer) spec->prefer = rules_.policy().preference_of(offer.skill);
+    return std::move(*spec);
+}
+
+void TaskService::on(CallId call, const BidsAsk& ask, const Turn& turn) {
+    const auto spec = checked_spec(call, ask.task, turn);
+    if (!spec) return;
+    if (const auto fault = fault_of(*spec); fault != auction::SpecFault::none) {
+        return turn.out.answer(call, invalid_offer(fault));
+    }
+    if (!auctions_.collect_bids(call, *spec, turn.now, turn.out))
+        turn.out.answer(call, too_many_calls());
+}
+
+void TaskService::tell_bids(const Turn& turn) {
+    for (const auction::BidsCollected& collected : auctions_.take_bids_collected()) {
+        turn.out.answer(collected.call, Ok{public_table(collected.table)});
+    }
+}
+
 void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
-    if (refuses_offer(call, ask.task.skill, ask.task.payload, turn)) return;
-    auction::TaskSpec spec = spec_of(ask.task);
-    spec.position = here_.here(turn);
-    const auto offered = auctions_.offer(spec, call, turn.now, turn.out);
+    auto spec = checked_spec(call, ask.task, turn);
+    if (!spec) return;
+    spec->position = here_.here(turn);
+    const auto offered = auctions_.offer(*spec, call, turn.now, turn.out);
     switch (offered.verdict) {
         case auction::OfferVerdict::taken:
             offers_[call] = {ask.task.skill, ask.task.key, ask.wait, false};
             return begin_wait(call, ask, offered.task, turn);
         case auction::OfferVerdict::invalid:
-            turn.out.answer(
-                call, task_failure(ErrorCode::invalid, std::string(name_of(offered.fault)),
-                                   "the task is not taken: " + std::string(name_of(offered.fault)),
-                                   "see starling help task offer for the limits"));
+            turn.out.answer(call, invalid_offer(offered.fault));
             return;
         case auction::OfferVerdict::other_work:
             turn.out.answer(call, key_differs(ask.task.key, offered.task));
             return;
         case auction::OfferVerdict::overloaded:
-            turn.out.answer(call, task_failure(ErrorCode::overloaded, "overloaded",
-                                               "this node runs as many auctions as it can",
-                                               "wait, or offer on another node"));
+            turn.out.answer(
+                call, task_failure(ErrorCode::overloaded, "overloaded",
+                                   "this node has 10,000 unfinished tasks, which is its limit",
+                                   "wait, or offer on another node"));
             return;
     }
 }
@@ -115,10 +118,11 @@ void TaskService::on(CallId call, const DeadLetterDropAsk& ask, const Turn& turn
 void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const Turn& turn) {
     const auction::TaskSpec& spec = letter.record.spec;
     if (spec.payload.empty()) {
-        turn.out.answer(call, task_failure(ErrorCode::not_found, "payload_missing",
-                                           "the payload of task " + letter.record.id.hex() +
-                                               " was not kept: an earlier version gave it up",
-                                           "offer it again with its key and payload"));
+        turn.out.answer(
+            call, task_failure(ErrorCode::not_found, "payload_missing",
+                               "the payload of task " + letter.record.id.hex() +
+                                   " was not stored, because an older release dead-lettered it",
+                               "offer it again with its key and payload"));
         return;
     }
     if (refuses_offer(call, spec.skill, detail::unpacked(spec.payload), turn)) return;
@@ -126,109 +130,64 @@ void TaskService::requeue(CallId call, const auction::DeadLetter& letter, const 
     auctions_.retry(letter, call, turn.now, turn.out);
 }
 
-void TaskService::show(CallId call, const std::string& id, Wanted wanted, const Turn& turn) {
-    const auto task = detail::task_of(id);
-    if (!task) return turn.out.answer(call, Failed{task.error()});
-    if (auctions_.show(call, *task, turn.now, turn.out) == auction::AskVerdict::overloaded) {
-        turn.out.answer(call, too_many_calls());
-        return;
+// A key can look like an id. Such a word is tried as an id first, and then as a key.
+std::optional<TaskId> TaskService::begin_lookup(CallId call, const std::string& word,
+                                                std::string reason, const Turn& turn) {
+    if (word.empty() || word.size() > limits::name_bytes) {
+        turn.out.answer(call, Failed{detail::task_of(word).error()});
+        return std::nullopt;
     }
-    shows_[call] = wanted;
+    const auto id = TaskId::from_hex(word);
+    lookups_[call] = {word, std::move(reason), id.has_value()};
+    return id.value_or(auction::keyed_id(word));
+}
+
+bool TaskService::show(CallId call, const std::string& word, Wanted wanted, const Turn& turn) {
+    const auto task = begin_lookup(call, word, {}, turn);
+    return task && ask_custodians(call, *task, wanted, turn);
+}
+
+bool TaskService::ask_custodians(CallId call, const TaskId& task, Wanted wanted, const Turn& turn) {
+    const auto verdict =
+        wanted == Wanted::cancel
+            ? auctions_.cancel({call, lookups_.at(call).reason}, task, turn.now, turn.out)
+            : auctions_.show(call, task, turn.now, turn.out);
+    if (verdict == auction::AskVerdict::overloaded) {
+        turn.out.answer(call, too_many_calls());
+        on_call_ended(call);
+        return false;
+    }
+    if (wanted != Wanted::cancel) shows_[call] = wanted;
+    return true;
+}
+
+bool TaskService::continues_lookup(CallId call, Wanted wanted, bool partial, const Turn& turn) {
+    const auto lookup = lookups_.find(call);
+    if (lookup == lookups_.end()) return false;
+    if (std::exchange(lookup->second.may_be_key, false)) {
+        ask_custodians(call, auction::keyed_id(lookup->second.word), wanted, turn);
+    } else {
+        turn.out.answer(call, no_such_task(lookup->second.word, partial));
+        on_call_ended(call);
+    }
+    return true;
 }
 
 void TaskService::on(CallId call, const TaskCancelAsk& ask, const Turn& turn) {
-    const auto task = detail::task_of(ask.task);
-    if (!task) return turn.out.answer(call, Failed{task.error()});
-    if (auctions_.cancel({call, ask.reason}, *task, turn.now, turn.out) ==
-        auction::AskVerdict::overloaded) {
-        turn.out.answer(call, too_many_calls());
-    }
-}
-
-void TaskService::on(CallId call, const TaskServeAsk& ask, const Turn& turn) {
-    const std::uint32_t slots =
-        std::clamp<std::uint32_t>(ask.options.slots, 1, limits::list_entries);
-    skills_[call] = ask.options.skills;
-    for (std::uint32_t slot = 0; slot < slots; ++slot) {
-        const WorkerId worker{++last_worker_};
-        workers_[worker] = call;
-        for (const std::string& skill : ask.options.skills) {
-            const auto verdict = auctions_.worker_waiting(skill, worker, turn.now, turn.out);
-            if (verdict == auction::WorkerVerdict::waiting) continue;
-            turn.out.answer(call,
-                            task_failure(ErrorCode::invalid, "worker_refused",
-                                         "no worker for the skill \"" + skill + "\"",
-                                         "a skill has 1 to 256 bytes; a node serves 64 of them"));
-            on_call_ended(call);
-            return;
-        }
-    }
-}
-
-void TaskService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) {
-    const auto award = award_of(ask.award);
-    if (!award) return turn.out.answer(call, Failed{award.error()});
-    // A result that is too long ends nothing.
-    const auto result = detail::packed(ask.result, TaskFinishAsk::value_max);
-    if (!result) return turn.out.answer(call, Failed{result.error()});
-    if (refuses_result(call, *award, ask.result, turn)) return;
-    const auto verdict = auctions_.finish(*award, with_position(*result, here_.here(turn)),
-                                          free_worker(award->task), turn.now, turn.out);
-    if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
-    const BootTime until = turn.now.boot_time + settle_within(*result);
-    const auto later = std::ranges::upper_bound(finishes_, until, {}, &Finish::until);
-    finishes_.insert(later, Finish{call, *award, until});
-}
-
-void TaskService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
-    const auto award = award_of(ask.award);
-    if (!award) return turn.out.answer(call, Failed{award.error()});
-    auction::Fault fault{ask.reason, ask.retry, ask.retry_after};
-    if (fault.retry_after) {
-        fault.retry_after =
-            std::clamp(*fault.retry_after, Duration{0}, Duration{limits::task_duration_max});
-    }
-    report(call, auctions_.fail(*award, fault, free_worker(award->task), turn.now, turn.out), turn);
-}
-
-void TaskService::on(CallId call, const TaskProgressAsk& ask, const Turn& turn) {
-    const auto award = award_of(ask.award);
-    if (!award) return turn.out.answer(call, Failed{award.error()});
-    report(call, auctions_.progress(*award, 0, ask.note), turn);
-}
-
-void TaskService::report(CallId call, auction::ReportVerdict verdict, const Turn& turn) {
-    if (verdict == auction::ReportVerdict::too_large) {
-        turn.out.answer(call,
-                        task_failure(ErrorCode::invalid, "value_too_long",
-                                     "a result has at most " +
-                                         std::to_string(limits::long_result_value_bytes) + " bytes",
-                                     "keep it elsewhere and report where"));
-        return;
-    }
-    turn.out.answer(call, Ok{TaskReport{verdict == auction::ReportVerdict::taken}});
+    const auto task = begin_lookup(call, ask.task, ask.reason, turn);
+    if (task) ask_custodians(call, *task, Wanted::cancel, turn);
 }
 
 void TaskService::on_call_ended(CallId call) {
-    for (const auto& [worker, server] : workers_) {
-        if (server != call) continue;
-        gone_.push_back(worker);
-        busy_.erase(worker);
-        returning_.erase(worker);
-    }
-    std::erase_if(workers_, [&](const auto& entry) { return entry.second == call; });
-    std::erase_if(finishes_, [&](const Finish& each) { return each.call == call; });
-    skills_.erase(call);
     end_wait(call);
+    end_watch(call);
+    lookups_.erase(call);
     shows_.erase(call);
     lists_.erase(call);
     auctions_.forget(call);
 }
 
 void TaskService::on_tick(const Turn& turn) {
-    for (const WorkerId worker : std::exchange(gone_, {})) {
-        auctions_.worker_gone(worker, turn.now, turn.out);
-    }
     for (const auction::Awarded& awarded : auctions_.take_awarded()) {
         count_latency(awards_, awarded.after);
     }
@@ -238,47 +197,14 @@ void TaskService::on_tick(const Turn& turn) {
     tell_cancelled(turn);
     tell_shown(turn);
     tell_listed(turn);
-    tell_assignments(turn);
-    tell_settled(turn);
-    tell_stopped(turn);
-}
-
-bool TaskService::is_busy() const {
-    const auction::Gauges work = auctions_.gauges();
-    return work.tasks_running > 0 || work.results_offered > 0;
-}
-
-void TaskService::tell_settled(const Turn& turn) {
-    for (const auction::Settled& settled : auctions_.take_settled()) {
-        const auction::Award award{settled.task, settled.epoch};
-        const auto finish = std::find_if(finishes_.begin(), finishes_.end(),
-                                         [&](const Finish& each) { return each.award == award; });
-        if (finish == finishes_.end()) continue;
-        turn.out.answer(finish->call, Ok{TaskReport{settled.accepted}});
-        finishes_.erase(finish);
-    }
-    expire_finishes(turn);
-}
-
-void TaskService::expire_finishes(const Turn& turn) {
-    while (!finishes_.empty() && turn.now.boot_time >= finishes_.front().until) {
-        const Finish finish = finishes_.front();
-        finishes_.erase(finishes_.begin());
-        turn.out.answer(
-            finish.call,
-            task_failure(ErrorCode::unknown, "finish_unknown",
-                         "nobody could say yet whether the result of task " +
-                             finish.award.task.hex() + " is accepted",
-                         "it is kept and offered until somebody does: see starling task show",
-                         Changed::unknown));
-    }
+    tell_bids(turn);
+    poll_watches(turn);
 }
 
 std::optional<BootTime> TaskService::next_deadline() const {
-    std::optional<BootTime> next;
-    if (!finishes_.empty()) next = finishes_.front().until;
+    std::optional<BootTime> next = polls_.next();
     if (!patience_.empty()) next = earlier(next, patience_.begin()->first);
-    return earlier(earlier(next, assignments_.next_deadline()), ends_.next_deadline());
+    return earlier(next, ends_.next_deadline());
 }
 
 void TaskService::tell_acknowledged(const Turn& turn) {
@@ -298,17 +224,20 @@ void TaskService::tell_acknowledged(const Turn& turn) {
         if (acknowledged.verdict == auction::AckVerdict::recorded) {
             turn.out.answer(acknowledged.call, Ok{std::move(info)});
         } else if (acknowledged.verdict == auction::AckVerdict::unknown) {
-            turn.out.answer(acknowledged.call,
-                            task_failure(ErrorCode::unknown, "offer_unknown",
-                                         "too few custodians answered: task " +
-                                             acknowledged.task.hex() + " may be recorded",
-                                         "offer it again with the same key", Changed::unknown));
+            turn.out.answer(
+                acknowledged.call,
+                task_failure(ErrorCode::unknown, "offer_unknown",
+                             "no quorum: too few task replicas responded, so task " +
+                                 acknowledged.task.hex() + " may or may not be stored",
+                             "check starling members, then offer it again with the same key",
+                             Changed::unknown));
         } else if (acknowledged.verdict == auction::AckVerdict::other_work) {
             turn.out.answer(acknowledged.call, key_differs(info.key, acknowledged.task));
         } else {
-            turn.out.answer(acknowledged.call, task_failure(ErrorCode::overloaded, "overloaded",
-                                                            "the custodians take no further tasks",
-                                                            "wait, then retry"));
+            turn.out.answer(acknowledged.call,
+                            task_failure(ErrorCode::overloaded, "overloaded",
+                                         "the task replicas are full or short of disk space",
+                                         "wait, then retry"));
         }
         end_wait(acknowledged.call);
     }
@@ -326,31 +255,21 @@ void TaskService::tell_finished(const Turn& turn) {
 }
 
 void TaskService::tell_end(const auction::Finished& finished, bool behind, const Turn& turn) {
+    if (watches_.contains(finished.call)) return on_watched_end(finished.call, turn);
     if (!offers_.contains(finished.call)) return;
     end_wait(finished.call);
     TaskInfo info = finished_info(finished.task, finished.outcome);
-    if (is_result_gone(info) && !info.why.empty()) {
-        turn.out.answer(finished.call,
-                        task_failure(ErrorCode::no_quorum, "no_quorum",
-                                     "task " + info.id + " is done, but " + info.why,
-                                     "see starling members; ask again later", Changed::yes));
-        return;
-    }
-    if (is_result_gone(info)) {
-        turn.out.answer(finished.call,
-                        task_failure(ErrorCode::not_found, "result_gone",
-                                     "task " + info.id +
-                                         " was done before, and its result is not "
-                                         "kept any more: many newer ones are",
-                                     "offer it with another key to have it done again"));
-        return;
-    }
+    if (const auto missing = missing_result(info, info.why))
+        return turn.out.answer(finished.call, *missing);
     info.behind = behind;
     turn.out.answer(finished.call, Ok{std::move(info)});
 }
 
 void TaskService::tell_cancelled(const Turn& turn) {
     for (const auction::CancelAnswer& answer : auctions_.take_cancelled()) {
+        const bool is_unknown = answer.verdict == auction::CancelVerdict::not_found;
+        if (is_unknown && continues_lookup(answer.call, Wanted::cancel, false, turn)) continue;
+        lookups_.erase(answer.call);
         switch (answer.verdict) {
             case auction::CancelVerdict::cancelled:
             case auction::CancelVerdict::too_late: {
@@ -360,13 +279,13 @@ void TaskService::tell_cancelled(const Turn& turn) {
                 break;
             }
             case auction::CancelVerdict::not_found:
-                turn.out.answer(answer.call, no_such_task(answer.task, false));
+                turn.out.answer(answer.call, no_such_task(answer.task.hex(), false));
                 break;
             case auction::CancelVerdict::no_quorum:
                 turn.out.answer(
                     answer.call,
                     task_failure(ErrorCode::no_quorum, "no_quorum",
-                                 "too few custodians of task " + answer.task.hex() + " answered",
+                                 "too few replicas of task " + answer.task.hex() + " responded",
                                  "see starling members; cancel it again later", Changed::unknown));
                 break;
         }
@@ -379,6 +298,12 @@ void TaskService::tell_shown(const Turn& turn) {
         if (found == shows_.end()) continue;
         const Wanted wanted = found->second;
         shows_.erase(found);
+        if (!shown.view && continues_lookup(shown.call, wanted, shown.partial, turn)) continue;
+        lookups_.erase(shown.call);
+        if (wanted == Wanted::watch) {
+            tell_watched(shown, turn);
+            continue;
+        }
         if (wanted == Wanted::reason) {
             tell_reason(shown, turn);
             continue;
@@ -389,7 +314,7 @@ void TaskService::tell_shown(const Turn& turn) {
         if (!right || (acts && !shown.record)) {
             const bool is_known = shown.view && !right;
             turn.out.answer(shown.call, is_known ? not_given_up(shown.task, shown.view->state)
-                                                 : no_such_task(shown.task, shown.partial));
+                                                 : no_such_task(shown.task.hex(), shown.partial));
             continue;
         }
         if (acts) {
@@ -399,12 +324,7 @@ void TaskService::tell_shown(const Turn& turn) {
             if (wanted == Wanted::drop) auctions_.drop(letter, shown.call, turn.now, turn.out);
             continue;
         }
-        TaskInfo info = info_of(*shown.view);
-        if (!shown.view->result.empty()) info.result = result_in(shown.view->result);
-        if (is_result_gone(info) && info.why.empty()) info.why = "its result is not kept any more";
-        info.partial = shown.partial;
-        if (shown.record) info.offer = offer_of(shown.record->spec);
-        turn.out.answer(shown.call, Ok{std::move(info)});
+        turn.out.answer(shown.call, Ok{shown_info(shown)});
     }
 }
 
@@ -422,53 +342,6 @@ void TaskService::tell_listed(const Turn& turn) {
         page.partial = listed.partial;
         turn.out.answer(listed.call, Ok{std::move(page)});
         lists_.erase(found);
-    }
-}
-
-void TaskService::tell_assignments(const Turn& turn) {
-    for (const auction::Assignment& assignment : auctions_.take_assignments()) {
-        assignments_.add(assignment, assignment.record.spec.position, assignment.record.announcer,
-                         turn.now.boot_time);
-    }
-    assignments_.tell(here_, turn, [&](const auction::Assignment& assignment, bool behind) {
-        tell_assignment(assignment, behind, turn);
-    });
-}
-
-void TaskService::tell_assignment(const auction::Assignment& assignment, bool behind,
-                                  const Turn& turn) {
-    const auto found = workers_.find(assignment.worker);
-    if (found == workers_.end()) return;
-    const auction::Record& task = assignment.record;
-    busy_[assignment.worker] = {task.id, task.spec.skill};
-    if (refuses_assignment(assignment, turn)) return;
-    AssignmentNews told;
-    told.assignment = {award_text(task.id, assignment.epoch),
-                       task.spec.skill,
-                       detail::unpacked(task.spec.payload),
-                       task.spec.key,
-                       task.spec.trace,
-                       assignment.attempt,
-                       task.spec.deadline,
-                       task.spec.run_limit,
-                       task.spec.agent,
-                       assignment.deadline_left,
-                       behind};
-    // It promises nothing: what it rests on others hold.
-    turn.out.stream(found->second, Ok{std::move(told)}, Gate::open);
-}
-
-void TaskService::tell_stopped(const Turn& turn) {
-    for (const auction::Stopped& stopped : auctions_.take_stopped()) {
-        const auto found = workers_.find(stopped.worker);
-        if (found == workers_.end()) continue;
-        const auto early = assignments_.take(
-            [&](const auction::Assignment& each) { return each.worker == stopped.worker; });
-        for (const auction::Assignment& each : early) tell_assignment(each, true, turn);
-        AssignmentNews told;
-        told.assignment.award = award_text(stopped.task, stopped.epoch);
-        told.stop = stop_of(stopped.reason);
-        turn.out.stream(found->second, Ok{std::move(told)}, Gate::open);
     }
 }
 

@@ -1,20 +1,15 @@
-// Serves local programs from the auctions: offers, the ledger, workers.
+// Serves the local programs that offer tasks and ask about them. WorkerService has the other side.
 //
-//   offer ──> acknowledged ──(wait)──> finished          serve ──> assignment.. ──> finish | fail
-//   show, list, cancel ──> asked of the custodians ──> answered, partial when some kept silent
-//   an assignment that counts no more ──> its server is told to stop it
-//   finish ──> the result is kept and offered ──> accepted | refused | unknown after 5 s and more
+//   offer ──> acknowledged ──(wait)──> finished          bids ──> one round of quotes ──> a table
+//   show, list, cancel, watch ──> the custodians are asked ──> partial if some did not answer
 //
 // Invariants:
-//   I1  Every call is answered once, an offer that waits twice, a serve until its caller goes.
-//   I2  A worker of this service has at most one assignment; a serve call has `slots` workers.
-//   I3  A finish is told that it counts only when a majority of the task's custodians accepted it.
-//   I4  While an offer made within a task waits, a worker more takes tasks in place of the one that
-//       runs that task, which only waits.
-//   I5  A worker gets a task, and an offer that waits its end, once this node has seen what the
-//       other side had seen (node/kit/position.hpp).
-//   I6  A task whose payload breaks its contract reaches no worker, and a result that does ends
-//       nothing but the attempt.
+//   I1  Every call is answered once, an offer that waits twice, and a watch until its task ends.
+//   I2  While an offer made within a task waits, that task lends its slot.
+//   I3  An offer that waits gets the result once this node has the state that the worker's node had
+//       seen (node/kit/position.hpp).
+//   I4  An offer with a malformed `require` or `prefer`, or a payload that breaks its contract, is
+//       refused before anything is stored.
 //
 // Not thread safe.
 #pragma once
@@ -38,42 +33,33 @@ namespace starling::node {
 
 class TaskService : public Service {
 public:
-    using Asks = WorkAsks;
+    using Asks = TaskAsks;
 
     explicit TaskService(const Cores& cores)
-        : auctions_(cores.auctions), rules_(cores.rules), here_(cores.store) {}
+        : auctions_(cores.auctions), rules_(cores.rules), calls_(cores.calls), here_(cores.store) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
     void on(CallId call, const TaskListAsk& ask, const Turn& turn);
     void on(CallId call, const TaskShowAsk& ask, const Turn& turn);
     void on(CallId call, const TaskCancelAsk& ask, const Turn& turn);
-    void on(CallId call, const TaskServeAsk& ask, const Turn& turn);
-    void on(CallId call, const TaskFinishAsk& ask, const Turn& turn);
-    void on(CallId call, const TaskFailAsk& ask, const Turn& turn);
-    void on(CallId call, const TaskProgressAsk& ask, const Turn& turn);
     void on(CallId call, const DeadLetterListAsk& ask, const Turn& turn);
     void on(CallId call, const DeadLetterShowAsk& ask, const Turn& turn);
     void on(CallId call, const DeadLetterRequeueAsk& ask, const Turn& turn);
     void on(CallId call, const DeadLetterDropAsk& ask, const Turn& turn);
-    // The caller is gone: what its workers run is handed back at the next tick.
+    void on(CallId call, const BidsAsk& ask, const Turn& turn);
+    void on(CallId call, const TaskWatchAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
-
-    // A task runs here, or its result is not accepted yet.
-    [[nodiscard]] bool is_busy() const;
-
-    [[nodiscard]] bool is_serving(CallId call) const { return skills_.contains(call); }
 
     // Tells programs what the auctions did since the last call.
     void on_tick(const Turn& turn);
 
-    // When the oldest finish that waits is answered without news.
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
     // From the acknowledgement to the first award.
     [[nodiscard]] const std::vector<std::uint64_t>& award_counts() const { return awards_; }
 
 private:
-    enum class Wanted : std::uint8_t { task, dead_letter, requeue, drop, reason };
+    enum class Wanted : std::uint8_t { task, dead_letter, requeue, drop, reason, watch, cancel };
 
     struct Offer {
         std::string skill;
@@ -82,18 +68,23 @@ private:
         bool acknowledged = false;
         TaskId task{};
         std::optional<BootTime> until{};  // its caller waits so long
-        std::optional<auction::WorkerId> lent{};
+        std::optional<CallId> loan{};     // its SlotLendAsk
     };
 
-    struct Busy {
-        TaskId task;
-        std::string skill;
+    // A call that names a task which has not been found yet.
+    struct Lookup {
+        std::string word;
+        std::string reason;       // of a cancellation
+        bool may_be_key = false;  // the word is being tried as an id
     };
 
-    struct Finish {
-        CallId call;
-        auction::Award award;
-        BootTime until;
+    struct Watching {
+        bool streams = false;
+        TaskId task{};  // zero until it is found
+        std::optional<BootTime> until{};
+        bool awaits_end = false;  // the auctions will report it
+        Duration pause{};
+        Bytes last_sent{};
     };
 
     struct Listing {
@@ -107,47 +98,47 @@ private:
     void tell_shown(const Turn& turn);
     void tell_listed(const Turn& turn);
     void requeue(CallId call, const auction::DeadLetter& letter, const Turn& turn);
-    void tell_assignments(const Turn& turn);
-    void tell_assignment(const auction::Assignment& assignment, bool behind, const Turn& turn);
-    void tell_stopped(const Turn& turn);
-    void tell_settled(const Turn& turn);
-    void expire_finishes(const Turn& turn);
-    void report(CallId call, auction::ReportVerdict verdict, const Turn& turn);
-    void show(CallId call, const std::string& id, Wanted wanted, const Turn& turn);
     void list(CallId call, const TaskQuery& query, auction::ListFilter filter, const Turn& turn);
 
-    // task_contracts.cpp: true: it is answered, or has ended
+    void tell_bids(const Turn& turn);
+
+    // These answer the call themselves if they return nothing or false.
+    [[nodiscard]] std::optional<auction::TaskSpec> checked_spec(CallId call, const TaskOffer& offer,
+                                                                const Turn& turn);
+    [[nodiscard]] std::optional<TaskId> begin_lookup(CallId call, const std::string& word,
+                                                     std::string reason, const Turn& turn);
+    bool show(CallId call, const std::string& word, Wanted wanted, const Turn& turn);
+    bool ask_custodians(CallId call, const TaskId& task, Wanted wanted, const Turn& turn);
+
+    // These have answered or repeated the call if they return true.
     [[nodiscard]] bool refuses_offer(CallId call, const std::string& skill, const Value& payload,
                                      const Turn& turn);
-    [[nodiscard]] bool refuses_assignment(const auction::Assignment& assignment, const Turn& turn);
-    [[nodiscard]] bool refuses_result(CallId call, const auction::Award& award, const Value& result,
-                                      const Turn& turn);
+    [[nodiscard]] bool continues_lookup(CallId call, Wanted wanted, bool partial, const Turn& turn);
+
+    // task_watches.cpp
+    void end_watch(CallId call);
+    void poll_watches(const Turn& turn);
+    void on_watched_end(CallId call, const Turn& turn);
+    void tell_watched(const auction::Shown& shown, const Turn& turn);
 
     // task_waits.cpp
     void begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId& task, const Turn& turn);
     void end_wait(CallId call);
-    void lend_slot(CallId call, const std::string& within, const Turn& turn);
-    void take_back(auction::WorkerId lent);
-    [[nodiscard]] auction::Afterwards free_worker(const TaskId& task);
     void expire_offers(const Turn& turn);
     void tell_reason(const auction::Shown& shown, const Turn& turn);
 
     auction::Auctions& auctions_;
     const StandingRules& rules_;
+    ServiceCalls& calls_;
     Position here_;
-    Early<auction::Assignment> assignments_;
     Early<auction::Finished> ends_;
     std::map<CallId, Offer> offers_;
     std::map<CallId, Wanted> shows_;
     std::map<CallId, Listing> lists_;
-    std::map<auction::WorkerId, CallId> workers_;
-    std::map<CallId, std::vector<std::string>> skills_;  // of serve calls
-    std::map<auction::WorkerId, Busy> busy_;             // with what, as it was assigned last
-    std::set<auction::WorkerId> returning_;              // lent, and go when they are free
-    std::set<std::pair<BootTime, CallId>> patience_;     // of offers that wait
-    std::vector<auction::WorkerId> gone_;
-    std::vector<Finish> finishes_;  // by `until`
-    std::uint64_t last_worker_ = 0;
+    std::set<std::pair<BootTime, CallId>> patience_;  // of offers that wait
+    std::map<CallId, Lookup> lookups_;
+    std::map<CallId, Watching> watches_;
+    auction::Timers<CallId> polls_;
     std::vector<std::uint64_t> awards_ = std::vector<std::uint64_t>(16);
 };
 

@@ -1,6 +1,8 @@
 #include "node/services/tasks/task_values.hpp"
 
+#include "auction/bid_values.hpp"
 #include "auction/view.hpp"
+#include "base/condition.hpp"
 #include "base/limits.hpp"
 #include "base/nearest.hpp"
 #include "base/value_codec.hpp"
@@ -23,6 +25,7 @@ TaskAttempt shown_attempt(const auction::Attempt& attempt) {
     shown.node = attempt.node.hex();
     shown.outcome = attempt.refused ? "refused_stale" : std::string(name_of(attempt.end));
     shown.reason = attempt.reason;
+    shown.worker = attempt.worker.agent;
     shown.executed = attempt.executed;
     shown.awarded_ms = attempt.started_ms;
     if (attempt.ended_ms > attempt.started_ms) {
@@ -49,18 +52,42 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
                    (near ? "; did you mean " + *near + "?" : "");
         }
         case auction::WaitReason::no_worker:
-        case auction::WaitReason::all_declined:
             return "no free worker for " + skill + ": all of them are busy";
+        case auction::WaitReason::all_declined:
+            return "no worker for " + skill + " took it; starling task bids shows why";
+        case auction::WaitReason::no_match:
+            return "no worker for " + skill +
+                   " meets its requirement; starling task bids shows why";
         case auction::WaitReason::backoff:
             return "it is tried again later" +
                    (view.attempts.empty() ? "" : ", after: " + view.attempts.back().reason);
         case auction::WaitReason::recording:
         case auction::WaitReason::no_majority:
-            return "too few of its custodians can be reached";
+            return "too few of its replicas can be reached";
         case auction::WaitReason::settling:
-            return "its custodians are being asked";
+            return "its replicas are being asked";
     }
     return std::string(name_of(view.reason));
+}
+
+std::optional<Error> fault_in_terms(const TaskOffer& offer) {
+    if (offer.bid_within < Duration{0} || offer.bid_within > limits::bid_within_max) {
+        return Error{ErrorCode::invalid, "duration_out_of_range",
+                     "bid_within is " + std::to_string(count_ms(offer.bid_within)) + " ms",
+                     "use at most 30 s", Changed::no};
+    }
+    if (offer.require.size() > limits::require_bytes) {
+        return Error{ErrorCode::invalid, "condition_malformed",
+                     "require has " + std::to_string(offer.require.size()) + " bytes",
+                     "shorten it to 1,024 bytes", Changed::no};
+    }
+    if (offer.require.empty()) return std::nullopt;
+    const auto condition = Condition::parse(offer.require);
+    if (condition) return std::nullopt;
+    Error error = condition.error();
+    error.message = "require: " + error.message;
+    error.hint = R"(write it like .region in ["eu", "ch"] and .bid.cost <= 5)";
+    return error;
 }
 
 }  // namespace
@@ -70,11 +97,29 @@ Failed task_failure(ErrorCode code, std::string name, std::string message, std::
     return {Error{code, std::move(name), std::move(message), std::move(hint), changed}};
 }
 
-Failed no_such_task(const TaskId& task, bool partial) {
-    return task_failure(ErrorCode::not_found, "task_not_found",
-                        "no custodian that answered knows task " + task.hex(),
-                        partial ? "some custodians did not answer: try again when they are back"
+Failed no_such_task(const std::string& word, bool partial) {
+    return task_failure(ErrorCode::not_found, "task_not_found", "no task has the id or key " + word,
+                        partial ? "some task replicas did not respond: try again when they are back"
                                 : "see starling task ls; finished tasks are kept for 24 h");
+}
+
+Failed invalid_offer(auction::SpecFault fault) {
+    const std::string name(name_of(fault));
+    return task_failure(ErrorCode::invalid, name, "the node rejected the task: " + name,
+                        "see starling help task offer for the limits");
+}
+
+std::optional<Failed> missing_result(const TaskInfo& info, const std::string& cause) {
+    if (info.state != TaskState::done || info.result) return std::nullopt;
+    if (!cause.empty()) {
+        return task_failure(ErrorCode::no_quorum, "no_quorum",
+                            "task " + info.id + " is done, but " + cause,
+                            "see starling members; ask again later", Changed::yes);
+    }
+    return task_failure(
+        ErrorCode::not_found, "result_gone",
+        "task " + info.id + " is done, but its result was dropped to make room for newer ones",
+        "offer it with another key to have it done again");
 }
 
 Failed not_given_up(const TaskId& task, TaskState state) {
@@ -86,7 +131,8 @@ Failed not_given_up(const TaskId& task, TaskState state) {
 
 Failed too_many_calls() {
     return task_failure(ErrorCode::overloaded, "overloaded",
-                        "too many questions wait for custodians", "wait, then ask again");
+                        "too many requests about tasks are open at this node",
+                        "wait, then ask again");
 }
 
 Failed key_differs(const std::string& key, const TaskId& task) {
@@ -134,6 +180,41 @@ TaskInfo info_of(const auction::TaskView& view) {
     info.agent = view.agent;
     info.trace = view.trace;
     info.deadline_left = view.deadline_left;
+    info.worker = view.worker;
+    if (view.state == TaskState::running) info.note = view.text;
+    return info;
+}
+
+BidTable public_table(const auction::QuoteTable& table) {
+    constexpr std::size_t entry_bytes = 128;  // besides its texts
+    BidTable shown{{}, table.omitted};
+    std::size_t bytes = 0;
+    for (const auction::Quote& row : table.rows) {
+        bytes += entry_bytes + row.worker.agent.size() + row.price.reason.size();
+        if (bytes > limits::page_bytes || shown.bids.size() == limits::page_items) {
+            ++shown.omitted;
+        } else {
+            shown.bids.push_back(auction::public_entry(row));
+        }
+    }
+    return shown;
+}
+
+TaskInfo shown_info(const auction::Shown& shown) {
+    const auction::TaskView& view = *shown.view;
+    TaskInfo info = info_of(view);
+    if (!view.result.empty()) info.result = result_in(view.result);
+    const bool is_result_gone = info.state == TaskState::done && !info.result;
+    if (is_result_gone && info.why.empty()) info.why = "its result is not kept any more";
+    info.partial = shown.partial;
+    if (shown.record) info.offer = offer_of(shown.record->spec);
+    ByteView stored = view.bids;
+    for (const auction::Attempt& attempt : view.attempts) {
+        if (stored.empty()) stored = attempt.bids;
+    }
+    BidTable table = public_table(auction::table_from(stored));
+    info.bids = std::move(table.bids);
+    info.bids_omitted = table.omitted;
     return info;
 }
 
@@ -150,6 +231,7 @@ TaskInfo finished_info(const TaskId& task, const auction::Outcome& outcome) {
     info.why = outcome.reason;
     info.epoch = epoch_text(outcome.origin);
     info.winner = detail::text_or_nothing(outcome.executor);
+    info.worker = outcome.worker;
     if (!outcome.result.empty()) info.result = result_in(outcome.result);
     return info;
 }
@@ -158,7 +240,7 @@ Value result_in(const Bytes& result) {
     return detail::unpacked(copy_of(placed_in(result).value));
 }
 
-auction::TaskSpec spec_of(const TaskOffer& ask) {
+Result<auction::TaskSpec> spec_of(const TaskOffer& ask) {
     auction::TaskSpec spec;
     spec.skill = ask.skill;
     spec.payload = value_bytes(ask.payload);
@@ -175,6 +257,13 @@ auction::TaskSpec spec_of(const TaskOffer& ask) {
     spec.backoff_min = ask.backoff_min;
     spec.backoff_max = ask.backoff_max;
     spec.within = auction::cut_text(ask.within);
+    if (auto fault = fault_in_terms(ask)) return tl::unexpected(std::move(*fault));
+    spec.require = ask.require;
+    spec.bid_within = ask.bid_within;
+    if (ask.prefer.is_null()) return spec;
+    const auto preference = auction::preference_of(ask.prefer);
+    if (!preference) return tl::unexpected(preference.error());
+    spec.prefer = *preference;
     return spec;
 }
 
@@ -193,6 +282,9 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     offer.backoff_min = spec.backoff_min;
     offer.backoff_max = spec.backoff_max;
     offer.within = spec.within;
+    offer.require = spec.require;
+    if (spec.prefer) offer.prefer = auction::value_of(*spec.prefer);
+    offer.bid_within = spec.bid_within;
     return offer;
 }
 

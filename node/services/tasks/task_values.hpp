@@ -13,7 +13,10 @@ namespace starling::node {
 
 [[nodiscard]] Failed task_failure(ErrorCode code, std::string name, std::string message,
                                   std::string hint, Changed changed = Changed::no);
-[[nodiscard]] Failed no_such_task(const TaskId& task, bool partial);
+[[nodiscard]] Failed no_such_task(const std::string& word, bool partial);
+[[nodiscard]] Failed invalid_offer(auction::SpecFault fault);
+// The error for a task that is done and has no result here. `cause` is what the auctions said.
+[[nodiscard]] std::optional<Failed> missing_result(const TaskInfo& info, const std::string& cause);
 // It is known, and no dead letter.
 [[nodiscard]] Failed not_given_up(const TaskId& task, TaskState state);
 [[nodiscard]] Failed too_many_calls();
@@ -29,6 +32,9 @@ namespace starling::node {
 
 // Without its result, which listings leave out.
 [[nodiscard]] TaskInfo info_of(const auction::TaskView& view);
+// With its result and its offer. REQUIRES: `shown` has a view.
+[[nodiscard]] TaskInfo shown_info(const auction::Shown& shown);
+[[nodiscard]] BidTable public_table(const auction::QuoteTable& table);
 // The known part of a task whose record is elsewhere.
 [[nodiscard]] TaskInfo info_of(const TaskId& task, TaskState state);
 [[nodiscard]] TaskInfo finished_info(const TaskId& task, const auction::Outcome& outcome);
@@ -36,7 +42,8 @@ namespace starling::node {
 // The value in a result as auctions carry it (node/kit/position.hpp).
 [[nodiscard]] Value result_in(const Bytes& result);
 
-[[nodiscard]] auction::TaskSpec spec_of(const TaskOffer& ask);
+// Errors: condition_malformed, prefer_malformed, duration_out_of_range.
+[[nodiscard]] Result<auction::TaskSpec> spec_of(const TaskOffer& ask);
 // The other way round: what can be offered again.
 [[nodiscard]] TaskOffer offer_of(const auction::TaskSpec& spec);
 

@@ -16,49 +16,14 @@ void TaskService::begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId&
         offer.until = turn.now.boot_time + ask.wait_for;
         patience_.emplace(*offer.until, call);
     }
-    if (!ask.task.within.empty()) lend_slot(call, ask.task.within, turn);
+    if (!ask.task.within.empty()) offer.loan = calls_.ask(SlotLendAsk{ask.task.within});
 }
 
 void TaskService::end_wait(CallId call) {
     const auto offer = offers_.extract(call);
     if (!offer) return;
     if (offer.mapped().until) patience_.erase({*offer.mapped().until, call});
-    if (offer.mapped().lent) take_back(*offer.mapped().lent);
-}
-
-// I4: a worker that waits for a task is free to do one, this one at last.
-void TaskService::lend_slot(CallId call, const std::string& within, const Turn& turn) {
-    const auto busy = std::ranges::find_if(
-        busy_, [&](const auto& each) { return each.second.task.hex() == within; });
-    if (busy == busy_.end() || !workers_.contains(busy->first)) return;
-    const CallId server = workers_.at(busy->first);
-    const auction::WorkerId lent{++last_worker_};
-    workers_[lent] = server;
-    offers_.at(call).lent = lent;
-    for (const std::string& skill : skills_[server]) {
-        static_cast<void>(auctions_.worker_waiting(skill, lent, turn.now, turn.out));
-    }
-}
-
-// A busy slot ends its task first.
-void TaskService::take_back(auction::WorkerId lent) {
-    if (busy_.contains(lent)) {
-        returning_.insert(lent);
-    } else if (workers_.erase(lent) > 0) {
-        gone_.push_back(lent);
-    }
-}
-
-// The worker has reported about this task.
-auction::Afterwards TaskService::free_worker(const TaskId& task) {
-    const auto busy =
-        std::ranges::find_if(busy_, [&](const auto& each) { return each.second.task == task; });
-    if (busy == busy_.end()) return auction::Afterwards::waits;
-    const auction::WorkerId worker = busy->first;
-    busy_.erase(busy);
-    if (returning_.erase(worker) == 0) return auction::Afterwards::waits;
-    take_back(worker);
-    return auction::Afterwards::rests;
+    if (offer.mapped().loan) calls_.end(*offer.mapped().loan);
 }
 
 void TaskService::expire_offers(const Turn& turn) {

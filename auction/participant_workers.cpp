@@ -1,0 +1,111 @@
+// The participant's workers: which slot an award gets, quotes, track records and clean stops.
+#include "auction/participant.hpp"
+#include "base/hash.hpp"
+#include "base/limits.hpp"
+
+namespace starling::auction {
+
+void Participant::show_workers(const std::set<std::string>& skills, BootTime now) {
+    for (const std::string& skill : skills) show_skill(skill, now);
+}
+
+void Participant::show_skill(const std::string& skill, BootTime now) {
+    std::map<AgentId, SlotCount> counts;
+    auto count = counts.end();
+    for (const auto& [id, worker] : workers_) {
+        if (!worker.skills.contains(skill)) continue;
+        if (count == counts.end() || count->first != worker.owner) {
+            count = counts.try_emplace(worker.owner).first;
+        }
+        ++count->second.total;
+        if (worker.state != WorkerState::waiting) ++count->second.running;
+        if (worker.state == WorkerState::waiting && !worker.held_for) ++count->second.free;
+    }
+    std::uint32_t free = 0;
+    std::uint32_t total = 0;
+    for (auto& [owner, slots] : counts) {
+        RosterEntry& entry = *roster_.find(skill, owner);
+        if (entry.is_draining) slots.free = 0;
+        const bool has_more = slots.free > entry.slots.free;
+        if (has_more && !entry.askers.empty()) quoter_.on_slot_freed(skill, owner, now);
+        entry.slots = slots;
+        free += slots.free;
+        total += slots.total;
+    }
+    freed_ = freed_ || free > 0;
+    digests_.set_own(skill, free, total, now, roster_.marks_of(skill));
+}
+
+void Participant::drain_agent(AgentId id, BootTime now) {
+    show_workers(roster_.drain(id), now);
+}
+
+// The worker must still be there and free, and must still meet `require`.
+std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
+                                                 BootTime now) const {
+    const TaskSpec& spec = message.record.spec;
+    const Chosen& chosen = *message.chosen;
+    const RosterEntry* entry = roster_.find(spec.skill, chosen.worker);
+    if (entry == nullptr || entry->is_draining) return std::nullopt;
+    if (entry->breaker(now) == Breaker::open && !chosen.despite_breaker) return std::nullopt;
+    if (Requirement(spec.require, members_.self()).unmet(entry->profile, chosen.price)) {
+        return std::nullopt;
+    }
+    for (const auto& [id, worker] : workers_) {
+        const bool is_free = worker.state == WorkerState::waiting && !worker.held_for;
+        if (is_free && worker.owner == chosen.worker && worker.skills.contains(spec.skill))
+            return id;
+    }
+    return std::nullopt;
+}
+
+bool Participant::takes_plain_award(const Worker& worker, const std::string& skill) const {
+    return worker.skills.contains(skill) && roster_.find(skill, worker.owner)->takes_plain_awards();
+}
+
+Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
+                                     Effects& out) {
+    const auto known = jobs_.find(message.task);
+    const bool has_task = known != jobs_.end() && message.epoch > known->second.epoch &&
+                          (!known->second.report || known->second.report->result);
+    if (!has_task) {
+        const bool has_room = !refuses_new_ && running_count() < limits::assignments;
+        quoter_.on_wanted(from, message, has_room, now.boot_time, out);
+        return Verdict::done;
+    }
+    const Job& job = known->second;
+    Quote quote{.worker = job.name, .price = job.price.value_or(Price{})};
+    if (const RosterEntry* entry = roster_.find(job.record.spec.skill, job.name.id)) {
+        quote.reliability = entry->record.reliability(now.boot_time);
+    }
+    out.send(from, Quotes{message.request,
+                          message.spec.skill,
+                          members_.boot(),
+                          job.report ? Standing::finished : Standing::running,
+                          {quote}});
+    return Verdict::done;
+}
+
+bool Participant::on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& price,
+                         BootTime now, Effects& out) {
+    const bool in_time = quoter_.on_bid(ticket, outcome, price, out);
+    show_workers(quoter_.take_changed(), now);
+    return in_time;
+}
+
+void Participant::record_end(const Job& job, bool accepted, BootTime now, Effects& out) {
+    const std::string& skill = job.record.spec.skill;
+    RosterEntry* entry = roster_.find(skill, job.name.id);
+    if (entry == nullptr) return;
+    TrackRecord& record = entry->record;
+    if (!(accepted ? record.on_accepted(now) : record.on_failed(job.record.id, now))) return;
+    if (!accepted) {
+        out.trace(Event::breaker_opened, Hasher("skill").add(skill).finish64(),
+                  Hasher("agent").add(job.name.agent).finish64(),
+                  static_cast<std::uint64_t>(count_ms(record.pause())));
+    }
+    roster_.mark_changed(skill);
+    show_skill(skill, now);
+}
+
+}  // namespace starling::auction

@@ -1,0 +1,91 @@
+// Programs that follow a task which they did not offer in this call.
+//
+// The end of the task is pushed by its runner. Other changes are found by asking the custodians.
+#include "node/services/tasks/task_service.hpp"
+#include "node/services/tasks/task_values.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration shortest_poll = std::chrono::milliseconds{250};
+constexpr Duration longest_poll = std::chrono::seconds{1};  // while nothing changes
+
+Bytes changing_part(const TaskInfo& info) {
+    Bytes bytes;
+    Writer out(bytes);
+    write_fields(out, info.state, info.why, info.winner, info.worker, info.note, info.attempts);
+    return bytes;
+}
+
+}  // namespace
+
+void TaskService::on(CallId call, const TaskWatchAsk& ask, const Turn& turn) {
+    if (!show(call, ask.task, Wanted::watch, turn)) return;
+    Watching& watch = watches_[call] = {.streams = ask.changes};
+    if (ask.wait_for > Duration{0}) watch.until = turn.now.boot_time + ask.wait_for;
+}
+
+void TaskService::end_watch(CallId call) {
+    watches_.erase(call);
+    polls_.clear(call);
+}
+
+void TaskService::poll_watches(const Turn& turn) {
+    while (const auto call = polls_.take_due(turn.now.boot_time)) {
+        if (shows_.contains(*call)) continue;  // the answer sets the next poll
+        const TaskId& task = watches_.at(*call).task;
+        if (auctions_.show(*call, task, turn.now, turn.out) == auction::AskVerdict::overloaded) {
+            polls_.set(*call, turn.now.boot_time + shortest_poll);
+        } else {
+            shows_[*call] = Wanted::watch;
+        }
+    }
+}
+
+// The full record is with the custodians, so they are asked once more.
+void TaskService::on_watched_end(CallId call, const Turn& turn) {
+    watches_.at(call).awaits_end = false;
+    polls_.set(call, turn.now.boot_time);
+}
+
+void TaskService::tell_watched(const auction::Shown& shown, const Turn& turn) {
+    const auto known = watches_.find(shown.call);
+    if (known == watches_.end()) return;
+    Watching& watch = known->second;
+    const BootTime now = turn.now.boot_time;
+    const auto answer = [&](const auto& last) {
+        turn.out.answer(shown.call, last);
+        end_watch(shown.call);
+        auctions_.forget(shown.call);
+    };
+    const bool is_overdue = watch.until && now >= *watch.until;
+    if (!shown.view) {
+        const bool may_return = !watch.task.is_zero() && shown.partial && !is_overdue;
+        if (may_return) return polls_.set(shown.call, now + longest_poll);
+        return answer(no_such_task(shown.task.hex(), shown.partial));
+    }
+    watch.task = shown.task;
+    const TaskInfo info = shown_info(shown);
+    if (auction::is_final(info.state)) {
+        const auto missing = watch.streams ? std::nullopt : missing_result(info, shown.view->text);
+        return missing ? answer(*missing) : answer(Ok{info});
+    }
+    if (is_overdue) return answer(not_ended(*shown.view, auctions_.skills()));
+    if (!watch.awaits_end) {
+        watch.awaits_end = auctions_.wait(shown.call, shown.task, turn.now, turn.out) ==
+                           auction::AskVerdict::asked;
+    }
+    watch.pause = std::clamp(2 * watch.pause, shortest_poll, longest_poll);
+    if (Bytes part = changing_part(info); watch.streams && part != watch.last_sent) {
+        turn.out.stream(shown.call, Ok{info});
+        watch.last_sent = std::move(part);
+        watch.pause = shortest_poll;
+    }
+    if (watch.streams || !watch.awaits_end) polls_.bring_forward(shown.call, now + watch.pause);
+    if (watch.until) polls_.bring_forward(shown.call, *watch.until);
+}
+
+}  // namespace starling::node

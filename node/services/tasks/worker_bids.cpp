@@ -1,0 +1,123 @@
+// What a worker declares about itself, and the calls of its bid function.
+#include "auction/bid_values.hpp"
+#include "base/value_codec.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/tasks/worker_service.hpp"
+
+#include <charconv>
+
+namespace starling::node {
+namespace {
+
+tl::unexpected<Error> refused_worker(std::string message, std::string hint) {
+    return failure(ErrorCode::invalid, "worker_refused", std::move(message), std::move(hint));
+}
+
+Result<Value::Map> labels_in(const Value& given) {
+    if (given.is_null()) return Value::Map{};
+    const auto* labels = given.as<Value::Map>();
+    if (labels == nullptr) {
+        return refused_worker("the worker's labels are not a map", R"(use {"region": "eu"})");
+    }
+    const std::size_t bytes = value_bytes(given).size();
+    if (labels->size() > limits::labels || bytes > limits::labels_bytes) {
+        return refused_worker("the worker has " + std::to_string(labels->size()) + " labels of " +
+                                  std::to_string(bytes) + " bytes",
+                              "use at most 16 labels and 1,024 bytes");
+    }
+    for (const std::string name : {"agent", "node", "bid"}) {
+        if (!labels->contains(name)) continue;
+        return refused_worker("the label name \"" + name + "\" is reserved",
+                              "rename the label; require has ." + name + " for every worker");
+    }
+    return *labels;
+}
+
+std::string ticket_text(const auction::BidTicket& ticket) {
+    return std::to_string(ticket.number) + "." + std::to_string(ticket.worker.value);
+}
+
+std::optional<auction::BidTicket> ticket_in(const std::string& text) {
+    auction::BidTicket ticket;
+    const char* end = text.data() + text.size();
+    const char* dot = std::from_chars(text.data(), end, ticket.number).ptr;
+    if (dot != end) std::from_chars(dot + 1, end, ticket.worker.value);
+    return ticket_text(ticket) == text ? std::optional(ticket) : std::nullopt;
+}
+
+}  // namespace
+
+Result<auction::Profile> WorkerService::profile_of(const WorkerOptions& options) const {
+    if (options.bidders > (options.bid ? 0U : 1U)) {
+        return refused_worker("the worker has more than one way to bid",
+                              "give it either a fixed bid or one bid function");
+    }
+    if (options.description.size() > limits::description_bytes) {
+        return refused_worker(
+            "the description has " + std::to_string(options.description.size()) + " bytes",
+            "shorten it to 1,024 bytes");
+    }
+    auto labels = labels_in(options.labels);
+    if (!labels) return tl::unexpected(labels.error());
+    auction::Profile profile{auction::cut_text(options.agent), node_name_, std::move(*labels),
+                             std::nullopt, options.bidders > 0};
+    if (!options.bid) return profile;
+    if (options.bid->declined) {
+        return refused_worker("the worker's fixed bid declines every task",
+                              "decline from a bid function instead");
+    }
+    auto price = auction::price_of(*options.bid);
+    if (!price) return refused_worker(price.error().message, price.error().hint);
+    profile.fixed_bid = std::move(*price);
+    return profile;
+}
+
+void WorkerService::tell_bid_requests(const Turn& turn) {
+    const auction::QuoteWanted* unpacked_for = nullptr;
+    AssignmentNews told;
+    for (const auction::BidWanted& wanted : auctions_.take_bids_wanted()) {
+        const CallId server{wanted.ticket.worker.value};
+        if (!servers_.contains(server)) continue;
+        const auction::QuoteWanted& request = *wanted.request;
+        if (std::exchange(unpacked_for, &request) != &request) {
+            const auction::TaskSpec& spec = request.spec;
+            told.bid_request = {{},
+                                spec.skill,
+                                detail::unpacked(spec.payload),
+                                request.task.is_zero() ? "" : request.task.hex(),
+                                spec.key,
+                                spec.agent,
+                                spec.trace,
+                                request.within};
+        }
+        told.bid_request->id = ticket_text(wanted.ticket);
+        turn.out.stream(server, Ok{told}, Gate::open);
+    }
+}
+
+void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
+    const auto ticket = ticket_in(ask.request);
+    if (!ticket) {
+        return turn.out.answer(
+            call,
+            Failed{{ErrorCode::invalid, "bid_malformed",
+                    "\"" + auction::cut_text(ask.request) + "\" is not the id of a bid request",
+                    "use the id that came with the request", Changed::no}});
+    }
+    const auto answer = [&](auction::BidOutcome outcome, const auction::Price& price) {
+        return auctions_.bid(*ticket, outcome, price, turn.now, turn.out);
+    };
+    if (ask.failed || ask.bid.declined) {
+        const auto outcome =
+            ask.failed ? auction::BidOutcome::failed : auction::BidOutcome::declined;
+        const bool in_time = answer(outcome, {.reason = auction::cut_text(ask.bid.reason)});
+        return turn.out.answer(call, Ok{TaskReport{in_time}});
+    }
+    const auto price = auction::price_of(ask.bid);
+    if (price)
+        return turn.out.answer(call, Ok{TaskReport{answer(auction::BidOutcome::lost, *price)}});
+    answer(auction::BidOutcome::failed, {.reason = price.error().message});
+    turn.out.answer(call, Failed{price.error()});
+}
+
+}  // namespace starling::node

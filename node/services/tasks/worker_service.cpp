@@ -1,0 +1,197 @@
+#include "node/services/tasks/worker_service.hpp"
+
+#include "auction/bid_values.hpp"
+#include "base/limits.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/tasks/task_values.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+// A result that is neither accepted nor refused by then goes on being offered, unheard.  Its
+// custodians have to fetch a long one.
+Duration settle_within(const Bytes& result) {
+    constexpr std::size_t fetched_a_second = 1024 * 1024;
+    return std::chrono::seconds{5 + result.size() / fetched_a_second};
+}
+
+TaskStop stop_of(auction::StopReason reason) {
+    switch (reason) {
+        case auction::StopReason::cancelled:
+            return TaskStop::cancelled;
+        case auction::StopReason::lost:
+            return TaskStop::lost;
+        case auction::StopReason::run_limit:
+            return TaskStop::run_limit;
+        case auction::StopReason::leaving:
+            return TaskStop::leaving;
+    }
+    return TaskStop::lost;
+}
+
+}  // namespace
+
+void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) {
+    const auto award = award_of(ask.award);
+    if (!award) return turn.out.answer(call, Failed{award.error()});
+    // A result that is too long ends nothing.
+    const auto result = detail::packed(ask.result, TaskFinishAsk::value_max);
+    if (!result) return turn.out.answer(call, Failed{result.error()});
+    if (refuses_result(call, *award, ask.result, turn)) return;
+    const auto verdict = auctions_.finish(*award, with_position(*result, here_.here(turn)),
+                                          free_slot(*award), turn.now, turn.out);
+    if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
+    const BootTime until = turn.now.boot_time + settle_within(*result);
+    const auto later = std::ranges::upper_bound(finishes_, until, {}, &Finish::until);
+    finishes_.insert(later, Finish{call, *award, until});
+}
+
+void WorkerService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
+    auction::Fault fault{ask.reason, ask.retry, ask.retry_after};
+    if (fault.retry_after) {
+        fault.retry_after =
+            std::clamp(*fault.retry_after, Duration{0}, Duration{limits::task_duration_max});
+    }
+    end_attempt(call, ask.award, fault, turn);
+}
+
+void WorkerService::on(CallId call, const TaskDeclineAsk& ask, const Turn& turn) {
+    end_attempt(call, ask.award, {.reason = ask.reason, .kind = auction::FailureReason::unwanted},
+                turn);
+}
+
+void WorkerService::on(CallId call, const TaskHandBackAsk& ask, const Turn& turn) {
+    end_attempt(call, ask.award,
+                {.reason = "the worker stopped", .kind = auction::FailureReason::stopped}, turn);
+}
+
+void WorkerService::end_attempt(CallId call, const Award& text, const auction::Fault& fault,
+                                const Turn& turn) {
+    const auto award = award_of(text);
+    if (!award) return turn.out.answer(call, Failed{award.error()});
+    const auto busy = slot_of(*award);
+    if (fault.kind == auction::FailureReason::stopped && busy != busy_.end()) {
+        auctions_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, turn.now);
+    }
+    report(call, auctions_.fail(*award, fault, free_slot(*award), turn.now, turn.out), turn);
+}
+
+void WorkerService::on(CallId call, const TaskProgressAsk& ask, const Turn& turn) {
+    const auto award = award_of(ask.award);
+    if (!award) return turn.out.answer(call, Failed{award.error()});
+    report(call, auctions_.progress(*award, 0, ask.note), turn);
+}
+
+void WorkerService::report(CallId call, auction::ReportVerdict verdict, const Turn& turn) {
+    if (verdict == auction::ReportVerdict::too_large) {
+        turn.out.answer(call,
+                        task_failure(ErrorCode::invalid, "value_too_long",
+                                     "the result is longer than " +
+                                         std::to_string(limits::long_result_value_bytes) + " bytes",
+                                     "store it elsewhere and return a reference to it"));
+        return;
+    }
+    turn.out.answer(call, Ok{TaskReport{verdict == auction::ReportVerdict::taken}});
+}
+
+void WorkerService::on_call_ended(CallId call) {
+    remove_server(call);
+    end_loan(call);
+    std::erase_if(finishes_, [&](const Finish& each) { return each.call == call; });
+}
+
+void WorkerService::on_tick(const Turn& turn) {
+    for (const Slot slot : std::exchange(gone_, {}))
+        auctions_.worker_gone(slot, turn.now, turn.out);
+    tell_assignments(turn);
+    tell_bid_requests(turn);
+    tell_settled(turn);
+    tell_stopped(turn);
+}
+
+std::optional<BootTime> WorkerService::next_deadline() const {
+    std::optional<BootTime> next = assignments_.next_deadline();
+    if (!finishes_.empty()) next = earlier(next, finishes_.front().until);
+    return next;
+}
+
+bool WorkerService::is_busy() const {
+    const auction::Gauges work = auctions_.gauges();
+    return work.tasks_running > 0 || work.results_offered > 0;
+}
+
+void WorkerService::tell_settled(const Turn& turn) {
+    for (const auction::Settled& settled : auctions_.take_settled()) {
+        const auction::Award award{settled.task, settled.epoch};
+        const auto finish = std::find_if(finishes_.begin(), finishes_.end(),
+                                         [&](const Finish& each) { return each.award == award; });
+        if (finish == finishes_.end()) continue;
+        turn.out.answer(finish->call, Ok{TaskReport{settled.accepted}});
+        finishes_.erase(finish);
+    }
+    while (!finishes_.empty() && turn.now.boot_time >= finishes_.front().until) {
+        const Finish finish = finishes_.front();
+        finishes_.erase(finishes_.begin());
+        turn.out.answer(
+            finish.call,
+            task_failure(
+                ErrorCode::unknown, "finish_unknown",
+                "the task replicas have not yet accepted or refused the result of task " +
+                    finish.award.task.hex(),
+                "the node has stored the result and keeps sending it; see starling task show",
+                Changed::unknown));
+    }
+}
+
+void WorkerService::tell_assignments(const Turn& turn) {
+    for (const auction::Assignment& assignment : auctions_.take_assignments()) {
+        assignments_.add(assignment, assignment.record.spec.position, assignment.record.announcer,
+                         turn.now.boot_time);
+    }
+    assignments_.tell(here_, turn, [&](const auction::Assignment& assignment, bool behind) {
+        tell_assignment(assignment, behind, turn);
+    });
+}
+
+void WorkerService::tell_assignment(const auction::Assignment& assignment, bool behind,
+                                    const Turn& turn) {
+    const auto found = slots_.find(assignment.worker);
+    if (found == slots_.end()) return;
+    const auction::Record& task = assignment.record;
+    busy_[assignment.worker] = {{task.id, assignment.epoch}, task.spec.skill};
+    if (refuses_assignment(assignment, turn)) return;
+    AssignmentNews told;
+    told.assignment = {award_text(task.id, assignment.epoch),
+                       task.spec.skill,
+                       detail::unpacked(task.spec.payload),
+                       task.spec.key,
+                       task.spec.trace,
+                       assignment.attempt,
+                       task.spec.deadline,
+                       task.spec.run_limit,
+                       task.spec.agent,
+                       assignment.deadline_left,
+                       behind};
+    if (assignment.price) told.assignment.bid = auction::public_bid(*assignment.price);
+    // The custodians have stored the task, so this need not wait for the local disk.
+    turn.out.stream(found->second, Ok{std::move(told)}, Gate::open);
+}
+
+void WorkerService::tell_stopped(const Turn& turn) {
+    for (const auction::Stopped& stopped : auctions_.take_stopped()) {
+        const auto found = slots_.find(stopped.worker);
+        if (found == slots_.end()) continue;
+        const auto early = assignments_.take(
+            [&](const auction::Assignment& each) { return each.worker == stopped.worker; });
+        for (const auction::Assignment& each : early) tell_assignment(each, true, turn);
+        AssignmentNews told;
+        told.assignment.award = award_text(stopped.task, stopped.epoch);
+        told.stop = stop_of(stopped.reason);
+        turn.out.stream(found->second, Ok{std::move(told)}, Gate::open);
+    }
+}
+
+}  // namespace starling::node
