@@ -8,6 +8,7 @@ target_sources(starling_node PRIVATE
   client/group_calls.cpp
   client/mail_calls.cpp
   client/member_calls.cpp
+  client/lock_calls.cpp
   client/public_types.cpp
   client/questions.cpp
   client/state_calls.cpp
@@ -35,6 +36,7 @@ target_sources(starling_node PRIVATE
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
   services/agreement/watches.cpp
+  services/claims/claim_service.cpp
   services/claims/claims.cpp
   services/events/event_exchange.cpp
   services/events/event_identity.cpp
@@ -62,6 +64,7 @@ target_sources(starling_node PRIVATE
   services/groups/slot_queue.cpp
   services/members/agent_service.cpp
   services/members/member_service.cpp
+  services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp
   services/state/state_operations.cpp

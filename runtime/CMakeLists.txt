@@ -2,6 +2,7 @@ target_sources(starling_runtime PRIVATE
   api/agent_run.cpp
   api/assigned.cpp
   api/cassette_file.cpp
+  api/claim_paths.cpp
   api/claiming.cpp
   api/inbox.cpp
   api/node.cpp

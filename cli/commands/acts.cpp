@@ -1,7 +1,4 @@
-// What agents do about strict keys: act, activity; and what several nodes wrote at once: conflict.
-//
-//   lease act/KEY granted ──begin: the rules are asked──> program ──ended with 0──> fields written
-//                                                            └── failed: nothing is written
+// The commands act and activity for strict keys, and conflict for shared keys.
 #include "cli/client/asking.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
@@ -14,6 +11,7 @@
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
+#include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>
@@ -22,6 +20,7 @@
 #include <chrono>
 #include <csignal>
 #include <string>
+#include <thread>
 #include <utility>
 
 namespace starling::cli {
@@ -29,39 +28,14 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// One act of this process.
-class OwnAct {
-public:
-    OwnAct(const Invocation& call, const HttpClient& client) : call_(call), client_(client) {}
-
-    [[nodiscard]] const HttpClient& client() const { return client_; }
-
-    [[nodiscard]] Result<Value> tell(const std::string& action, Value value = {}) const {
-        Value::Map step{{"action", action}, {"key", call_.words[0]}, {"act", id_}};
-        if (!value.is_null()) {
-            step["value"] = std::move(value);
-            step["replace"] = true;
-        }
-        return client_.post("/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
-                                                    {"agent", call_.text("as")},
-                                                    {"reason", call_.words[1]},
-                                                    {"id", id_ + "/" + action},
-                                                    {"timeout_ms", timeout_value(call_)}});
-    }
-
-private:
-    const Invocation& call_;
-    const HttpClient& client_;
-    const std::string id_ = random_name();
-};
-
 // The fields of --set; null when there are none.
 Result<Value> changes_in(const Invocation& call) {
     Value::Map changes;
     for (const std::string& word : call.texts("set")) {
         const auto sign = word.find('=');
         if (sign == std::string::npos || sign == 0) {
-            return failure(ErrorCode::invalid, "bad_option", "--set: a field is NAME=VALUE",
+            return failure(ErrorCode::invalid, "bad_option",
+                           "--set: expected NAME=VALUE, got " + printable(word),
                            "starling help act");
         }
         auto value = value_of_word(call, word.substr(sign + 1), {});
@@ -71,28 +45,38 @@ Result<Value> changes_in(const Invocation& call) {
     return changes.empty() ? Value() : Value(std::move(changes));
 }
 
-// Runs the program as an act that has begun.
-Result<Exit> carry_out_act(const Invocation& call, const OwnAct& own, const LeaseKeeper& keeper,
-                           const Signals& signals, Value changes) {
-    const HttpClient& client = own.client();
-    const auto page = client.get("/v1/state/" + percent_encoded(call.words[0]));
-    if (!page) {
-        Error error = page.error();
-        if (!own.tell("fail")) error.changed = Changed::yes;  // the record still shows the act
-        return tl::unexpected(std::move(error));
+// The request is idempotent, so it is repeated while the node restarts.
+Result<Value> post_act_end(const Invocation& call, const HttpClient& client, Value::Map end) {
+    end["timeout_ms"] = timeout_value(call);
+    const auto until = std::chrono::steady_clock::now() + call.timeout;
+    bool may_have_ended = false;
+    for (Pauses pauses;;) {
+        auto answer = client.post("/v1/acts/" + percent_encoded(call.words[0]) + "/end", end);
+        if (answer) return answer;
+        if (may_have_ended) answer.error().changed = Changed::unknown;
+        may_have_ended = answer.error().changed != Changed::no;
+        if (!passes(answer.error()) || std::chrono::steady_clock::now() >= until) return answer;
+        std::this_thread::sleep_for(pauses.next());
     }
-    const Value record = at(list_at(*page, "items").front(), "value");
+}
+
+Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
+                           const LeaseKeeper& keeper, const Signals& signals, Value changes) {
+    const Value begun = keeper.grant();
     const std::vector<std::string> words(call.words.begin() + 2, call.words.end());
-    const auto end =
-        run_tenant(words,
-                   {"STARLING_FENCE=" + std::to_string(keeper.fence()),
-                    "STARLING_NODE=unix:" + client.path(), "STARLING_RECORD=" + json_text(record)},
-                   keeper, signals);
+    const auto end = run_tenant(
+        words,
+        {"STARLING_FENCE=" + std::to_string(keeper.fence()), "STARLING_NODE=unix:" + client.path(),
+         "STARLING_RECORD=" + json_text(at(begun, "record"))},
+        keeper, signals);
+    if (end && end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
+    const bool is_done = end && !end->asked_to && end->code == 0;
+    const auto written = post_act_end(call, client,
+                                      {{"id", at(begun, "id")},
+                                       {"changes", is_done ? std::move(changes) : Value()},
+                                       {"failed", !is_done}});
     if (!end) return tl::unexpected(end.error());
-    const bool is_done = !end->lost && !end->asked_to && end->code == 0;
-    if (end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
-    const auto told = is_done ? own.tell("end", std::move(changes)) : own.tell("fail");
-    if (is_done && !told) return tl::unexpected(told.error());
+    if (is_done && !written) return tl::unexpected(written.error());
     return verdict_of(*end, "act/" + call.words[0], words.front());
 }
 
@@ -108,16 +92,18 @@ Result<Exit> act(const Invocation& call, Terminal& /*terminal*/) {
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
     const auto* patience = wait->as<std::int64_t>();
-    const LeaseKeeper keeper(*client,
-                             {"act/" + call.words[0], call.text("as"), std::string(act_term_ms),
-                              milliseconds(patience == nullptr ? 0 : *patience), call.timeout});
+    const LeaseKeeper keeper(*client, {"act/" + call.words[0],
+                                       "/v1/acts/" + percent_encoded(call.words[0]) + "/begin",
+                                       {{"id", random_name()},
+                                        {"agent", call.text("as")},
+                                        {"what", call.words[1]},
+                                        {"fields", *changes},
+                                        {"timeout_ms", timeout_value(call)}},
+                                       milliseconds(patience == nullptr ? 0 : *patience)});
     const auto granted = wait_for_grant(keeper, *signals);
     if (!granted) return tl::unexpected(granted.error());
     if (!*granted) return Exit::interrupted;
-    const OwnAct own(call, *client);
-    const auto begun = own.tell("begin", *changes);
-    if (!begun) return tl::unexpected(begun.error());
-    return carry_out_act(call, own, keeper, *signals, std::move(*changes));
+    return carry_out_act(call, *client, keeper, *signals, std::move(*changes));
 }
 
 // ---- activity
@@ -134,7 +120,7 @@ std::string activity_text(const Value& document) {
         rows.push_back({age_at(item, "age_ms"), printable(text_at(item, "agent")),
                         printable(text_at(item, "what")), text_at(item, "act")});
     }
-    return rows.size() == 1 ? "nobody acted on it, as far as this node knows\n" : table_text(rows);
+    return rows.size() == 1 ? "this node knows of no act on the key\n" : table_text(rows);
 }
 
 Result<Exit> activity(const Invocation& call, Terminal& terminal) {

@@ -42,13 +42,13 @@ Error refused(const std::string& name, const Value& lease) {
     return {ErrorCode::conflict, "not_applied",
             fmt::format("lease {}: {} holds it, fence {}", shown, holder_text(lease),
                         number_at(lease, "fence")),
-            "wait for it: --wait 1m; who holds it: starling lease show " + shown, Changed::no};
+            "wait for it with --wait 1m, or see starling lease show " + shown, Changed::no};
 }
 
 Error lost(const std::string& name) {
     return {ErrorCode::failed, "lease_lost",
             fmt::format("lease {} was lost while the program ran", shell_word(printable(name))),
-            "see starling status; what checks the fence is safe", Changed::unknown};
+            "see starling status; systems that check the fencing token are safe", Changed::unknown};
 }
 
 }  // namespace
@@ -63,11 +63,6 @@ LeaseKeeper::LeaseKeeper(HttpClient client, LeaseWish wish)
 LeaseKeeper::~LeaseKeeper() {
     ring(stop_);
     thread_.join();
-    if (fence_ == 0) return;
-    // The node does so too once it misses the stream; who comes next should find the lease free.
-    const Value fence = static_cast<std::int64_t>(fence_);
-    static_cast<void>(client_.post("/v1/leases/" + percent_encoded(wish_.name) + "/release",
-                                   Value::Map{{"fence", fence}}));
 }
 
 void LeaseKeeper::take_news() const {
@@ -78,6 +73,28 @@ void LeaseKeeper::take_news() const {
 std::uint64_t LeaseKeeper::fence() const {
     const std::scoped_lock locked(lock_);
     return fence_;
+}
+
+Value LeaseKeeper::grant() const {
+    const std::scoped_lock locked(lock_);
+    return grant_;
+}
+
+bool LeaseKeeper::is_lost() const {
+    while (!held()) {
+        milliseconds overdue{};
+        {
+            const std::scoped_lock locked(lock_);
+            if (over_) return true;
+            overdue = boot_clock_ms() - until_;
+        }
+        // A process that was not paused notices the expiry at once, and must not delay its child.
+        pollfd polled{news_.get(), POLLIN, 0};
+        const auto wait = static_cast<int>(std::clamp(overdue, 5ms, 500ms).count());
+        if (::poll(&polled, 1, wait) <= 0) return true;
+        take_news();
+    }
+    return false;
 }
 
 bool LeaseKeeper::held() const {
@@ -100,25 +117,31 @@ void LeaseKeeper::end(Error error) {
     ring(news_);
 }
 
-std::string LeaseKeeper::target() const {
-    const std::scoped_lock locked(lock_);
-    const auto waited = std::chrono::duration_cast<milliseconds>(Clock::now() - began_);
-    const milliseconds wait = std::max(wish_.wait - waited, 0ms);
-    return "/v1/holds/" + percent_encoded(wish_.name) +
-           query_of({{"session", session_},
-                     {"holder", wish_.holder},
-                     {"term_ms", wish_.term_ms},
-                     {"wait_ms", std::to_string(wait.count())},
-                     {"timeout_ms", std::to_string(wish_.timeout.count())},
-                     {"fence", fence_ == 0 ? "" : std::to_string(fence_)}});  // I2
+Result<void> LeaseKeeper::listen() {
+    Value::Map resumption;
+    if (const std::uint64_t known = fence(); known != 0) resumption["fence"] = known;  // I2
+    if (wish_.wait) {
+        const auto waited = std::chrono::duration_cast<milliseconds>(Clock::now() - began_);
+        resumption["wait_ms"] = std::max(*wish_.wait - waited, 0ms).count();
+    }
+    std::string target = wish_.target;
+    Value::Map body = wish_.body;
+    for (const auto& [field, value] : resumption) {
+        if (body.empty()) {
+            target += "&" + field + "=" + json_text(value);
+        } else {
+            body[field] = value;
+        }
+    }
+    return client_.stream(
+        target,
+        [this](std::string_view event, const Value& document) { return take(event, document); },
+        stop_.get(), body.empty() ? Value() : Value(body));
 }
 
 void LeaseKeeper::keep() {
     while (true) {
-        const auto ended = client_.stream(
-            target(),
-            [this](std::string_view event, const Value& document) { return take(event, document); },
-            stop_.get());
+        const auto ended = listen();
         if (ended || !goes_on(ended.error()) || stopped_within(dial_again_after)) return;
     }
 }
@@ -131,6 +154,7 @@ bool LeaseKeeper::stopped_within(milliseconds time) const {
 bool LeaseKeeper::take(std::string_view event, const Value& document) {
     const std::scoped_lock locked(lock_);
     if (event == "held") {
+        if (fence_ == 0) grant_ = document;
         fence_ = static_cast<std::uint64_t>(number_at(document, "fence"));
         until_ = milliseconds(number_at(document, "until_boot_ms"));
         ring(news_);
@@ -151,7 +175,7 @@ bool LeaseKeeper::goes_on(const Error& ended) {
     if (over_) return false;
     const bool may_come_back = ended.name == "connection_lost" || ended.name == "node_unreachable";
     const bool in_time =
-        fence_ == 0 ? Clock::now() < began_ + wish_.wait : boot_clock_ms() < until_;
+        fence_ == 0 ? Clock::now() < began_ + wish_.wait.value_or(0ms) : boot_clock_ms() < until_;
     if (may_come_back && in_time) return true;
     if (fence_ != 0)
         end(lost(wish_.name));

@@ -1,5 +1,5 @@
-// Holds a lease at a node while this process runs: a stream in a thread of its own, opened again
-// when the node comes back from a restart.
+// Holds a lease, an act or a claim at a node while this process runs. A thread reads the stream of
+// the lock, and opens it again after a restart of the node.
 //
 //   waiting ──granted──> held ──renewed──> held ──lost──> over
 //      └── refused, or no node ──────────────────────────> over
@@ -13,7 +13,6 @@
 #pragma once
 
 #include "server/common/descriptor.hpp"
-#include "server/common/random_name.hpp"
 #include "server/http/client.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
@@ -27,12 +26,12 @@
 
 namespace starling::cli {
 
+// The route that holds a lock (server/routes/lock_stream.hpp).
 struct LeaseWish {
-    std::string name;
-    std::string holder;
-    std::string term_ms;
-    std::chrono::milliseconds wait{};  // for it to come free
-    std::chrono::milliseconds timeout{};
+    std::string name;    // of the lease, for messages
+    std::string target;  // a POST if there is a body, else a GET with a query
+    Value::Map body{};
+    std::optional<std::chrono::milliseconds> wait{};  // for the lock to be released
 };
 
 class LeaseKeeper {
@@ -40,7 +39,7 @@ public:
     LeaseKeeper(HttpClient client, LeaseWish wish);
     LeaseKeeper(const LeaseKeeper&) = delete;
     LeaseKeeper& operator=(const LeaseKeeper&) = delete;
-    ~LeaseKeeper();  // releases the lease, if the node answers in time
+    ~LeaseKeeper();  // the node releases the lock when it sees the stream end
 
     // Readable when something changed since the last look at it.
     [[nodiscard]] int fd() const { return news_.get(); }
@@ -48,7 +47,11 @@ public:
     void take_news() const;
 
     [[nodiscard]] std::uint64_t fence() const;  // 0: not granted yet
+    [[nodiscard]] Value grant() const;          // the first `held` event
     [[nodiscard]] bool held() const;
+
+    // Unlike !held(), this first reads the renewals that arrived while this process was paused.
+    [[nodiscard]] bool is_lost() const;
     [[nodiscard]] std::chrono::milliseconds remaining() const;
 
     // Why it is over: refused, or lost.
@@ -58,7 +61,7 @@ private:
     using Clock = std::chrono::steady_clock;
 
     void keep();
-    [[nodiscard]] std::string target() const;
+    [[nodiscard]] Result<void> listen();
     [[nodiscard]] bool take(std::string_view event, const Value& document);
     [[nodiscard]] bool goes_on(const Error& ended);
     void end(Error error);  // the lock is held
@@ -66,12 +69,12 @@ private:
 
     const HttpClient client_;
     const LeaseWish wish_;
-    const std::string session_ = random_name();
     const Clock::time_point began_ = Clock::now();
     Descriptor news_;
     Descriptor stop_;
     mutable std::mutex lock_;
     std::uint64_t fence_ = 0;
+    Value grant_;
     std::chrono::milliseconds until_{};  // by CLOCK_BOOTTIME
     std::optional<Error> over_;
     std::thread thread_;

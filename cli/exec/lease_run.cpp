@@ -6,6 +6,8 @@
 #include "cli/exec/programs.hpp"
 #include "cli/signals.hpp"
 #include "server/common/json.hpp"
+#include "server/common/random_name.hpp"
+#include "server/http/message.hpp"
 
 #include <chrono>
 #include <csignal>
@@ -25,9 +27,14 @@ Result<Exit> lease_run(const Invocation& call, Terminal& terminal) {
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
     const auto* patience = wait->as<std::int64_t>();
-    const LeaseKeeper keeper(*client,
-                             {call.words[0], call.text("as"), json_text(*term),
-                              milliseconds(patience == nullptr ? 0 : *patience), call.timeout});
+    const std::string name = percent_encoded(call.words[0]);
+    const std::string query = query_of({{"session", random_name()},
+                                        {"holder", call.text("as")},
+                                        {"term_ms", json_text(*term)},
+                                        {"timeout_ms", std::to_string(call.timeout.count())}});
+    const LeaseKeeper keeper(*client, {.name = call.words[0],
+                                       .target = "/v1/holds/" + name + query,
+                                       .wait = milliseconds(patience == nullptr ? 0 : *patience)});
     const auto granted = wait_for_grant(keeper, *signals);
     if (!granted) return tl::unexpected(granted.error());
     if (!*granted) return Exit::interrupted;
@@ -35,6 +42,9 @@ Result<Exit> lease_run(const Invocation& call, Terminal& terminal) {
     const auto end = run_tenant(
         *words, {"STARLING_FENCE=" + std::to_string(fence), "STARLING_NODE=unix:" + client->path()},
         keeper, *signals);
+    // The node also releases it when the stream ends, but the next command must find it free.
+    static_cast<void>(
+        client->post("/v1/leases/" + name + "/release", Value::Map{{"fence", fence}}));
     if (!end) return tl::unexpected(end.error());
     if (terminal.format() != Format::text) {
         terminal.result({{"lease", call.words[0]},

@@ -94,7 +94,7 @@ TenantEnd watch_over(const Tenant& tenant, const LeaseKeeper& keeper, const Sign
             end.asked_to = true;
             tenant.pass_on(*number);
         }
-        if (!end.lost && !keeper.held()) {
+        if (!end.lost && keeper.is_lost()) {
             end.lost = true;
             kill_at = Clock::now() + Programs::grace;
             tenant.signal(SIGTERM);
@@ -132,9 +132,10 @@ Result<Exit> verdict_of(const TenantEnd& end, const std::string& lease,
                         const std::string& program) {
     if (end.lost) {
         return failure(ErrorCode::failed, "lease_lost",
-                       fmt::format("lease {} was lost while {} ran, which was told to end",
+                       fmt::format("lease {} was lost while {} ran, so the program was stopped",
                                    shell_word(printable(lease)), shell_word(printable(program))),
-                       "see starling status; what checks the fence is safe", Changed::unknown);
+                       "see starling status; systems that check the fencing token are safe",
+                       Changed::unknown);
     }
     if (end.asked_to) return Exit::interrupted;
     if (end.code == 0) return Exit::ok;

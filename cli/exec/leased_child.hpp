@@ -12,13 +12,9 @@
 #include <starling/error.hpp>
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace starling::cli {
-
-// Of acts and claims: so long may an agent be cut off.
-inline constexpr std::string_view act_term_ms = "6000";
 
 struct TenantEnd {
     int code = 0;           // 128 and the signal that it died of

@@ -9,6 +9,7 @@
 // Link with starling::starling.  The headers need only the standard library and tl/expected.hpp.
 #pragma once
 
+#include <starling/act.hpp>
 #include <starling/agent.hpp>
 #include <starling/bid.hpp>
 #include <starling/calls.hpp>
@@ -23,6 +24,7 @@
 #include <starling/group.hpp>
 #include <starling/invitation.hpp>
 #include <starling/journal.hpp>
+#include <starling/lock.hpp>
 #include <starling/log.hpp>
 #include <starling/mail.hpp>
 #include <starling/member.hpp>

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "node/services/agreement/agreement_service.hpp"
+#include "node/services/claims/claim_service.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/events/event_service.hpp"
 #include "node/services/groups/event_sweeper.hpp"
@@ -12,6 +13,7 @@
 #include "node/services/groups/mail_service.hpp"
 #include "node/services/groups/seen_by_service.hpp"
 #include "node/services/members/agent_service.hpp"
+#include "node/services/state/act_service.hpp"
 #include "node/services/state/contract_service.hpp"
 #include "node/services/state/history_service.hpp"
 #include "node/services/state/state_service.hpp"
@@ -22,9 +24,9 @@
 
 namespace starling::node {
 
-using Services =
-    std::tuple<StateService, HistoryService, ContractService, EventService, EventExchange,
-               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
-               AgreementService, TaskService, WorkerService, AgentService>;
+using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
+                            EventExchange, EventSweeper, GroupService, SurveyService, MailService,
+                            SeenByService, AgreementService, TaskService, WorkerService,
+                            AgentService, ActService, ClaimService>;
 
 }  // namespace starling::node

@@ -1,7 +1,7 @@
-"""Acts: an agent does something about a strict key, and nobody else does meanwhile.
+"""Acts: exclusive sections on a strict key.
 
-async with ──waits for its turn──> begun ──block──> written, and over
-              └── a rule refuses: Deferred            └── raised, or Conflict: nothing is written
+async with ──waits for other acts──> running ──the block ends──> written
+              └── the policy refuses: Deferred   └── raised, Conflict or LeaseLost: not written
 """
 
 from __future__ import annotations
@@ -13,23 +13,14 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from .errors import Error
-from .leases import Lease
+from .leases import NodeLock
 from .named_errors import ActOver, NotOwner, TypeMismatch
 from .stored import as_stored, check_limits, is_identical
 from .tracing import fresh_id
+from .wire import path_of
 
 if TYPE_CHECKING:
     from .mesh import Mesh
-
-TERM = 6.0  # seconds that an agent may be cut off before others take it for dead
-
-
-def _owners_of(key: str, policy: Any) -> dict[str, str]:
-    """The owner of each field under the longest matching prefix; "" is the whole record."""
-    records = (policy or {}).get("records") or {}
-    prefix = max((each for each in records if key.startswith(each)), key=len, default=None)
-    owners = records.get(prefix, {}).get("owners") or {}
-    return {"": owners} if isinstance(owners, str) else dict(owners)
 
 
 def _field_of(value: Any, field: str) -> Any:
@@ -55,7 +46,7 @@ class Act:
 
     An act does not block ordinary writes. If another agent changed a field passed to `set`, or
     deleted the record, the block raises Conflict: nothing is written, and the next act finds this
-    one in `unfinished`.
+    one in `unfinished`. If the block raises LeaseLost, nothing is written either.
     """
 
     def __init__(self, mesh: Mesh, key: str, what: str, within: float) -> None:
@@ -69,7 +60,7 @@ class Act:
         self._owners: dict[str, str] = {}
         self._is_over = False
         self._mesh = mesh
-        self._lease = Lease(mesh, f"act/{key}", TERM, within, {})
+        self._lease = NodeLock(mesh, f"act/{key}", within)
 
     def __repr__(self) -> str:
         return f"<act {self.what} on {self.key}: {'runs' if self._lease.is_held else 'over'}>"
@@ -117,40 +108,29 @@ class Act:
                 )
 
     async def begin(self, block: asyncio.Task[Any] | None) -> None:
-        """Waits for its turn and asks the rules; `block` is cancelled when the turn is lost."""
-        if self._is_over:  # under the old id the node would take this act for a repetition
-            self.id, self._changes, self._is_over = fresh_id(), {}, False
-        await self._lease.begin(block)
-        try:
-            await self._tell("begin")
-            await self._read()
-        except BaseException:
-            await self._lease.end()
-            raise
-
-    async def _read(self) -> None:
-        try:
-            policy = await self._mesh.get("starling/policy")
-            record = await self._mesh.get(self.key)
-        except Error as error:
-            error.changed = "yes"  # the record shows that the act began
-            self._is_over = True
-            raise
-        self.record, self._before = record.value, copy.deepcopy(record.value)
-        self._owners = _owners_of(self.key, policy.value)
-        self.unfinished = [act for act in record.document.get("acts", []) if not act["runs"]]
+        """Waits for other acts and checks the policy. `block` is cancelled if the act is lost."""
+        if self._lease.path:  # under the old id the node would take this act for a repetition
+            self.id = fresh_id()
+        if self._is_over:
+            self._changes, self._is_over = {}, False
+        fields = self._mesh._signed(self.what, {"id": self.id})
+        fields["what"] = fields.pop("reason", "")
+        self._lease.path, self._lease.fields = path_of("acts", self.key, "begin"), fields
+        begun = await self._lease.begin(block)
+        self.record, self._before = begun["record"], copy.deepcopy(begun["record"])
+        self._owners, self.unfinished = begun["owners"], begun["unfinished"]
 
     async def conclude(self, error: BaseException | None) -> None:
-        """Tells the end; others have their turn once the lease ends."""
+        """Ends the act. It writes the fields unless the block raised `error`."""
         self._is_over = True
-        if self._lease.why is not None:
-            return  # the block ends with LeaseLost, which says that nothing was written
+        if self._lease.why is not None or self._lease._is_inherited:
+            return  # a lost act ends with LeaseLost, which says that nothing was written
+        self._lease.ignore_loss()  # only the node's response says whether the end was written
         if error is None:
-            self._lease.ignore_loss()  # only the node's response says whether the end was written
-            await self._tell("end", value=self._changes or None, replace=True)
+            await self._end(changes=self._changes or None)
         else:
-            with suppress(Error):  # then the next one is told of it
-                await self._tell("fail")
+            with suppress(Error):  # the next act then finds this one unfinished
+                await self._end(failed=True)
 
     async def __aenter__(self) -> Act:
         await self.begin(asyncio.current_task())
@@ -167,7 +147,6 @@ class Act:
         finally:
             await self._lease.__aexit__(kind, error, at)
 
-    async def _tell(self, action: str, **more: Any) -> None:
-        step = {"action": action, "key": self.key, "act": self.id, **more}
-        fields = self._mesh._signed(self.what, {"steps": [step], "id": f"{self.id}/{action}"})
-        await self._mesh._write("POST", "/v1/state", fields)
+    async def _end(self, **fields: Any) -> None:
+        path = path_of("acts", self.key, "end")
+        await self._mesh._node.call("POST", path, {"id": self.id, **fields}, safe=True)

@@ -1,22 +1,28 @@
-"""Claims: an agent works on several things, such as files, and nobody else does meanwhile."""
+"""Claims: advisory locks on several names at once, such as the files that an agent edits."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 from collections.abc import Iterable
-from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
-from .acts import TERM
-from .errors import Error
-from .leases import Lease
+from .leases import NodeLock
 from .tracing import fresh_id
 from .wire import path_of
 
 if TYPE_CHECKING:
     from .mesh import Mesh
+
+
+def _folders() -> dict[str, str]:
+    """The folders from which the node resolves the patterns."""
+    try:
+        project = os.environ.get("CLAUDE_PROJECT_DIR", "")
+        return {"folder": os.getcwd(), "project_folder": project and os.path.abspath(project)}
+    except FileNotFoundError:  # the working directory was removed
+        return {}
 
 
 class Claim:
@@ -26,37 +32,36 @@ class Claim:
 
     Either all patterns are claimed or none. On a conflict, Claimed has `.holder`, `.pattern`,
     `.since` and `.reason`. A claim is released when its client exits. If the agent is partitioned
-    for 6 s, the block raises LeaseLost.
+    for 6 s, the block raises LeaseLost. A pattern that names a path from the working directory is
+    also claimed under its name in the git work tree.
     """
 
     def __init__(
         self, mesh: Mesh, patterns: str | Iterable[str], reason: str, project: str, under: str
     ) -> None:
         self.id = fresh_id()
-        self.patterns = [patterns] if isinstance(patterns, str) else list(patterns)
-        self._mesh = mesh
-        self._fields = {"id": self.id, "patterns": self.patterns, "reason": reason}
-        self._fields |= {"in": project, "under": under or os.environ.get("STARLING_CLAIM", "")}
-        self._lease = Lease(mesh, f"claim/{self.id}", TERM, 0.0, {})
+        given = [patterns] if isinstance(patterns, str | os.PathLike) else patterns
+        self.patterns = [os.fspath(each) for each in given]
+        self._fields = {"agent": mesh.agent, "reason": reason, "in": project}
+        self._fields["under"] = under or os.environ.get("STARLING_CLAIM", "")
+        self._lease = NodeLock(mesh, f"claim/{self.id}", None)
 
     def __repr__(self) -> str:
         state = "held" if self._lease.is_held else "not held"
         return f"<claim on {', '.join(self.patterns)}: {state}>"
 
     async def begin(self, block: asyncio.Task[Any] | None) -> None:
-        """Claims all things; `block` is cancelled when the claim is lost."""
+        """Claims all patterns. `block` is cancelled if the claim is lost."""
+        if self._lease.path:  # the node may still be releasing the old id
+            self.id = fresh_id()
+        self._lease.name = f"claim/{self.id}"
+        self._lease.path = path_of("claims", self.id, "hold")
+        self._lease.release_path = path_of("claims", self.id)
+        self._lease.fields = {**self._fields, "patterns": self.patterns, **_folders()}
         await self._lease.begin(block)
-        fields = {"agent": self._mesh.agent, **self._fields}
-        try:
-            await self._mesh._node.call("POST", "/v1/claims", fields, safe=True)
-        except BaseException:
-            await self._lease.end()
-            raise
 
     async def conclude(self, _error: BaseException | None) -> None:
-        """Gives the things back."""
-        with suppress(Error):  # whoever wants them finds out that nobody has them
-            await self._mesh._node.call("DELETE", path_of("claims", self.id), safe=True)
+        """A claim writes nothing when it ends."""
 
     async def __aenter__(self) -> Claim:
         await self.begin(asyncio.current_task())
@@ -68,5 +73,4 @@ class Claim:
         error: BaseException | None,
         at: TracebackType | None,
     ) -> None:
-        await self.conclude(error)
         await self._lease.__aexit__(kind, error, at)

@@ -1,39 +1,39 @@
 """Leases: a name that one agent of the mesh holds at a time.
 
-    async with ──asked──> held ──renewed..──> released
-                            └── lost: the block is cancelled and ends with LeaseLost
+    async with ──request──> held ──renewed..──> released
+                              └── lost: the block is cancelled and ends with LeaseLost
 
-A newer node holds the lease as long as this program listens to it, so a program that dies lets go
-at once. An older node is asked to renew it. Others may hold the name as soon as the term has passed
-without a renewal, so the block ends first.
+The node renews the lease while this client keeps a stream open, so a client that dies releases it
+at once. Acts and claims are held in the same way, on streams of their own routes.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import time
 from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
-from .errors import Error, NoQuorum, Overloaded, Unknown, error_of
+from .errors import Error, error_of
 from .named_errors import (
     LeaseLost,
     NodeUnreachable,
     NotApplied,
     NotReady,
-    RouteUnknown,
     TimedOut,
     TooManyConnections,
 )
 from .records import Document
 from .tracing import fresh_id
-from .wire import Broken, path_of, query_of
+from .wire import Broken, EventStream, path_of, query_of
 
 if TYPE_CHECKING:
     from .session import Session
 
-LOOK = 0.25  # seconds between two tries
+LOOK = 0.25  # seconds between two attempts to reach the node
+PASSES = 4  # event loop iterations that take an event from the socket to its reader
 
 
 def _now() -> float:
@@ -46,25 +46,27 @@ class Lease:
 
     `fence` is a fencing token that increases with each holder; pass it to systems that can check
     it. If the lease is lost, the block is cancelled and raises LeaseLost before another client can
-    acquire the lease.
+    acquire the lease. The node renews the lease, so code that blocks the event loop keeps it.
     """
 
     def __init__(self, session: Session, name: str, term: float, within: float, more: Document):
         self.name = name
         self.fence = 0
         self.why: LeaseLost | None = None  # once it is lost
-        self._node = session._node
+        self._session = session
         self._within = within
         self._fields = {"holder": session.agent, "term_ms": round(term * 1000), **more}
-        self._until = 0.0  # the node counts on it so long; before that: this program waits for it
-        self._granted: asyncio.Future[None] | None = None
-        self._keeping: asyncio.Task[None] | None = None
+        self._until = 0.0  # when the lease, or the wait for it, expires; 0 once it has ended
+        self._granted: asyncio.Future[Document] | None = None
+        self._tasks: list[asyncio.Task[None]] = []
         self._block: asyncio.Task[Any] | None = None
         self._cancelled_before = 0
         self._reports_loss = True
+        self._process = os.getpid()
 
     @property
     def is_held(self) -> bool:
+        """Whether the renewals that the event loop has read so far are still valid."""
         return bool(self.fence) and _now() < self._until
 
     def __repr__(self) -> str:
@@ -81,127 +83,164 @@ class Lease:
         error: BaseException | None,
         at: TracebackType | None,
     ) -> None:
+        if self._is_inherited:
+            return
+        cancelled_by_others = self._leave_block()
         await self.end()
-        if self.why is not None and self._block is not None:
-            if self._block.uncancel() > self._cancelled_before:
-                return  # somebody else cancelled the block, too
-            raise self.why from error
+        if self.why is None or (cancelled_by_others and isinstance(error, asyncio.CancelledError)):
+            return
+        raise self.why from error
 
-    async def begin(self, block: asyncio.Task[Any] | None) -> None:
-        """Takes the lease and keeps it; `block` is cancelled when it is lost."""
+    async def begin(self, block: asyncio.Task[Any] | None) -> Document:
+        """Acquires the lease and returns the node's grant. `block` is cancelled if it is lost."""
+        timeout = self._session._node.timeout
         self.fence, self.why, self._block = 0, None, None
-        self._reports_loss = True
-        self._until = _now() + self._within + self._node.timeout
+        self._reports_loss, self._process = True, os.getpid()
+        self._until = _now() + self._within + timeout + LOOK
         self._cancelled_before = block.cancelling() if block else 0
         self._granted = asyncio.get_running_loop().create_future()
-        self._keeping = asyncio.create_task(self._keep(), name=f"lease {self.name}")
+        self._tasks = [asyncio.create_task(self._keep(), name=f"lease {self.name}")]
+        self._watch_expiry()
         try:
-            await self._granted
+            grant = await self._granted
+            if self.why is not None:
+                raise self.why
         except BaseException:
-            self._keeping.cancel()
+            self._stop()
             raise
-        if self.why is not None:  # it was lost as soon as it was granted
-            raise self.why
         self._block = block
+        return grant
 
     def ignore_loss(self) -> None:
         """From now on, losing the lease neither cancels the block nor raises LeaseLost."""
         self._reports_loss = False
 
     async def end(self) -> None:
-        """Lets others hold it."""
-        was_held, self._until = self.is_held, 0.0
-        if was_held:
-            with suppress(Error):  # then its term ends it
-                await self._ask("release", {"fence": self.fence})
-        if self._keeping is not None:
-            self._keeping.cancel()
-
-    async def _keep(self) -> None:
-        """Takes and keeps the lease until it is lost."""
+        """Releases the lease. Sets `why` if it was lost before."""
         try:
-            async with asyncio.timeout(self._until - _now() + LOOK) as limit:
-                try:
-                    await self._listen(limit)
-                except RouteUnknown:
-                    await self._renew(limit)
-        except TimeoutError:
-            self._over(TimedOut("no majority answered in time"))
-        except Error as error:
-            self._over(error)
+            if self._reports_loss:
+                await self._check_expiry()
+            was_held, self._until = self._until != 0.0, 0.0
+            if was_held:
+                with suppress(Error):  # the end of the stream releases it too
+                    await self._release()
+        finally:
+            self._stop()
 
-    def _held(self, lease: Document, until: float, limit: asyncio.Timeout) -> None:
-        """The lease was granted or renewed."""
-        if self._granted is None or self._until == 0.0:
-            return  # the block has ended
-        self.fence, self._until = lease["fence"], until
-        limit.reschedule(asyncio.get_running_loop().time() + until - _now())
-        if not self._granted.done():
-            self._granted.set_result(None)
+    @property
+    def _is_inherited(self) -> bool:
+        """A forked child must not end the lock of its parent."""
+        return self._process != os.getpid()
+
+    def _leave_block(self) -> bool:
+        """Takes back the cancellation of the block, and returns whether another one remains."""
+        block, self._block = self._block, None
+        if block is None or self.why is None:
+            return False
+        return block.uncancel() > self._cancelled_before
+
+    def _stop(self) -> None:
+        self._until = 0.0
+        for task in self._tasks:
+            task.cancel()
+
+    def _watch_expiry(self) -> None:
+        async def watch() -> None:
+            while self._until:
+                await asyncio.sleep(self._until - _now())
+                await self._check_expiry()
+
+        for earlier in self._tasks[1:]:
+            earlier.cancel()
+        self._tasks[1:] = [asyncio.create_task(watch(), name=f"expiry of {self.name}")]
+
+    async def _check_expiry(self) -> None:
+        """Reads the renewals that arrived while the event loop was blocked, then decides."""
+        while 0.0 < (until := self._until) <= _now():
+            for _ in range(PASSES):
+                await asyncio.sleep(0)
+            if self._until == until:
+                self._over(TimedOut("no quorum responded in time"))
 
     def _over(self, cause: Error) -> None:
         """The lease was refused, or it is lost."""
         if self._granted is not None and not self._granted.done():
             self._granted.set_exception(cause)
-            return
+            self._until = 0.0
         if self._until == 0.0:
             return
-        self._until = 0.0
+        self._stop()
         if not self._reports_loss:
             return
-        text = f"lease {self.name} is lost: {cause.message}"
-        self.why = LeaseLost(text, f"starling lease show {self.name}", code="E413")
+        if not isinstance(cause, LeaseLost):
+            text = f"lease {self.name} is lost: {cause.message}"
+            cause = LeaseLost(text, f"starling lease show {self.name}", code="E413")
+        self.why = cause
         if self._block is not None:
             self._block.cancel()
 
-    async def _listen(self, limit: asyncio.Timeout) -> None:
-        """A stream keeps the lease. After a restart of the node it goes on under its fence."""
+    async def _keep(self) -> None:
+        """Reads the stream. After a restart of the node it resumes with the fencing token."""
         session, began = fresh_id(), _now()
-        while True:
-            waits = max(0.0, self._within - (_now() - began))
-            query = {"session": session, "wait_ms": round(waits * 1000), "fence": self.fence}
-            path = path_of("holds", self.name) + query_of({**self._fields, **query})
-            with suppress(Broken, NodeUnreachable, NotReady, TooManyConnections):
-                stream = await self._node.open_stream(path)
-                try:
-                    while True:
-                        self._take(*await stream.next(), limit)
-                finally:
-                    stream.close()
-            await asyncio.sleep(LOOK)
+        try:
+            while True:
+                wait_ms = round(max(0.0, self._within - (_now() - began)) * 1000)
+                with suppress(Broken, NodeUnreachable, NotReady, TooManyConnections):
+                    stream = await self._open(session, wait_ms)
+                    try:
+                        while True:
+                            self._take(*await stream.next())
+                    finally:
+                        stream.close()
+                await asyncio.sleep(LOOK)
+        except Error as error:
+            self._over(error)
+        except Exception as error:
+            if self._granted is None or self._granted.done():
+                raise
+            self._granted.set_exception(error)  # such as an argument that cannot be encoded
 
-    def _take(self, name: str, document: Document, limit: asyncio.Timeout) -> None:
-        if name == "held":
-            self._held(document, document["until_boot_ms"] / 1000, limit)
-        elif name == "over":
-            raise self._refusal(document)
-        elif name == "error":
+    def _take(self, name: str, document: Document) -> None:
+        if name == "over":
+            holder = document.get("holder") or "another agent"
+            text = f"lease {self.name}: {holder} holds it, fence {document.get('fence')}"
+            raise NotApplied(text, "wait for it with within=", code="E403", current=document)
+        if name == "error":
             raise error_of(400, document)
+        if name != "held" or self._granted is None or self._until == 0.0:
+            return
+        self.fence, self._until = document["fence"], document["until_boot_ms"] / 1000
+        if not self._granted.done():
+            self._granted.set_result(document)
+            self._watch_expiry()
 
-    def _refusal(self, lease: Document) -> NotApplied:
-        holder = lease.get("holder") or "another agent"
-        text = f"lease {self.name}: {holder} holds it, fence {lease.get('fence')}"
-        return NotApplied(text, "wait for it with within=", code="E403", current=lease)
+    async def _open(self, session: str, wait_ms: int) -> EventStream:
+        query = {**self._fields, "session": session, "wait_ms": wait_ms, "fence": self.fence}
+        return await self._session._node.open_stream(path_of("holds", self.name) + query_of(query))
 
-    async def _renew(self, limit: asyncio.Timeout) -> None:
-        """Asks for the lease, then renews it each third of its term."""
-        while True:
-            action = "renew" if self.fence else "acquire"
-            fields = {"fence": self.fence} if self.fence else self._fields
-            asked, pause = _now(), LOOK
-            try:
-                lease = await self._ask(action, fields)
-                self._held(lease, asked + lease["remaining_ms"] / 1000, limit)
-                pause = lease["remaining_ms"] / 3000
-            except NotApplied:
-                if self.fence or _now() + LOOK > self._until - self._node.timeout:
-                    raise
-            except (NoQuorum, Overloaded, Unknown, NodeUnreachable):
-                if not self.fence:
-                    raise
-            await asyncio.sleep(pause)
+    async def _release(self) -> None:
+        path = path_of("leases", self.name, "release")
+        await self._session._node.call("POST", path, {"fence": self.fence}, safe=True)
 
-    async def _ask(self, action: str, fields: Document) -> Document:
-        path = path_of("leases", self.name, action)
-        answer: Document = await self._node.call("POST", path, fields, safe=True)
-        return answer
+
+class NodeLock(Lease):
+    """The stream of an act or a claim, which a POST of `fields` to `path` opens."""
+
+    def __init__(self, session: Session, name: str, within: float | None) -> None:
+        # Its grant takes a write as well as a lease, so it gets a second timeout.
+        super().__init__(session, name, 0.0, (within or 0.0) + session._node.timeout, {})
+        self.path = ""
+        self.fields: Document = {}
+        self.release_path = ""  # for a DELETE, if the lock ends with one
+        self._wait = within
+
+    async def _open(self, session: str, wait_ms: int) -> EventStream:
+        node = self._session._node
+        fields = {**self.fields, "fence": self.fence}
+        if self._wait is not None:
+            fields["wait_ms"] = max(0, wait_ms - round((self._within - self._wait) * 1000))
+        return await node.open_stream(self.path, fields)
+
+    async def _release(self) -> None:
+        if self.release_path:
+            await self._session._node.call("DELETE", self.release_path, safe=True)

@@ -228,7 +228,7 @@ async def test_a_newer_node_holds_a_lease_by_a_stream() -> None:
     [
         ([("over", {"holder": "bob", "fence": 3})], starling.NotApplied, "bob holds it"),
         ([held(60), ("over", {"holder": "bob"})], starling.LeaseLost, "bob holds it"),
-        ([held(0.05)], starling.LeaseLost, "no majority answered in time"),
+        ([held(0.05)], starling.LeaseLost, "no quorum responded in time"),
     ],
 )
 async def test_such_a_lease_is_refused_or_lost(
@@ -291,15 +291,12 @@ async def test_an_act_whose_end_is_written_does_not_raise_lease_lost() -> None:
     until: list[float] = []
 
     def answer(method: str, path: str, fields: Any) -> Any:
-        if path.startswith("/v1/holds"):
+        if path.endswith("/begin"):
             name, lease = held(2.0)
             until.append(lease["until_boot_ms"] / 1000 + 0.1)
-            return [(name, lease)]
-        if method == "GET":
-            return {"items": [{"key": "a", "value": {}, "version": "1"}]}
-        is_end = fields["steps"][0]["action"] == "end"
+            return [(name, {**lease, "record": {}, "owners": {}, "unfinished": []})]
         is_early = time.clock_gettime(time.CLOCK_BOOTTIME) < until[0]
-        return DROP if is_end and is_early else {"version": "2"}
+        return DROP if is_early else {"version": "2"}
 
     async with (
         fake_node(answer) as (_, where),

@@ -1,8 +1,8 @@
-// Acts of agents without a program around them: a model begins one with one call and ends it with
-// another.
+// The acts and claims of models. A model begins one with one tool call and ends it with another, so
+// the server keeps its stream open in between.
 //
-//   begin ──lease act/KEY──> held under a handle ──end──> written, gone
-//                                   └──its session ends, or the lease is lost──> gone, unfinished
+//   waiting ──acquired──> held under a handle ──ended, or its session ends──> gone
+//      └── refused, or the caller left ──> gone    └── lost: kept, so that its end can say so
 //
 // Not thread safe: everything in the thread that polls the node.
 #pragma once
@@ -10,6 +10,7 @@
 #include <starling/node.hpp>
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -21,19 +22,24 @@ class HeldActs {
 public:
     static constexpr std::size_t acts_max = 256;
 
+    enum class Stage : std::uint8_t { waiting, held, lost };
+
     struct Held {
         std::string session{};
-        std::string key{};
-        std::string what{};
-        std::optional<Watch> watch{};  // of the lease
-        bool has_begun = false;
+        std::string key{};  // of an act; empty for a claim
+        std::optional<Watch> watch{};
+        Stage stage = Stage::waiting;
     };
 
-    [[nodiscard]] bool is_full() const { return acts_.size() >= acts_max; }
+    // Forgets lost locks if there is no other room. Returns false if there is none at all.
+    [[nodiscard]] bool add(const std::string& handle, Held held) {
+        if (acts_.size() >= acts_max) {
+            std::erase_if(acts_, [](const auto& each) { return each.second.stage == Stage::lost; });
+        }
+        return acts_.size() < acts_max && acts_.emplace(handle, std::move(held)).second;
+    }
 
-    void add(const std::string& handle, Held held) { acts_.emplace(handle, std::move(held)); }
-
-    // Null: there is none.
+    // Null if there is none.
     [[nodiscard]] Held* find(const std::string& handle) {
         const auto found = acts_.find(handle);
         return found == acts_.end() ? nullptr : &found->second;

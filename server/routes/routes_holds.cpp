@@ -1,11 +1,12 @@
-// Leases that a client holds for as long as it listens.
+// Leases and acts that a client holds for as long as it listens.
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
+#include "server/routes/lock_stream.hpp"
 #include "server/routes/read_into.hpp"
+#include <starling/act.hpp>
 
-#include <ctime>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -14,17 +15,11 @@ namespace starling::cli {
 namespace {
 
 constexpr std::string_view holds_path = "/v1/holds/";
-
-// A client that stood still reads old events: it needs a time, not a duration.
-std::chrono::nanoseconds boot_clock() {
-    timespec now{};
-    ::clock_gettime(CLOCK_BOOTTIME, &now);
-    return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-}
+constexpr std::string_view acts_path = "/v1/acts/";
 
 Value::Map held_document(const Lease& lease) {
     Value::Map document = document_of(lease);
-    document["until_boot_ms"] = ms_value(boot_clock() + lease.remaining);
+    document["until_boot_ms"] = until_boot_value(lease.remaining);
     return document;
 }
 
@@ -48,6 +43,45 @@ void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange
     exchange.begin_stream([kept] { kept->reset(); });
 }
 
+Value::Map act_document(const ActState& act) {
+    Value::Map shown{{"id", act.id}};
+    if (act.refusal.name == "not_applied") {
+        shown["holder"] = act.refusal.agent;
+    } else if (act.phase == LockPhase::acquired || act.phase == LockPhase::refused) {
+        Value::List unfinished;
+        for (const Act& each : act.unfinished) unfinished.emplace_back(document_of(each));
+        shown["record"] = act.record;
+        shown["unfinished"] = std::move(unfinished);
+        shown["owners"] = act.owners;
+    }
+    return shown;
+}
+
+void hold_act(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const ActOptions options{.agent = in.text("agent"),
+                             .what = in.text("what"),
+                             .trace = in.text("trace"),
+                             .wait = in.duration("wait_ms", std::chrono::seconds{30}),
+                             .timeout = in.duration("timeout_ms", std::chrono::seconds{4}),
+                             .fields = in.value("fields"),
+                             .id = in.text("id"),
+                             .fence = in.number("fence", 0)};
+    if (const auto error = in.error()) return exchange.fail(*error);
+    push_lock(node, calls::act(path_rest(request, acts_path, "/begin"), options), exchange,
+              act_document);
+}
+
+void end_held_act(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const std::string id = in.required("id");
+    const ActEnd end{in.value("changes"), in.flag("merge"), in.flag("failed"),
+                     in.duration("timeout_ms", std::chrono::seconds{4})};
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::end_act(path_rest(request, acts_path, "/end"), id, end)), exchange,
+                shown_document);
+}
+
 const std::vector<Route> hold_route_table{
     {"GET",
      "/v1/holds/{lease}",
@@ -60,6 +94,29 @@ const std::vector<Route> hold_route_table{
       {"fence", "the fencing token of the lease to resume", Field::number},
       {"timeout_ms", "how long to keep trying", Field::duration}},
      Answer::events},
+    {"POST",
+     "/v1/acts/{key}/begin",
+     "runs an act on a strict key while the connection is open",
+     hold_act,
+     {{"agent", "the agent that acts"},
+      {"what", "a human-readable description"},
+      {"trace", "W3C trace id"},
+      {"wait_ms", "how long to wait for another act to end (default 30 s)", Field::duration},
+      {"timeout_ms", "how long to wait for a quorum", Field::duration},
+      {"fields", "the intended changes, whose owners are checked first", Field::value},
+      {"id", "a unique id for the act (default a random one)"},
+      {"fence", "the fencing token of the act to resume after a node restart", Field::number}},
+     Answer::events},
+    {"POST",
+     "/v1/acts/{key}/end",
+     "writes the changes of an act and ends it; idempotent",
+     end_held_act,
+     {{"id", "the id of the act", Field::text, Field::required},
+      {"changes", "a map of the fields to replace; null removes one", Field::value},
+      {"merge", "the changes are a JSON merge patch", Field::flag},
+      {"failed", "nothing happened, so write nothing", Field::flag},
+      {"timeout_ms", "how long to wait for a quorum", Field::duration}},
+     Answer::late},
 };
 
 }  // namespace

@@ -1,9 +1,11 @@
-// Tools of a model: to do something about a strict key while nobody else does.
+// Tools of a model: acts on strict keys, and claims on paths.
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/held_acts.hpp"
 #include "server/tools/tools.hpp"
+#include <starling/act.hpp>
+#include <starling/claim.hpp>
 
 #include <chrono>
 #include <memory>
@@ -12,123 +14,188 @@
 namespace starling::cli {
 namespace {
 
-using std::chrono::seconds;
+constexpr std::uint64_t act_wait_seconds = 20;
+constexpr std::chrono::milliseconds caller_checked_every{100};
 
-constexpr std::uint64_t turn_seconds = 20;
-constexpr seconds cut_off_max{6};
-
-// One beginning, until it is answered.
-struct Beginning {
+// A model that waits for a lock.
+struct LockCaller {
     Node& node;
-    std::weak_ptr<HeldActs> acts;
+    std::weak_ptr<HeldActs> locks;
     ToolAnswer answer;
     std::string handle;
-    std::string key;
-    WriteOptions options;
-
-    void refuse(const Error& error, Value::Map now = {}) const {
-        answer.refuse(error, std::move(now));
-        if (const auto held = acts.lock()) held->end(handle);
-    }
 };
 
-using Begun = std::shared_ptr<const Beginning>;
+Value::Map shown_lock(const ActState& act) {
+    if (act.refusal.name == "not_applied") return {{"holder", act.refusal.agent}};
+    Value::Map shown{{"record", act.record}};
+    if (!act.won() || act.unfinished.empty()) return shown;
+    Value::List unfinished;
+    for (const Act& each : act.unfinished) unfinished.emplace_back(document_of(each));
+    shown["unfinished"] = std::move(unfinished);
+    shown["next"] = "these acts were interrupted and may have had external effects; check first";
+    return shown;
+}
 
-// What the key holds goes with the answer in any case.
-void tell_record(const Begun& act, const std::optional<Error>& refused) {
-    act->node.get(act->key).then([act, refused](const Result<EntryPage>& page) {
-        Value::Map shown{{"record", Value()}};
-        Value::List unfinished;
-        if (page && !page->entries.empty()) {
-            const Entry& entry = page->entries.front();
-            shown["record"] = entry.value();
-            for (const Act& each : entry.acts) {
-                if (!each.runs) unfinished.emplace_back(document_of(each));
-            }
-        }
-        if (refused) return act->refuse(*refused, std::move(shown));
-        if (!page) {  // a null record would say that the key is empty
-            Error error = page.error();
-            error.changed = Changed::yes;
-            return act->refuse(error);
-        }
-        shown["handle"] = act->handle;
-        if (!unfinished.empty()) {
-            shown["unfinished"] = std::move(unfinished);
-            shown["next"] = "these acts may have happened outside: their agents died; look first";
-        }
-        act->answer.give(std::move(shown));
+Value::Map shown_model_claim(const Claim& claim) {
+    Value::Map shown{{"agent", claim.agent}, {"patterns", texts_value(claim.patterns)}};
+    if (!claim.reason.empty()) shown["reason"] = claim.reason;
+    if (!claim.project.empty()) shown["project"] = claim.project;
+    return shown;
+}
+
+Value::Map shown_lock(const ClaimState& state) {
+    return shown_model_claim(state.won() ? state.claim : state.rival);
+}
+
+// The caller left before it got the handle, so nothing was done under the lock.
+void give_back(const LockCaller& caller, const HeldActs::Held& held) {
+    const auto forget = [caller](const Result<Written>&) {
+        if (const auto locks = caller.locks.lock()) locks->end(caller.handle);
+    };
+    caller.node
+        .ask(held.key.empty() ? calls::end_claim(caller.handle)
+                              : calls::end_act(held.key, caller.handle, {.failed = true}))
+        .then(forget);
+}
+
+template <class State>
+void on_lock(const LockCaller& caller, const Result<State>& state) {
+    const auto locks = caller.locks.lock();
+    auto* held = locks ? locks->find(caller.handle) : nullptr;
+    if (held == nullptr) return;
+    if (held->stage != HeldActs::Stage::waiting) {
+        if (!state) held->stage = HeldActs::Stage::lost;
+        return;
+    }
+    if (won(state)) {
+        held->stage = HeldActs::Stage::held;
+        if (!caller.answer.exchange().is_open()) return give_back(caller, *held);
+        Value::Map shown = shown_lock(*state);
+        shown["handle"] = caller.handle;
+        return caller.answer.give(std::move(shown));
+    }
+    Error error = state ? state->refusal : state.error();
+    if (error.name == "not_applied") {
+        error.hint = "act_begin again with a longer wait_seconds, or do something else";
+    } else if (error.name == "claimed") {
+        error.hint = "work on other files, and claim_acquire again later";
+    }
+    caller.answer.refuse(error, state ? shown_lock(*state) : Value::Map{});
+    locks->end(caller.handle);
+}
+
+void end_wait_when_left(const LockCaller& caller) {
+    caller.answer.exchange().later(caller_checked_every, [caller] {
+        const auto locks = caller.locks.lock();
+        const auto* held = locks ? locks->find(caller.handle) : nullptr;
+        if (held == nullptr || held->stage != HeldActs::Stage::waiting) return;
+        if (caller.answer.exchange().is_open()) return end_wait_when_left(caller);
+        locks->end(caller.handle);
     });
 }
 
-void on_lease(const Begun& act, const Result<Lease>& lease) {
-    const auto acts = act->acts.lock();
-    auto* held = acts ? acts->find(act->handle) : nullptr;
-    if (held == nullptr) return;
-    if (!lease) return act->refuse(lease.error());
-    if (!lease->mine && held->has_begun) return acts->end(act->handle);  // lost
-    if (!lease->mine) {
-        return act->refuse({ErrorCode::conflict, "not_applied",
-                            printable(lease->holder) + " acts on " + printable(act->key) + " now",
-                            "act_begin again with a longer wait_seconds, or do something else",
-                            Changed::no});
+// `key` is empty for a claim.
+template <class State>
+void hold_for_model(ToolCall& call, const std::string& handle, const std::string& key,
+                    calls::Stream<State> stream) {
+    if (call.session.empty()) {
+        return call.answer.refuse({ErrorCode::invalid, "invalid",
+                                   "this lock ends with its agent's session, but the call has none",
+                                   "open GET /v1/session, and pass its session with the call",
+                                   Changed::no});
     }
-    if (std::exchange(held->has_begun, true)) return;
-    act->node.write({WriteStep::begin(act->key, act->handle)}, act->options)
-        .then([act](const Result<Written>& begun) {
-            tell_record(act, begun ? std::nullopt : std::optional(begun.error()));
-        });
+    if (!call.acts->add(handle, {call.session, key})) {
+        return call.answer.refuse({ErrorCode::overloaded, "overloaded",
+                                   "the models at this node hold or await 256 acts and claims", "",
+                                   Changed::no});
+    }
+    const LockCaller caller{call.node, call.acts, call.answer, handle};
+    auto watch = call.node.follow(std::move(stream),
+                                  [caller](const Result<State>& state) { on_lock(caller, state); });
+    if (!watch) {
+        call.acts->end(handle);
+        return call.answer.refuse(watch.error());
+    }
+    call.acts->find(handle)->watch = std::move(*watch);
+    end_wait_when_left(caller);
 }
 
 void begin_act(ToolCall& call) {
     Fields& in = call.arguments;
     const std::string key = in.required("key");
-    const std::string what = in.required("action");
-    const seconds wait(in.number("wait_seconds", turn_seconds, {0, tool_wait_seconds_max}));
+    ActOptions options{call.agent, in.required("action"), call.trace};
+    options.wait = std::chrono::seconds(
+        in.number("wait_seconds", act_wait_seconds, {0, tool_wait_seconds_max}));
+    options.id = random_name();
     if (const auto error = in.error()) return call.answer.refuse(*error);
-    if (call.session.empty() || call.acts->is_full()) {
-        return call.answer.refuse({ErrorCode::overloaded, "overloaded",
-                                   call.session.empty()
-                                       ? "an act ends with its agent's session, and there is none"
-                                       : "256 agents of this node act at this moment",
-                                   "attach the agent: GET /v1/session", Changed::no});
-    }
-    const std::string handle = random_name();
-    WriteOptions options{.agent = call.agent, .reason = what, .trace = call.trace};
-    const Begun act = std::make_shared<Beginning>(
-        Beginning{call.node, call.acts, call.answer, handle, key, std::move(options)});
-    call.acts->add(handle, {call.session, key, what});
-    auto watch = call.node.lease_hold("act/" + key,
-                                      [act](const Result<Lease>& lease) { on_lease(act, lease); },
-                                      {.holder = call.agent, .term = cut_off_max, .wait = wait});
-    if (!watch) return act->refuse(watch.error());
-    if (auto* held = call.acts->find(handle)) held->watch = std::move(*watch);
+    hold_for_model(call, options.id, key, calls::act(key, options));
 }
 
-void end_act(ToolCall& call) {
+void end_model_act(ToolCall& call) {
     Fields& in = call.arguments;
     const std::string handle = in.required("handle");
     const Value changes = in.value("set");
     const bool failed = in.flag("failed", false);
     if (const auto error = in.error()) return call.answer.refuse(*error);
     const auto* held = call.acts->find(handle);
-    if (held == nullptr || !held->has_begun) {
+    if (held == nullptr || held->key.empty()) {
         return call.answer.refuse(
-            {ErrorCode::not_found, "act_over", "no act of yours runs under this handle",
-             "state_get shows what the key holds; act_begin begins anew", Changed::no});
+            {ErrorCode::not_found, "act_over", "no act is running under this handle",
+             "state_get shows the record; act_begin begins a new act", Changed::no});
     }
-    const WriteStep step =
-        failed ? WriteStep::fail(held->key, handle) : WriteStep::end(held->key, handle, changes);
-    const WriteOptions options{.agent = call.agent, .reason = held->what, .trace = call.trace};
-    call.node.write({step}, options)
+    call.node.ask(calls::end_act(held->key, handle, {failed ? Value() : changes, true, failed}))
         .then([acts = call.acts, answer = call.answer, handle](const Result<Written>& written) {
-            if (!written && written.error().changed == Changed::unknown) {
-                return answer.refuse(written.error());  // it may be ended again
-            }
-            acts->end(handle);
+            const bool may_repeat = !written && (written.error().changed == Changed::unknown ||
+                                                 written.error().code == ErrorCode::no_quorum ||
+                                                 written.error().code == ErrorCode::overloaded);
+            if (!may_repeat) acts->end(handle);
             if (!written) return answer.refuse(written.error());
             answer.give({{"ended", true}, {"version", written->version}});
         });
+}
+
+void acquire_model_claim(ToolCall& call) {
+    Fields& in = call.arguments;
+    Claim wish{random_name(), call.agent, in.texts("patterns"), in.text("reason"),
+               in.text("project")};
+    const std::string folder = in.text("folder");
+    if (!folder.empty() && !folder.starts_with('/')) in.fault("folder must be an absolute path");
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    wish.patterns = claim_paths(wish.patterns, folder);
+    hold_for_model(call, wish.id, {}, calls::claim(wish));
+}
+
+void release_model_claim(ToolCall& call) {
+    const std::string handle = call.arguments.required("handle");
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    const auto* held = call.acts->find(handle);
+    if (held == nullptr || !held->key.empty()) {
+        return call.answer.refuse({ErrorCode::conflict, "claim_over",
+                                   "no claim is held under this handle",
+                                   "claim_list shows the claims", Changed::no});
+    }
+    if (held->stage == HeldActs::Stage::lost) {
+        call.acts->end(handle);
+        return call.answer.refuse({ErrorCode::conflict, "lease_lost",
+                                   "the claim was lost earlier, because its node had no quorum",
+                                   "check whether other agents changed the files", Changed::no});
+    }
+    // If the removal fails, the claim still ends with its stream.
+    call.node.ask(calls::end_claim(handle))
+        .then([locks = call.acts, answer = call.answer, handle](const Result<Written>&) {
+            locks->end(handle);
+            answer.give({{"released", true}});
+        });
+}
+
+void list_model_claims(ToolCall& call) {
+    const ClaimQuery query{call.arguments.text("project")};
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.ask(calls::claims(query)), [](const ClaimList& list) {
+        Value::List items;
+        for (const Claim& claim : list.claims) items.emplace_back(shown_model_claim(claim));
+        return Value::Map{{"items", std::move(items)}};
+    });
 }
 
 const std::vector<Tool> act_tool_table{
@@ -144,12 +211,30 @@ const std::vector<Tool> act_tool_table{
     {"act_end",
      "Ends an act from act_begin and writes its result.",
      Tool::changes,
-     end_act,
+     end_model_act,
      {{"handle", "from act_begin", Field::text, Field::required},
       {"set", "fields of the value to write, as an object; null removes one", Field::value},
       {"failed", "true if the action failed; nothing is written", Field::flag}},
      {},
      "set"},
+    {"claim_acquire",
+     "Locks files before you edit them, until claim_release. Fails if another agent claimed one.",
+     Tool::changes,
+     acquire_model_claim,
+     {{"patterns", "files, or FOLDER/** for a tree", Field::texts, Field::required},
+      {"reason", "shown to other agents"},
+      {"folder", "absolute path that patterns are relative to"},
+      {"project", "claims conflict only within a project"}}},
+    {"claim_release",
+     "Releases a claim.",
+     Tool::changes,
+     release_model_claim,
+     {{"handle", "from claim_acquire", Field::text, Field::required}}},
+    {"claim_list",
+     "Lists claimed files and their holders.",
+     Tool::reads,
+     list_model_claims,
+     {{"project", "only this project"}}},
 };
 
 }  // namespace

@@ -45,6 +45,8 @@ starling_script_test(http_clients LABELS cluster TIMEOUT 240
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
 starling_script_test(leases LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases_test.py)
+starling_script_test(locks LABELS cluster TIMEOUT 180
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/locks_test.py)
 starling_script_test(mcp LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mcp_test.py)
 starling_script_test(mcp_access LABELS cluster TIMEOUT 120

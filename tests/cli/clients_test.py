@@ -221,6 +221,9 @@ def agreement(ask):
     ask("POST /v1/claims", id=claim, patterns=["src/**"])
     assert len(ask("GET /v1/claims")["items"]) == 1
     ask("DELETE /v1/claims/{claim}", claim)
+    ask.stream("POST /v1/claims/{claim}/hold", "cd" * 16, patterns=["docs/"])("held")
+    act = ask.stream("POST /v1/acts/{key}/begin", "starling/acts/a", what=TEXT)("held")
+    ask("POST /v1/acts/{key}/end", "starling/acts/a", id=act["id"])
 
 
 def tasks(ask):

@@ -29,6 +29,35 @@ TEST_CASE("a record comes back as it was written, and reads as a plain value", "
     CHECK_FALSE(Record::from(Bytes{1, 2, 3}));
 }
 
+TEST_CASE("an act that changes no value keeps the value's version", "[quorum][record]") {
+    std::optional<Bytes> contents = by_ann(Map{{"left", 5}}).bytes();  // as older releases store it
+    CHECK_FALSE(is_unchanged_since(*contents, 4, 3));
+    Edit act{.next = by_ann({}), .step = ActStep::begin, .act = "a"};
+    act.next->position = {1, 2, 3};
+    REQUIRE(apply_edit(contents, act, 4) == EditVerdict::changed);
+    act.step = ActStep::end;
+    REQUIRE(apply_edit(contents, act, 5) == EditVerdict::changed);
+    Record::from(*contents)->cut_position(*contents);
+    CHECK(Record::from(*contents)->position.empty());
+    CHECK(Record::from(*contents)->value_version == 4U);
+    CHECK((is_unchanged_since(*contents, 6, 4) && is_unchanged_since(*contents, 6, 5)));
+    CHECK_FALSE((is_unchanged_since(*contents, 6, 3) || is_unchanged_since(*contents, 6, 0)));
+    REQUIRE(apply_edit(contents, patch(Map{{"left", 4}}), 6) == EditVerdict::changed);
+    CHECK_FALSE(is_unchanged_since(*contents, 7, 4));
+}
+
+TEST_CASE("deleting a key that has only an act hides it and keeps the act", "[quorum][record]") {
+    std::optional<Bytes> contents;
+    const Edit begin{.next = by_ann({}), .step = ActStep::begin, .act = "a"};
+    REQUIRE(apply_edit(contents, begin) == EditVerdict::changed);
+    CHECK_FALSE(Record::from(*contents)->is_hidden());
+    CHECK(is_unchanged_since(*contents, 1, 0));
+    REQUIRE(apply_edit(contents, {}) == EditVerdict::changed);
+    CHECK(Record::from(*contents)->is_hidden());
+    CHECK(Record::from(*contents)->acts.size() == 1);
+    CHECK(apply_edit(contents, {}) == EditVerdict::same);
+}
+
 TEST_CASE("a patch changes the fields that it names", "[quorum][record]") {
     std::optional<Bytes> contents;
     CHECK(apply_edit(contents, patch(Map{{"a", 1}})) == EditVerdict::changed);

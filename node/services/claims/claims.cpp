@@ -6,6 +6,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::string_view all_below = "/**";
+constexpr std::string_view whole_project = "**";
 
 std::string_view folder_of(std::string_view pattern) {
     return pattern.substr(0, pattern.size() - all_below.size());
@@ -15,8 +16,9 @@ bool is_below(std::string_view name, std::string_view folder) {
     return name == folder || (name.starts_with(folder) && name[folder.size()] == '/');
 }
 
-// Whether some thing has both names.
+// Whether some name matches both patterns.
 bool overlap(std::string_view one, std::string_view other) {
+    if (one == whole_project || other == whole_project) return true;
     const bool one_is_folder = one.ends_with(all_below);
     const bool other_is_folder = other.ends_with(all_below);
     if (one_is_folder) one = folder_of(one);
@@ -36,6 +38,26 @@ T field(const Value& value, const char* name) {
 
 Value::List values_of(const std::vector<std::string>& texts) {
     return {texts.begin(), texts.end()};
+}
+
+Result<std::string> pattern_from(const std::string& given) {
+    std::string text = "/" + given;
+    if (text.ends_with("/.")) text.pop_back();
+    for (auto dot = text.find("/./"); dot != std::string::npos; dot = text.find("/./", dot)) {
+        text.erase(dot, 2);
+    }
+    const bool is_folder = text.ends_with('/') || text.ends_with(all_below);
+    while (text.ends_with('/')) text.pop_back();
+    if (text.ends_with(all_below)) text.resize(folder_of(text).size());
+    const bool is_fine = !given.empty() && !given.starts_with('/') &&
+                         text.find_first_of("*?") == std::string::npos &&
+                         (text + "/").find("/../") == std::string::npos &&
+                         (text + "/").find("//") == std::string::npos;
+    if (is_fine) return (is_folder ? text + std::string(all_below) : text).substr(1);
+    return failure(
+        ErrorCode::invalid, "pattern_malformed",
+        "invalid claim pattern '" + given + "': expected a name or FOLDER/** inside the project",
+        "use a name such as src/db/schema.sql, or src/db/** for a whole folder");
 }
 
 }  // namespace
@@ -66,20 +88,17 @@ std::vector<Claim> claims_in(const Value& record) {
     return claims;
 }
 
-Result<std::string> pattern_from(std::string_view text) {
-    const std::string_view given = text;
-    while (text.starts_with("./")) text.remove_prefix(2);
-    while (text.size() > 1 && text.ends_with('/')) text.remove_suffix(1);
-    const std::string_view name = text.ends_with(all_below) ? folder_of(text) : text;
-    const std::string framed = "/" + std::string(name) + "/";
-    const bool is_fine = !name.empty() && name.find('*') == std::string_view::npos &&
-                         name.find('?') == std::string_view::npos && !name.starts_with('/') &&
-                         framed.find("/../") == std::string::npos &&
-                         framed.find("//") == std::string::npos;
-    if (is_fine) return std::string(text);
-    return failure(ErrorCode::invalid, "pattern_malformed",
-                   "'" + std::string(given) + "' names nothing that can be claimed",
-                   "names look like src/db/schema.sql, or src/db/** for all below a folder");
+std::optional<Error> normalize_patterns(std::vector<std::string>& patterns) {
+    if (patterns.empty()) {
+        return Error{ErrorCode::invalid, "pattern_malformed", "a claim needs at least one pattern",
+                     "give patterns such as [\"src/db/**\"]", Changed::no};
+    }
+    for (std::string& text : patterns) {
+        auto pattern = pattern_from(text);
+        if (!pattern) return pattern.error();
+        text = std::move(*pattern);
+    }
+    return std::nullopt;
 }
 
 std::string overlap_with(const Claim& claim, const std::vector<std::string>& patterns) {
@@ -88,6 +107,42 @@ std::string overlap_with(const Claim& claim, const std::vector<std::string>& pat
         if (std::ranges::any_of(patterns, meets)) return held;
     }
     return {};
+}
+
+std::set<std::string> parents_of(const Claim& claim, const std::vector<Claim>& all) {
+    std::set<std::string> parents;
+    for (std::string id = claim.under; !id.empty() && parents.insert(id).second;) {
+        const auto parent = std::ranges::find(all, id, &Claim::id);
+        id = parent == all.end() ? std::string() : parent->under;
+    }
+    return parents;
+}
+
+std::vector<Claim> rivals_of(const Claim& wish, const std::vector<Claim>& all) {
+    const auto parents = parents_of(wish, all);
+    std::vector<Claim> rivals;
+    for (const Claim& claim : all) {
+        if (claim.id == wish.id || claim.project != wish.project) continue;
+        if (parents.contains(claim.id) || overlap_with(claim, wish.patterns).empty()) continue;
+        if (!parents_of(claim, all).contains(wish.id)) rivals.push_back(claim);
+    }
+    return rivals;
+}
+
+std::vector<Claim> matching(const ClaimQuery& query, const std::vector<Claim>& all) {
+    const auto covers = [&](const Claim& claim) {
+        return query.names.empty() || !overlap_with(claim, query.names).empty();
+    };
+    const auto own = std::ranges::find(all, query.against, &Claim::id);
+    std::set<std::string> exempt{query.against};
+    if (own != all.end() && covers(*own)) exempt.merge(parents_of(*own, all));
+    std::vector<Claim> found;
+    for (const Claim& claim : all) {
+        if (!query.project.empty() && claim.project != query.project) continue;
+        if (exempt.contains(claim.id) || !covers(claim)) continue;
+        if (!parents_of(claim, all).contains(query.against)) found.push_back(claim);
+    }
+    return found;
 }
 
 }  // namespace starling::node

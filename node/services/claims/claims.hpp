@@ -1,4 +1,4 @@
-// Claims as they stand in their record (starling/claim.hpp), and which of them meet.
+// Claims as their record stores them (starling/claim.hpp), and which of them conflict.
 //
 // Pure functions, thread safe.
 #pragma once
@@ -6,6 +6,8 @@
 #include <starling/claim.hpp>
 #include <starling/value.hpp>
 
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,14 +16,22 @@ namespace starling::node {
 
 [[nodiscard]] Value claim_value(const Claim& claim);
 
-// What is malformed is left out.
+// Malformed claims are omitted.
 [[nodiscard]] std::vector<Claim> claims_in(const Value& record);
 
-// Without "./" and a slash at the end.  pattern_malformed.
-[[nodiscard]] Result<std::string> pattern_from(std::string_view text);
+// Removes "./" from the patterns, and turns "FOLDER/" into "FOLDER/**". Error: pattern_malformed.
+[[nodiscard]] std::optional<Error> normalize_patterns(std::vector<std::string>& patterns);
 
-// The pattern of `claim` that has a thing in common with one of these; empty: none does.
+// The first pattern of `claim` that overlaps one of these; empty if there is none.
 [[nodiscard]] std::string overlap_with(const Claim& claim,
                                        const std::vector<std::string>& patterns);
+
+// The ids of the claims that `claim` is nested in, at any depth.
+[[nodiscard]] std::set<std::string> parents_of(const Claim& claim, const std::vector<Claim>& all);
+
+// The claims that overlap `wish`, except its parents and those nested in it.
+[[nodiscard]] std::vector<Claim> rivals_of(const Claim& wish, const std::vector<Claim>& all);
+
+[[nodiscard]] std::vector<Claim> matching(const ClaimQuery& query, const std::vector<Claim>& all);
 
 }  // namespace starling::node

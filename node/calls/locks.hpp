@@ -1,0 +1,117 @@
+// Calls for acts and claims.
+//
+// Values, thread safe.
+#pragma once
+
+#include "node/calls/state.hpp"
+#include <starling/act.hpp>
+#include <starling/claim.hpp>
+
+#include <algorithm>
+#include <string>
+
+namespace starling {
+
+constexpr LockPhase last_of(LockPhase) {
+    return LockPhase::released;
+}
+
+STARLING_DESCRIBE(ActOptions, agent, what, trace, wait, timeout, fields, id, fence)
+STARLING_DESCRIBE(ActState, phase, id, fence, remaining, record, unfinished, owners, refusal)
+STARLING_DESCRIBE(ActEnd, changes, merge, failed, timeout)
+
+STARLING_DESCRIBE(Claim, id, agent, patterns, reason, project, under, since_ms)
+STARLING_DESCRIBE(ClaimOptions, timeout, fence)
+STARLING_DESCRIBE(ClaimState, phase, claim, fence, remaining, refusal, rival)
+STARLING_DESCRIBE(ClaimQuery, project, names, against)
+STARLING_DESCRIBE(ClaimList, claims)
+
+// The record of claims limits their number, not the size of a page.
+inline void read_struct(Reader& in, ClaimList& list) {
+    read_with_long_list<Claim>(in, list);
+}
+
+}  // namespace starling
+
+namespace starling::node {
+
+// A lock runs on while its answer waits to be read, so as_of() computes the remaining time.
+template <class State>
+struct LockAnswer {
+    State state;
+    Duration until{};  // by the boot-time clock of this machine
+
+    [[nodiscard]] State as_of(BootTime now) const {
+        State seen = state;
+        seen.remaining = std::max(until - Duration(now.time_since_epoch()), Duration{0});
+        return seen;
+    }
+
+    STARLING_FIELDS(state, until)
+};
+
+using ActAnswer = LockAnswer<ActState>;
+using ClaimAnswer = LockAnswer<ClaimState>;
+
+// A stream (starling/lock.hpp).
+struct ActAsk {
+    static constexpr Call call{195, Effect::kept};
+    using Answer = ActAnswer;
+
+    std::string key;
+    ActOptions options{};
+
+    STARLING_FIELDS(key, options)
+};
+
+struct ActEndAsk {
+    static constexpr Call call{196, Effect::kept};
+    using Answer = Written;
+
+    std::string key;
+    std::string id;
+    ActEnd end{};
+
+    STARLING_FIELDS(key, id, end)
+};
+
+// A stream (starling/lock.hpp).
+struct ClaimAsk {
+    static constexpr Call call{197, Effect::kept};
+    using Answer = ClaimAnswer;
+
+    Claim wish;
+    ClaimOptions options{};
+
+    STARLING_FIELDS(wish, options)
+};
+
+// The caller holds the lease of the claim.
+struct ClaimAddAsk {
+    static constexpr Call call{198, Effect::kept};
+    using Answer = ClaimAnswer;
+
+    Claim wish;
+
+    STARLING_FIELDS(wish)
+};
+
+struct ClaimEndAsk {
+    static constexpr Call call{199, Effect::some};
+    using Answer = Written;
+
+    std::string id;
+
+    STARLING_FIELDS(id)
+};
+
+struct ClaimListAsk {
+    static constexpr Call call{200, Effect::none};
+    using Answer = ClaimList;
+
+    ClaimQuery query;
+
+    STARLING_FIELDS(query)
+};
+
+}  // namespace starling::node

@@ -1,0 +1,315 @@
+#include "node/services/state/act_service.hpp"
+
+#include "base/mutant.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "node/services/agreement/lock_ids.hpp"
+#include "quorum/record.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t lost_acts_kept = 1024;
+constexpr Duration act_released_within = std::chrono::seconds{1};
+// A write with this condition changes nothing, but succeeds if it repeats an earlier write.
+constexpr std::string_view impossible_condition = ". and . == null";
+
+std::string act_lease(const std::string& key) {
+    return "act/" + key;
+}
+
+Error act_lost(const std::string& key, bool may_have_ended) {
+    return {ErrorCode::conflict, "lease_lost",
+            "the act on '" + key + "' is lost: its lease expired or was released, so " +
+                (may_have_ended ? "its end may or may not have been written" : "it wrote nothing"),
+            "read the record, then begin a new act",
+            may_have_ended ? Changed::unknown : Changed::no};
+}
+
+Error act_taken(const std::string& key, const Lease& lease) {
+    const std::string holder = lease.holder.empty() ? "another agent" : lease.holder;
+    return {ErrorCode::conflict,
+            "not_applied",
+            "cannot begin an act on '" + key + "': " + holder + " holds it",
+            "wait longer, or try again when that act has ended",
+            Changed::no,
+            lease.holder};
+}
+
+std::optional<Error> fault_in_act(const std::string& id, const Value& fields) {
+    if (id.empty() || id.size() > lock_id_bytes) {
+        return Error{ErrorCode::invalid, "act_malformed",
+                     "invalid act id: " + std::to_string(id.size()) + " bytes, expected 1 to 200",
+                     "pass the id that the act began with", Changed::no};
+    }
+    if (fields.is_null() || fields.as<Value::Map>() != nullptr) return std::nullopt;
+    return Error{ErrorCode::invalid, "invalid", "the changes of an act must be a map of fields",
+                 "pass a map such as {\"called\": true}", Changed::no};
+}
+
+WriteOptions act_write_options(const ActOptions& act) {
+    return {.agent = act.agent, .reason = act.what, .trace = act.trace, .within = act.timeout};
+}
+
+const Act* running_act(const Result<EntryPage>& page, const std::string& id) {
+    if (!page || page->entries.empty()) return nullptr;
+    const auto& acts = page->entries.front().acts;
+    const auto found = std::ranges::find(acts, id, &Act::id);
+    return found != acts.end() && found->runs ? &*found : nullptr;
+}
+
+// Whether the caller can still end the act by repeating the call.
+bool is_worth_repeating(const Error& error) {
+    return error.changed == Changed::unknown || error.code == ErrorCode::no_quorum ||
+           error.code == ErrorCode::overloaded;
+}
+
+}  // namespace
+
+void ActService::on(CallId call, const ActAsk& ask, const Turn& turn) {
+    ActOptions options = ask.options;
+    if (options.id.empty() && options.fence == 0) options.id = fresh_lock_id(setup_, call);
+    if (auto fault = fault_in_act(options.id, options.fields)) {
+        return turn.out.answer(call, Failed{std::move(*fault)});
+    }
+    const Name name{ask.key, options.id};
+    if (acts_.contains(name)) {
+        return turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "act_malformed",
+                               "the act id '" + options.id + "' is in use on '" + ask.key + "'",
+                               "generate a random id for each act", Changed::no}});
+    }
+    if (const auto lost = std::ranges::find(lost_, name, &Lost::name); lost != lost_.end()) {
+        return turn.out.answer(call, Failed{act_lost(ask.key, lost->may_have_ended)});
+    }
+    const LeaseOptions lease{options.agent, lock_term,      options.wait, lock_session(options.id),
+                             options.fence, options.timeout};
+    const CallId hold = calls_.ask(LeaseHoldAsk{act_lease(ask.key), lease},
+                                   [this, name](const Result<LeaseAnswer>& answer, const Turn& at) {
+                                       on_lease(name, answer, at);
+                                   });
+    acts_.emplace(name, Section{std::move(options), call, hold});
+    streams_.emplace(call, name);
+}
+
+template <class Body>
+void ActService::finish_stream(Section& act, const Body& body, const Turn& turn) {
+    if (!act.caller) return;
+    turn.out.answer(*act.caller, body);
+    streams_.erase(*act.caller);
+    act.caller.reset();
+}
+
+void ActService::on_lease(const Name& name, const Result<LeaseAnswer>& answer, const Turn& turn) {
+    Section& act = acts_.at(name);
+    const bool resumes = act.options.fence != 0;
+    if (answer && answer->lease.mine) {
+        act.fence = answer->lease.fence;
+        act.until = answer->until;
+        if (act.stage == Stage::waiting) {
+            act.stage = resumes ? Stage::running : Stage::beginning;
+            if (!resumes) begin(name, act);
+        }
+        if (act.stage != Stage::running || !act.caller) return;
+        const ActState state{LockPhase::renewed, name.second, act.fence};
+        return turn.out.stream(*act.caller, Ok{ActAnswer{state, act.until}});
+    }
+    act.until = {};
+    if (act.stage == Stage::beginning || act.ends_in_flight > 0) return;  // I2
+    if (act.stage == Stage::running || resumes) return lose(name, turn);
+    if (answer) {
+        const ActState state{.id = name.second, .refusal = act_taken(name.first, answer->lease)};
+        finish_stream(act, Ok{ActAnswer{state}}, turn);
+    } else {
+        finish_stream(act, Failed{answer.error()}, turn);
+    }
+    close(name);
+}
+
+void ActService::begin(const Name& name, const Section& act) {
+    WriteStep step = WriteStep::begin(name.first, name.second);
+    step.value = act.options.fields;
+    step.replace = true;
+    WriteOptions options = act_write_options(act.options);
+    options.id = std::string(quorum::node_act_prefix) + name.second;
+    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)},
+               [this, name](const Result<Written>& written, const Turn&) {
+                   calls_.ask(GetAsk{name.first, KeyType::strict, true},
+                              [this, name, written](const Result<EntryPage>& page, const Turn& at) {
+                                  on_begun(name, written, page, at);
+                              });
+               });
+}
+
+void ActService::on_begun(const Name& name, const Result<Written>& written,
+                          const Result<EntryPage>& page, const Turn& turn) {
+    Section& act = acts_.at(name);
+    ActState state{.id = name.second, .owners = rules_.policy().owners_of(name.first)};
+    if (page && !page->entries.empty()) {
+        state.record = page->entries.front().value();
+        for (const Act& each : page->entries.front().acts) {
+            if (!each.runs) state.unfinished.push_back(each);
+        }
+    }
+    const bool has_lease = Duration(turn.now.boot_time.time_since_epoch()) < act.until;
+    if (written && has_lease && act.caller && running_act(page, name.second) != nullptr) {
+        act.stage = Stage::running;
+        state.phase = LockPhase::acquired;
+        state.fence = act.fence;
+        return turn.out.stream(*act.caller, Ok{ActAnswer{std::move(state), act.until}});
+    }
+    if (!written && written.error().code == ErrorCode::conflict) {
+        state.refusal = written.error();
+        finish_stream(act, Ok{ActAnswer{std::move(state)}}, turn);
+    } else {
+        const Error why = !written ? written.error()
+                          : !page  ? page.error()
+                                   : act_lost(name.first, false);
+        finish_stream(act, Failed{why}, turn);
+    }
+    if (!written && written.error().changed == Changed::no) return close(name);
+    withdraw(name);  // I3
+}
+
+void ActService::withdraw(const Name& name) {
+    const WriteOptions options = act_write_options(acts_.at(name).options);
+    calls_.ask(WriteAsk{{WriteStep::fail(name.first, name.second)}, options},
+               [this, name](const Result<Written>&, const Turn&) { close(name); });
+}
+
+void ActService::on_call_ended(CallId call) {
+    const auto stream = streams_.extract(call);
+    if (!stream) return;
+    const Name& name = stream.mapped();
+    Section& act = acts_.at(name);
+    act.caller.reset();
+    if (act.stage == Stage::beginning || act.ends_in_flight > 0) return;
+    if (act.stage == Stage::running) return close_unfinished(name);
+    close(name);
+}
+
+void ActService::lose(const Name& name, const Turn& turn) {
+    Section& act = acts_.at(name);
+    finish_stream(act, Failed{act_lost(name.first, act.may_have_ended)}, turn);
+    close_unfinished(name);
+}
+
+void ActService::release(const Name& name, const Turn& turn) {
+    Section& act = acts_.at(name);
+    finish_stream(act, Ok{ActAnswer{{LockPhase::released, name.second, act.fence}}}, turn);
+    close(name);
+}
+
+void ActService::close_unfinished(const Name& name) {
+    if (lost_.size() >= lost_acts_kept) lost_.pop_front();
+    lost_.push_back({name, acts_.at(name).may_have_ended});
+    close(name);
+}
+
+void ActService::close(const Name& name) {
+    calls_.end(acts_.at(name).hold);
+    acts_.erase(name);
+}
+
+// ---- the end of an act
+
+void ActService::on(CallId call, const ActEndAsk& ask, const Turn& turn) {
+    auto fault = fault_in_act(ask.id, ask.end.changes);
+    if (!fault && ask.end.failed && !ask.end.changes.is_null()) {
+        fault = Error{ErrorCode::invalid, "invalid", "a failed act cannot write changes",
+                      "omit either the changes or failed", Changed::no};
+    }
+    if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
+    Ending ending{call, ask};
+    const Name name = ending.name();
+    const auto found = acts_.find(name);
+    if (found != acts_.end() && found->second.stage == Stage::running) {
+        Section& act = found->second;
+        ending.options = act_write_options(act.options);
+        if (Duration(turn.now.boot_time.time_since_epoch()) < act.until) ending.fence = act.fence;
+        ending.is_counted = true;
+        ++act.ends_in_flight;
+        return write_end(ending);
+    }
+    if (std::ranges::find(lost_, name, &Lost::name) == lost_.end()) return check_lease(ending);
+    write_end(ending);
+}
+
+// The act has ended already, or this node restarted and the caller has not resumed the act.
+void ActService::check_lease(const Ending& ending) {
+    const auto on_shown = [this](Ending next, const Result<LeaseAnswer>& shown, const Turn& turn) {
+        if (!shown) return turn.out.answer(next.caller, Failed{shown.error()});
+        const Lease& lease = shown->lease;
+        const bool is_own =
+            lease.session == lock_session(next.ask.id) && lease.node == setup_.key.id().hex();
+        const bool is_lost = std::ranges::find(lost_, next.name(), &Lost::name) != lost_.end();
+        if (lease.held && is_own && !is_lost) next.fence = lease.fence;
+        write_end(next);
+    };
+    calls_.ask(GetAsk{ending.ask.key, KeyType::strict, true},
+               [this, ending, on_shown](const Result<EntryPage>& page, const Turn&) {
+                   const Act* act = running_act(page, ending.ask.id);
+                   if (act == nullptr) return write_end(ending);
+                   Ending next = ending;
+                   next.options = {.agent = act->agent, .reason = act->what};
+                   calls_.ask(LeaseShowAsk{act_lease(ending.ask.key), ending.ask.end.timeout},
+                              [next, on_shown](const Result<LeaseAnswer>& shown, const Turn& at) {
+                                  on_shown(next, shown, at);
+                              });
+               });
+}
+
+void ActService::write_end(const Ending& ending) {
+    const auto& [key, id, end] = ending.ask;
+    WriteStep step = end.failed ? WriteStep::fail(key, id) : WriteStep::end(key, id, end.changes);
+    step.replace = !end.failed && !end.merge;
+    if (STARLING_MUTANT(251, ending.fence == 0, false))
+        step.condition = impossible_condition;  // I1
+    WriteOptions options = ending.options;
+    options.within = end.timeout;
+    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)},
+               [this, ending](const Result<Written>& written, const Turn& turn) {
+                   on_end_written(ending, written, turn);
+               });
+}
+
+void ActService::on_end_written(const Ending& ending, Result<Written> written, const Turn& turn) {
+    const Name name = ending.name();
+    const auto found = acts_.find(name);
+    const bool is_counted =
+        ending.is_counted && found != acts_.end() && found->second.ends_in_flight > 0;
+    Section* act = is_counted ? &found->second : nullptr;
+    const auto lost = std::ranges::find(lost_, name, &Lost::name);
+    const bool may_have_ended =
+        act != nullptr ? act->may_have_ended : lost != lost_.end() && lost->may_have_ended;
+    const bool is_known_lost = ending.fence == 0 && !may_have_ended &&
+                               (act != nullptr ? act->ends_in_flight == 1 : lost != lost_.end());
+    const bool is_lost = !written && (is_known_lost || written.error().name == "condition_false" ||
+                                      written.error().name == "act_over");
+    if (is_lost) written = tl::unexpected(act_lost(name.first, may_have_ended));
+    const bool may_repeat = !written && !is_lost && is_worth_repeating(written.error());
+    if (act != nullptr) {
+        if (may_repeat && written.error().changed != Changed::no) act->may_have_ended = true;
+        --act->ends_in_flight;
+        if (!may_repeat && !is_lost) {
+            release(name, turn);
+        } else if (act->ends_in_flight == 0 &&
+                   (is_lost || act->until == Duration{} || !act->caller)) {
+            lose(name, turn);
+        }
+    } else if (written && found != acts_.end() && found->second.options.fence != 0) {
+        release(name, turn);  // it was resumed meanwhile
+    }
+    const auto respond = [caller = ending.caller, written](const Turn& at) {
+        if (written) return at.out.answer(caller, Ok{*written});
+        at.out.answer(caller, Failed{written.error()});
+    };
+    if (may_repeat || ending.fence == 0) return respond(turn);
+    // An act that begins after this response must find the lease free.
+    calls_.ask(LeaseReleaseAsk{act_lease(name.first), ending.fence, act_released_within},
+               [respond](const Result<LeaseAnswer>&, const Turn& at) { respond(at); });
+}
+
+}  // namespace starling::node

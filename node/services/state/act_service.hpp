@@ -1,0 +1,103 @@
+// Acts (starling/act.hpp): the lease act/KEY excludes other acts, and a note in the record outlives
+// a crash.
+//
+//   waiting ──lease──> beginning ──note written, record read──> running ──end written──> released
+//                          └── the caller left: the note is        ├── lease lost: lease_lost
+//                              removed again                       └── the caller left: unfinished
+//
+// The node stores only the lease. After a restart a client resumes its act, or ends it
+// without resuming: the lease then shows whether the act still runs.
+//
+// Invariants:
+//   I1  The service writes the end of an act only while the act has its lease.
+//   I2  While an end is in flight, the stream reports no loss: the response to the end decides.
+//   I3  A caller that leaves before the act is acquired leaves no unfinished act behind.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/calls/agreement.hpp"
+#include "node/calls/locks.hpp"
+#include "node/kit/service.hpp"
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+
+namespace starling::node {
+
+class ActService : public Service {
+public:
+    using Asks = std::tuple<ActAsk, ActEndAsk>;
+
+    explicit ActService(const Cores& cores)
+        : setup_(cores.setup), calls_(cores.calls), rules_(cores.rules) {}
+
+    void on(CallId call, const ActAsk& ask, const Turn& turn);
+    void on(CallId call, const ActEndAsk& ask, const Turn& turn);
+    void on_call_ended(CallId call);
+
+private:
+    using Name = std::pair<std::string, std::string>;  // the key, and the id of the act
+    enum class Stage : std::uint8_t { waiting, beginning, running };
+
+    struct Section {
+        ActOptions options;
+        std::optional<CallId> caller;  // empty once the stream has ended
+        CallId hold{};                 // of the lease
+        Stage stage = Stage::waiting;
+        std::uint64_t fence = 0;
+        Duration until{};  // by the boot-time clock; zero once the lease is lost
+        std::uint32_t ends_in_flight = 0;
+        bool may_have_ended = false;  // the outcome of an end is unknown
+    };
+
+    // An act that stopped running without an end.
+    struct Lost {
+        Name name;
+        bool may_have_ended = false;
+    };
+
+    struct Ending {
+        CallId caller;
+        ActEndAsk ask;
+        WriteOptions options{};
+        std::uint64_t fence = 0;  // 0: the act has no lease
+        bool is_counted = false;  // in Section::ends_in_flight
+
+        [[nodiscard]] Name name() const { return {ask.key, ask.id}; }
+    };
+
+    void on_lease(const Name& name, const Result<LeaseAnswer>& answer, const Turn& turn);
+    void begin(const Name& name, const Section& act);
+    void on_begun(const Name& name, const Result<Written>& written, const Result<EntryPage>& page,
+                  const Turn& turn);
+    // Removes the note of an act that its caller never acquired, then closes the act.
+    void withdraw(const Name& name);
+    // Sends the last item of the stream.
+    template <class Body>
+    void finish_stream(Section& act, const Body& body, const Turn& turn);
+    void lose(const Name& name, const Turn& turn);
+    void release(const Name& name, const Turn& turn);
+    // Releases the lease and forgets the act.
+    void close(const Name& name);
+    void close_unfinished(const Name& name);
+
+    void check_lease(const Ending& ending);
+    void write_end(const Ending& ending);
+    void on_end_written(const Ending& ending, Result<Written> written, const Turn& turn);
+
+    const Setup& setup_;
+    ServiceCalls& calls_;
+    const StandingRules& rules_;
+    std::map<Name, Section> acts_;
+    std::map<CallId, Name> streams_;
+    // The release of a lease may be delayed, so the lease alone does not show that an act is lost.
+    std::deque<Lost> lost_;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,103 @@
+"""A lock is reported lost only when it is lost, and then always as LeaseLost."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+from dev_mesh import DevMesh
+from fake_node import HANG, fake_node
+from test_broken import held
+
+import starling
+
+
+async def test_a_blocked_event_loop_keeps_its_lease(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh, mesh.lease("blocked", term=1.5) as lease:
+        time.sleep(2.0)
+        await asyncio.sleep(0.05)
+        assert lease.is_held
+
+
+async def test_a_lease_that_expired_in_a_blocked_loop_raises_at_the_end() -> None:
+    async with (
+        fake_node(lambda *_: [held(0.3)]) as (_, where),
+        starling.connect(node=where) as mesh,
+    ):
+        with pytest.raises(starling.LeaseLost):
+            async with mesh.lease("nightly"):
+                time.sleep(0.4)
+
+
+async def test_a_claim_that_expires_while_it_is_released_ends_normally() -> None:
+    def answer(method: str, path: str, fields: Any) -> Any:
+        return HANG if method == "DELETE" else [held(0.3)]
+
+    async with (
+        fake_node(answer) as (node, where),
+        starling.connect(node=where, timeout=0.5) as mesh,
+        mesh.claim("a"),
+    ):
+        pass
+    assert [method for method, _, _ in node.asked] == ["POST", "DELETE"]
+
+
+async def test_a_lost_act_writes_nothing_even_if_its_block_ignores_the_cancellation(
+    dev: DevMesh,
+) -> None:
+    key = "starling/acts/lost"
+    async with starling.connect("ann") as mesh:
+        with pytest.raises(starling.LeaseLost):
+            async with mesh.act(key, "call") as act:
+                act.set(called=True)
+                release = f"/v1/leases/act/{key}/release"
+                with suppress(asyncio.CancelledError):
+                    await mesh.request("POST", release, {"fence": act.fence})
+                    await asyncio.Event().wait()
+        async with mesh.act(key, "look") as act:
+            assert (act.record, [each["what"] for each in act.unfinished]) == (None, ["call"])
+
+
+async def test_a_cancelled_wait_takes_no_act(dev: DevMesh) -> None:
+    key = "starling/acts/cancelled"
+    async with starling.connect("ann") as ann, starling.connect("bob") as bob:
+        async with ann.act(key, "first"):
+            with pytest.raises(TimeoutError):
+                async with asyncio.timeout(0.2), bob.act(key, "cancelled"):
+                    pytest.fail("it began")
+            with pytest.raises(starling.NotApplied) as refused:
+                async with bob.act(key, "impatient", within=0):
+                    pytest.fail("it began")
+            assert refused.value.holder == "ann"
+        async with ann.act(key, "second", within=0) as act:
+            assert act.unfinished == []
+
+
+async def test_a_claim_from_a_subfolder_conflicts_with_one_from_the_top(
+    dev: DevMesh, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / ".git").mkdir()
+    (tmp_path / "lib/db").mkdir(parents=True)
+    async with starling.connect("ann") as ann, starling.connect("bob", node=2) as bob:
+        monkeypatch.chdir(tmp_path / "lib")
+        async with ann.claim("db/"):
+            monkeypatch.chdir(tmp_path)
+            with pytest.raises(starling.Claimed):
+                async with bob.claim("lib/db/schema.sql"):
+                    pytest.fail("it was claimed twice")
+
+
+async def test_many_claims_at_once_are_all_granted(dev: DevMesh) -> None:
+    async def claim(mesh: starling.Mesh, number: int) -> None:
+        async with mesh.claim(f"many/{number}"):
+            await asyncio.sleep(0)
+
+    async with (
+        starling.connect("ann", timeout=30) as ann,
+        starling.connect("bob", node=2, timeout=30) as bob,
+    ):
+        await asyncio.gather(*(claim((ann, bob)[number % 2], number) for number in range(40)))
