@@ -1,4 +1,5 @@
 #include "base/base64.hpp"
+#include "cli/mcp/lock_sessions.hpp"
 #include "cli/mcp/protocol.hpp"
 #include "cli/mcp/serve.hpp"
 #include "cli/signals.hpp"
@@ -127,7 +128,8 @@ public:
     explicit WebServer(const McpOptions& options)
         : agent_(options.agent),
           allow_policy_(options.allow_policy),
-          calls_(options.find, options.patience) {}
+          calls_(options.find, options.patience),
+          locks_(options.find) {}
 
     // Until this is called, only the owner's clients are served.
     void accept_token(std::string token) { token_ = std::move(token); }
@@ -137,8 +139,11 @@ public:
             has_bearer_token(request, token_) || exchange.peer_user() == ::geteuid();
         if (!is_authorized) return exchange.reply(token_required());
         if (const auto refused = unfit(request)) return exchange.reply(*refused);
+        const std::string session = header(request, "mcp-session-id");
         if (request.method == "DELETE") {
-            const bool ended = sessions_.end(header(request, "mcp-session-id"));
+            const bool ended = sessions_.end(session);
+            if (ended) cancel(session, std::nullopt);
+            if (ended) locks_.end(session);
             return exchange.reply(ended ? HttpResponse{no_content, "text/plain", "", {}}
                                         : web_refusal(nothing_there, "there is no such session"));
         }
@@ -148,6 +153,9 @@ public:
             return exchange.reply(response_of(is_result ? http_ok : bad_request, message.refusal));
         }
         if (message.kind != McpMessage::request) {
+            if (message.method == "notifications/cancelled" && !session.empty()) {
+                cancel(session, at(message.params, "requestId"));
+            }
             return exchange.reply({accepted, "text/plain", "", {}});
         }
         std::string client = client_in(message);
@@ -155,29 +163,55 @@ public:
         const auto refused =
             stateless ? mismatch(request, message) : out_of_session(request, message, client);
         if (refused) return exchange.reply(*refused);
-        answer(message, client, exchange);
+        const std::string& agent = agent_.empty() ? client : agent_;
+        answer(message, agent, stateless ? "agent " + agent : session, exchange);
     }
 
-    // Calls whose client is gone end: a task that one was to get goes to others.
+    // Drops the calls of clients that have disconnected, so that they take no lock and no task.
     void turn(HttpServer& server) {
         std::vector<Pollable*> polled;
         calls_.add_to(polled);
+        locks_.add_to(polled);
         server.turn(std::min<std::chrono::milliseconds>(calls_.until_due(), 1s), polled);
         calls_.turn();
-        std::erase_if(under_way_, [this](const auto& each) {
-            if (!each.first.is_open()) calls_.drop(each.second);
-            return !each.first.is_open();
+        locks_.turn();
+        std::erase_if(under_way_, [this](const UnderWay& each) {
+            if (each.exchange.is_open() && calls_.has(each.call)) return false;
+            calls_.drop(each.call);
+            return true;
         });
     }
 
 private:
-    void answer(const McpMessage& message, const std::string& client, const Exchange& exchange) {
+    struct UnderWay {
+        Exchange exchange;
+        std::uint64_t call = 0;  // of NodeCalls
+        std::string sender;
+        Value id;
+    };
+
+    // Cancels one request of a session, or all. MCP gives a cancelled request no response.
+    void cancel(const std::string& session, const std::optional<Value>& id) {
+        for (const UnderWay& each : under_way_) {
+            if (each.sender != session || (id && each.id != *id)) continue;
+            calls_.drop(each.call);
+            each.exchange.reply({accepted, "text/plain", "", {}});
+        }
+    }
+
+    // `sender` is the MCP session. Clients without one are told apart by their agent names.
+    void answer(const McpMessage& message, const std::string& agent, const std::string& sender,
+                const Exchange& exchange) {
         if (!exchange.be_patient()) return;
         const bool stateless = !version_in(message).empty();
         const std::string session =
-            !stateless && message.method == "initialize" ? sessions_.begin(client) : "";
+            !stateless && message.method == "initialize" ? sessions_.begin(client_in(message)) : "";
+        const std::string tool =
+            message.method == "tools/call" ? text_at(message.params, "name") : "";
+        const bool locks = tool == "act_begin" || tool == "claim_acquire";
+        locks_.on_request(sender);
         const std::uint64_t call = server_.take(
-            message, {agent_.empty() ? client : agent_, {}, allow_policy_},
+            message, {agent, locks ? locks_.attach(sender, agent) : "", allow_policy_},
             [exchange, session, stateless](const Value::Map& response) {
                 const auto code = error_code_of(response);
                 const bool unknown = code == static_cast<std::int64_t>(RpcCode::method_unknown);
@@ -186,7 +220,7 @@ private:
                 if (!session.empty()) reply.headers.emplace_back("Mcp-Session-Id", session);
                 exchange.reply(reply);
             });
-        if (call != 0) under_way_.emplace_back(exchange, call);
+        if (call != 0) under_way_.push_back({exchange, call, sender, message.id});
     }
 
     // A fault that no message can mend.
@@ -273,7 +307,8 @@ private:
     Sessions sessions_;
     NodeCalls calls_;
     McpServer server_{calls_};
-    std::vector<std::pair<Exchange, std::uint64_t>> under_way_;
+    LockSessions locks_;
+    std::vector<UnderWay> under_way_;
 };
 
 // Reads the token, or creates it on first use.

@@ -44,6 +44,8 @@ public:
 
     void drop(std::uint64_t number);
 
+    [[nodiscard]] bool has(std::uint64_t number) const { return calls_.contains(number); }
+
     [[nodiscard]] bool is_idle() const;
 
     // For a poll() loop: what to look after, until when at the latest, and what to do then.

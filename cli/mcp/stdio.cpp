@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <filesystem>
 #include <map>
 #include <optional>
 #include <string>
@@ -73,6 +74,20 @@ private:
     bool too_long_ = false;
 };
 
+// An editor starts this server in its project, so the paths of a claim are relative to that.
+McpMessage with_working_folder(McpMessage message) {
+    const auto* arguments = at(message.params, "arguments").as<Value::Map>();
+    if (arguments == nullptr || text_at(message.params, "name") != "claim_acquire") return message;
+    Value::Map completed = *arguments;
+    std::error_code error;
+    Value& folder = completed["folder"];
+    if (folder.is_null()) folder = std::filesystem::current_path(error).string();
+    Value::Map params = *message.params.as<Value::Map>();
+    params["arguments"] = std::move(completed);
+    message.params = std::move(params);
+    return message;
+}
+
 class StdioServer {
 public:
     StdioServer(const McpOptions& options, Terminal& terminal)
@@ -111,7 +126,7 @@ private:
         if (!line) {
             return say(rpc_error({}, RpcCode::invalid_request, "the message exceeds 1 MiB"));
         }
-        const McpMessage message = read_message(*line);
+        const McpMessage message = with_working_folder(read_message(*line));
         if (message.kind == McpMessage::broken) return say(message.refusal);
         if (message.method == "notifications/cancelled") return cancel(message);
         if (message.kind != McpMessage::request) return;
