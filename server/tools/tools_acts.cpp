@@ -226,7 +226,7 @@ const std::vector<Tool> act_tool_table{
       {"folder", "absolute path that patterns are relative to"},
       {"project", "claims conflict only within a project"}}},
     {"claim_release",
-     "Releases a claim.",
+     "Releases a claim, so that other agents can edit its files.",
      Tool::changes,
      release_model_claim,
      {{"handle", "from claim_acquire", Field::text, Field::required}}},
