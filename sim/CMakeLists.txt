@@ -10,6 +10,7 @@ target_sources(starling_sim PRIVATE
   report/chronicle.cpp
   checks/custody_check.cpp
   clients/act_load.cpp
+  clients/claim_load.cpp
   clients/decision_load.cpp
   disk/disk.cpp
   clients/edit_load.cpp

@@ -15,6 +15,7 @@
 #include "sim/checks/survey.hpp"
 #include "sim/checks/task_check.hpp"
 #include "sim/clients/act_load.hpp"
+#include "sim/clients/claim_load.hpp"
 #include "sim/clients/decision_load.hpp"
 #include "sim/clients/edit_load.hpp"
 #include "sim/clients/fact_load.hpp"
@@ -128,6 +129,7 @@ struct Programs {
           facts(load_setup(plan, plan.load.facts, tasks_settle), findings),
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
+          claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
           mail(publisher_setup(plan, plan.load.records / 2 + plan.load.mail, lost, retention),
@@ -135,9 +137,10 @@ struct Programs {
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
-    [[nodiscard]] std::array<Workload*, 16> all() {
-        return {&survey, &state,   &registers, &tasks,  &listings, &leases,  &decisions, &edits,
-                &facts,  &records, &acts,      &groups, &mail,     &watches, &members,   &names};
+    [[nodiscard]] std::array<Workload*, 17> all() {
+        return {&survey,    &state, &registers, &tasks,   &listings, &leases,
+                &decisions, &edits, &facts,     &records, &acts,     &claims,
+                &groups,    &mail,  &watches,   &members, &names};
     }
 
     Survey survey;
@@ -152,6 +155,7 @@ struct Programs {
     FactLoad facts;
     RecordLoad records;
     ActLoad acts;
+    ClaimLoad claims;
     GroupLoad groups;
     MailLoad mail;
     WatchLoad watches;

@@ -15,7 +15,8 @@ namespace {
 // One history for all nodes.
 class Truth {
 public:
-    bool forgets = false;  // acts whose agents died
+    bool forgets = false;     // acts whose agents died
+    bool admits_all = false;  // every act is acquired and written
 
     Names play() {
         while (load_.next_time()) {
@@ -32,9 +33,16 @@ private:
             const auto write = node::request_from<node::WriteAsk>(decoder_, asked.request);
             return take(asked, write->steps.front());
         }
+        if (node::is_call<node::ActAsk>(asked.request)) {
+            const node::ActAnswer acquired{{LockPhase::acquired}, 1h};
+            if (admits_all) answer(load_, asked, acquired, false);
+            return;
+        }
+        if (node::is_call<node::ActEndAsk>(asked.request)) return answer(load_, asked, Written{});
+        const auto get = node::request_from<node::GetAsk>(decoder_, asked.request);
         EntryPage page;
         for (const auto& [key, bytes] : records_) {
-            if (!bytes) continue;
+            if (!bytes || key != get->key) continue;
             Entry entry;
             entry.key = key;
             const auto record = quorum::Record::from(*bytes);
@@ -71,6 +79,13 @@ TEST_CASE("an act that broke off and is forgotten is found", "[sim][act_load]") 
     Truth truth;
     truth.forgets = true;
     CHECK(truth.play() == Names{"broken_acts_are_told"});
+}
+
+TEST_CASE("overlapping acts and the write of a lost act are found", "[sim][act_load]") {
+    Truth truth;
+    truth.admits_all = true;
+    CHECK_THAT(truth.play(),
+               Catch::Contains(Names{"acts_are_exclusive", "lost_acts_write_nothing"}));
 }
 
 }  // namespace
