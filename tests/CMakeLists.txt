@@ -4,7 +4,7 @@ starling_label(unit)
 starling_label(sim)
 foreach(folder
     base contracts crdt gossip quorum auction scenarios node journal runtime api sim plans
-    server cli cluster released services)
+    server cli cluster released services nemesis)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder} ${folder}.dir)
   endif()
@@ -20,6 +20,14 @@ starling_script_test(mutants_table
 starling_script_test(format COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
 starling_script_test(manual_checks
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
+starling_script_test(vocabulary LABELS cluster
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/vocabulary_test.py)
+set(snippet_folders "$<TARGET_PROPERTY:Catch2::Catch2,INTERFACE_INCLUDE_DIRECTORIES>"
+  "$<TARGET_PROPERTY:tl::expected,INTERFACE_INCLUDE_DIRECTORIES>")
+list(JOIN snippet_folders "$<SEMICOLON>" snippet_folders)
+starling_script_test(cpp_snippets LABELS consumer
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/snippets.py ${CMAKE_CXX_COMPILER}
+    "$<JOIN:${snippet_folders},:>")
 if(TARGET starling_program)
   starling_script_test(manual LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/docs --check)
