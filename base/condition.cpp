@@ -88,9 +88,9 @@ public:
 private:
     [[nodiscard]] tl::unexpected<Error> wrong() const {
         return failure(ErrorCode::invalid, "condition_malformed",
-                       "'" + std::string(text_) + "' is no condition from byte " +
+                       "'" + std::string(text_) + "' is not a valid condition from byte " +
                            std::to_string(at_ + 1) + " on",
-                       "conditions look like .left < 10 and .plan == \"keep\"");
+                       "write a condition such as .left < 10 and .plan == \"keep\"");
     }
 
     std::string_view rest() {

@@ -24,9 +24,9 @@ Result<std::string> read_input() {
     }
     if (text.size() <= most) return text;
     return failure(ErrorCode::invalid, "value_too_long",
-                   fmt::format("standard input has more than {} bytes; a value has at most {}",
+                   fmt::format("standard input has more than {} bytes; the limit for a value is {}",
                                most, limits::value_bytes),
-                   "store it elsewhere and keep its address here");
+                   "store the data elsewhere and save a reference to it");
 }
 
 std::string raw_text(const Value& value) {
@@ -49,7 +49,7 @@ Result<Value> value_of_word(const Invocation& call, const std::string& word,
         if (!call.has(option.name)) continue;
         if (!told.empty()) {
             return failure(ErrorCode::invalid, "bad_option",
-                           fmt::format("--{} and --{}: the value has one type", told, option.name),
+                           fmt::format("--{} and --{} cannot be combined", told, option.name),
                            fmt::format("starling help {}", call.command->name));
         }
         told = option.name;
@@ -83,9 +83,10 @@ Result<void> print_entries(const Value& page, ValueForm form, Terminal& terminal
         return {};
     }
     if (form == ValueForm::raw) {
-        return failure(ErrorCode::invalid, "bad_option",
-                       fmt::format("--raw: there are {} values", values.size()),
-                       "ask for one key; --type picks one of its types, --json shows all");
+        return failure(
+            ErrorCode::invalid, "bad_option",
+            fmt::format("--raw prints one value, but there are {}", values.size()),
+            "read one key; --type selects one of its types, and --json shows all values");
     }
     for (const Value& value : values) {
         terminal.value(form == ValueForm::json ? json_text(value) : value_line(value));

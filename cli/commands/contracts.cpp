@@ -27,7 +27,8 @@ Result<Exit> push_contract_file(const Invocation& call, Terminal& terminal) {
     if (name.empty() && path != "-") name = std::filesystem::path(path).stem().string();
     if (name.empty()) {
         return failure(ErrorCode::invalid, "missing_argument",
-                       "--name is missing: standard input has none", "starling help contract push");
+                       "--name is required when the schema comes from standard input",
+                       "starling help contract push");
     }
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -45,7 +46,7 @@ Result<Exit> push_contract_file(const Invocation& call, Terminal& terminal) {
                                                {"timeout_ms", timeout_value(call)}});
     return print(answer, terminal, [](const Value& pushed) {
         const std::string contract = printable(text_at(pushed, "contract"));
-        if (!flag_at(pushed, "new")) return contract + "  has this schema already";
+        if (!flag_at(pushed, "new")) return contract + "  already has this schema";
         return fmt::format("{}  on {} nodes", contract, number_at(pushed, "copies"));
     });
 }
@@ -81,7 +82,7 @@ Result<Exit> check_by_contract(const Invocation& call, Terminal& terminal) {
     const auto answer =
         client->post(path_to(call.words[0], "/check"), Value::Map{{"value", std::move(*value)}});
     return print(answer, terminal, [](const Value& checked) {
-        return "keeps " + printable(text_at(checked, "contract"));
+        return "matches " + printable(text_at(checked, "contract"));
     });
 }
 

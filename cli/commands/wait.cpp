@@ -107,8 +107,8 @@ public:
 
     void at_most(milliseconds time) {
         timers_.emplace_back(time, false, [this] {
-            error_ = Error{ErrorCode::unknown, "timed_out", "nothing happened",
-                           "wait again, or longer", Changed::no};
+            error_ = Error{ErrorCode::unknown, "timed_out", "nothing happened before the timeout",
+                           "wait again, or pass a longer --for", Changed::no};
         });
     }
 
@@ -182,8 +182,8 @@ Result<Exit> wait(const Invocation& call, Terminal& terminal) {
     });
     each("task", [&](const std::string& id) { waiting.for_task(id); });
     if (!has_any) {
-        return failure(ErrorCode::invalid, "missing_argument", "there is nothing to wait for",
-                       "--mail, --event TYPE, --key KEY or --task ID");
+        return failure(ErrorCode::invalid, "missing_argument", "no condition to wait for was given",
+                       "pass --mail, --event TYPE, --key KEY or --task ID");
     }
     if (call.has("for")) {
         const auto time = duration_of(call, "for");

@@ -181,7 +181,7 @@ Result<std::vector<std::string>> Programs::check(std::vector<std::string> words)
     if (found) return words;
     return failure(ErrorCode::invalid, "program_missing",
                    printable(program) + " is not an executable file, here or on PATH",
-                   "check the path and its mode");
+                   "check the path and its permissions");
 }
 
 pid_t Programs::start(const Pipes& pipes, const std::vector<std::string>& variables) {

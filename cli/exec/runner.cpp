@@ -86,11 +86,12 @@ private:
 
     void on_away() {
         runner_.on_node_lost();
-        runner_.note("lost the node at unix:" + impatient_.path() + "; waiting for it");
+        runner_.note("lost the connection to the node at unix:" + impatient_.path() +
+                     "; reconnecting");
     }
 
     void on_back() {
-        runner_.note("the node is back");
+        runner_.note("reconnected to the node");
         if (is_draining_) runner_.drain(impatient_);
     }
 

@@ -153,8 +153,9 @@ struct DeadEventsAsk {
     std::string names;
     for (const std::string& group : groups) names += (names.empty() ? "" : ", ") + group;
     return {ErrorCode::unknown, "not_seen",
-            "event " + id + " was published, but these have not handled it yet: " + names,
-            "they get it when they come to it: starling group ls", Changed::yes};
+            "event " + id + " was published, but these groups have not handled it yet: " + names,
+            "they will still receive it; check their progress with starling group ls",
+            Changed::yes};
 }
 
 }  // namespace starling::node

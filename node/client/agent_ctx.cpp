@@ -14,26 +14,27 @@ namespace starling {
 namespace detail {
 
 Error external_unknown(const std::string& name) {
-    return {ErrorCode::not_found, "external_unknown", "nothing answers external calls to " + name,
-            "give the host of the agent an External of this name", Changed::no};
+    return {
+        ErrorCode::not_found, "external_unknown", "no External is registered for calls to " + name,
+        "register an External of this name with the agent's node or simulated world", Changed::no};
 }
 
 Error externals_waiting() {
     return {ErrorCode::overloaded, "externals_waiting",
-            "the agent has " + std::to_string(externals_max) + " external calls under way",
+            "the agent has " + std::to_string(externals_max) + " external calls in flight",
             "wait for results before calling more", Changed::no};
 }
 
 Error external_timed_out(const std::string& name, Duration timeout) {
     return {ErrorCode::unknown, "timed_out",
-            name + " did not answer within " + std::to_string(count_ms(timeout)) + " ms",
-            "call it again if twice does no harm", Changed::unknown};
+            name + " did not respond within " + std::to_string(count_ms(timeout)) + " ms",
+            "retry the call if it is idempotent", Changed::unknown};
 }
 
 Result<Value> answer_of(const External& external, const Value& payload) {
     const auto threw = [](const std::string& what) {
         return failure(ErrorCode::failed, "external_threw", "the External threw " + what,
-                       "have it give an Error instead", Changed::unknown);
+                       "return an Error from the External instead", Changed::unknown);
     };
     try {
         Result<Value> answer = external(payload);
@@ -44,7 +45,7 @@ Result<Value> answer_of(const External& external, const Value& payload) {
     } catch (const std::exception& exception) {
         return threw(exception.what());
     } catch (...) {
-        return threw("something that is no std::exception");
+        return threw("an object that is not a std::exception");
     }
 }
 

@@ -95,16 +95,17 @@ Bytes cassette_bytes(const Cassette& cassette) {
 Result<Cassette> cassette_from(ByteView bytes, const std::string& source) {
     const auto bad = [&](const std::string& what) {
         return failure(ErrorCode::invalid, "cassette_malformed", source + ": " + what,
-                       "record it again: starling::Recorder");
+                       "record it again with starling::Recorder");
     };
     const auto first = take_binary(bytes);
-    if (!first || starling::text_of(*first) != title) return bad("this is no cassette");
+    if (!first || starling::text_of(*first) != title)
+        return bad("the file is not a valid cassette");
     Cassette cassette;
     while (!bytes.empty()) {
         const auto entry = take_binary(bytes);
         auto call = entry ? call_from(*entry) : std::nullopt;
         if (!call)
-            return bad("entry " + std::to_string(cassette.calls().size() + 1) + " is broken");
+            return bad("entry " + std::to_string(cassette.calls().size() + 1) + " is corrupt");
         cassette.add(std::move(*call));
     }
     return cassette;

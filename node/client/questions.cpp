@@ -14,10 +14,10 @@ std::optional<Error> fault_in(const ServeOptions& options) {
     const bool skills = !options.skills.empty() && options.skills.size() <= limits::skills_per_node;
     if (!skills || std::ranges::any_of(options.skills, bad)) {
         return Error{ErrorCode::invalid, "worker_refused",
-                     "a worker serves 1 to 64 skills of 1 to 256 bytes", "", Changed::no};
+                     "a worker needs 1 to 64 skills, each of 1 to 256 bytes", "", Changed::no};
     }
     if (options.slots >= 1 && options.slots <= limits::list_entries) return std::nullopt;
-    return Error{ErrorCode::invalid, "worker_refused", "a worker has 1 to 256 slots", "",
+    return Error{ErrorCode::invalid, "worker_refused", "a worker needs 1 to 256 slots", "",
                  Changed::no};
 }
 
@@ -28,17 +28,17 @@ std::optional<Error> too_many(std::size_t items, bool are_steps) {
     const std::string count = std::to_string(items);
     if (!are_steps) {
         return Error{ErrorCode::invalid, "invalid", "a list has " + count + " entries",
-                     "give fewer: no call takes more than 1000", Changed::no};
+                     "pass at most 1000 entries", Changed::no};
     }
     return Error{ErrorCode::invalid, "too_many_operations", "a write has " + count + " steps",
-                 "split it: 256 are atomic together", Changed::no};
+                 "split it into writes of at most 256 steps; each is atomic", Changed::no};
 }
 
 std::optional<Error> too_large(std::size_t bytes) {
     if (bytes <= limits::codec_bytes) return std::nullopt;
     return Error{ErrorCode::invalid, "batch_too_large",
-                 "a call has " + std::to_string(bytes) + " bytes",
-                 "split it: 128 KiB are written together", Changed::no};
+                 "a request has " + std::to_string(bytes) + " bytes",
+                 "split it into requests of at most 128 KiB", Changed::no};
 }
 
 Error stream_lagged() {

@@ -36,7 +36,7 @@ void refuse_for_lack_of_room(const Serving& request) {
         request.call,
         Failed{Error{ErrorCode::overloaded, "disk_low",
                      "the disk of the data directory has less than 64 MiB free",
-                     "free space there; this node takes writes again by itself", Changed::no}});
+                     "free some disk space; the node resumes writes automatically", Changed::no}});
 }
 
 template <class S, class Ask>
@@ -119,8 +119,8 @@ void on(const Serving& request, const GroupReportAsk& ask) {
 void on(const Serving& request, const RegisterCasAsk& ask) {
     if (request.parts.the<StateService>().has_rules(ask.name, request.turn)) {
         return refuse(request, "strict_key",
-                      "'" + ask.name + "' is a record that the rules of the mesh guard",
-                      "starling set and starling update ask the rules");
+                      "'" + ask.name + "' is a record that the policy protects",
+                      "change it with starling set or starling update");
     }
     request.parts.the<AgreementService>().on(request.call, ask, request.turn);
 }
@@ -134,7 +134,7 @@ void on(const Serving& request, const TaskOfferAsk& ask) {
     } else {
         request.turn.out.answer(
             request.call, Failed{Error{ErrorCode::overloaded, "not_ready",
-                                       "this node has not met the others of its mesh yet",
+                                       "this node has not connected to its mesh yet",
                                        "wait until it is ready, then offer again", Changed::no}});
     }
 }
@@ -156,8 +156,8 @@ template <class Ask>
 void decode_and_serve(const Serving& request, ByteView bytes) {
     const auto ask = request_from<Ask>(request.parts.decoder, bytes);
     if (!ask) {
-        refuse(request, "call_malformed", "the call's bytes do not decode",
-               "use the client of the same version as the node");
+        refuse(request, "call_malformed", "the node cannot decode the request",
+               "use a client of the same version as the node");
         return;
     }
     const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
@@ -195,8 +195,8 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
     const std::uint8_t number = bytes.empty() ? std::uint8_t{0} : bytes.front();
     const auto* found = std::ranges::find(request_rows, number, &RequestRow::number);
     if (found == request_rows.end()) {
-        refuse(request, "call_unknown", "this node does not know such a call",
-               "use the client of the same version as the node");
+        refuse(request, "call_unknown", "this node does not support the request",
+               "use a client of the same version as the node");
         return;
     }
     found->serve(request, bytes);

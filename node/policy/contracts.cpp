@@ -55,7 +55,7 @@ Result<Contract> Contract::from(const Value& record) {
     const Value* schema = fields == nullptr ? nullptr : field_in(*fields, "schema");
     if (schema == nullptr) {
         return failure(ErrorCode::invalid, "contract_malformed",
-                       "a contract is an object with a schema and a level",
+                       "invalid contract: expected an object with a schema and a level",
                        "starling contract push FILE");
     }
     auto parsed = Schema::parse(*schema);
@@ -65,9 +65,9 @@ Result<Contract> Contract::from(const Value& record) {
     if (level == nullptr) return contract;
     const auto* text = level->as<std::string>();
     if (text == nullptr || !schema_level(*text)) {
-        return failure(ErrorCode::invalid, "contract_malformed", "this is no level of a contract",
-                       "levels are NONE, BACKWARD, FORWARD and FULL, the last three also with "
-                       "_TRANSITIVE");
+        return failure(
+            ErrorCode::invalid, "contract_malformed", "invalid compatibility level",
+            "use NONE, BACKWARD, FORWARD or FULL; the last three may end in _TRANSITIVE");
     }
     contract.level = *text;
     return contract;
@@ -118,13 +118,13 @@ std::optional<Error> Contracts::fault_in(const std::string& name, const Value& v
     const auto found = wanted_.find(name);
     if (found == wanted_.end() || !found->second) {
         return Error{ErrorCode::not_found, "contract_missing",
-                     subject + ": its contract " + name + " is not at this node yet",
-                     "try again once it has caught up: starling status", Changed::no};
+                     subject + ": its contract " + name + " has not reached this node yet",
+                     "retry once the node has caught up: starling status", Changed::no};
     }
     const auto fault = found->second->fault_in(value);
     if (!fault) return std::nullopt;
     Error error{ErrorCode::invalid, "broken_contract",
-                subject + " breaks " + name + ": " + fault->text(),
+                subject + " violates " + name + ": " + fault->text(),
                 "starling contract show " + name, Changed::no};
     error.rule = name + '#' + fault->rule;
     return error;

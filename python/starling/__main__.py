@@ -21,14 +21,14 @@ def write_agent(path: Path) -> None:
 def main(words: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m starling", description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
-    new = commands.add_parser("new", help="write an agent that runs")
+    new = commands.add_parser("new", help="create a runnable agent")
     new.add_argument("path", type=Path, help="the file to write, such as agent.py")
     path: Path = parser.parse_args(words).path
     try:
         write_agent(path)
     except OSError as cause:
         print(f"error: {path}: {cause.strerror}", file=sys.stderr)
-        print("  try: another name, files are never overwritten", file=sys.stderr)
+        print("  try: choose another name; files are never overwritten", file=sys.stderr)
         return 1
     print(f"wrote {path}")
     print(f"next: starling dev, in another terminal; then python {path}")

@@ -170,7 +170,7 @@ _BY_STATUS: dict[int, type[Error]] = {
 def error_of(status: int, document: Any) -> Error:
     """The exception for an answer of a node that is an error."""
     if not isinstance(document, dict) or not isinstance(document.get("name"), str):
-        said = f"the node answered HTTP {status}"
+        said = f"the node responded with HTTP {status}"
         document = {"name": "answer_malformed", "message": said, "changed": "unknown"}
     details = dict(document)
     message, hint = str(details.pop("message", "")), str(details.pop("hint", ""))

@@ -78,7 +78,7 @@ class Event:
         The value is visible to the handler of the subject's next event, but not to this handler.
         """
         if self._sets is None:
-            raise Invalid("event.set() is for the handler of a group", "mesh.set() writes at once")
+            raise Invalid("event.set() needs a handler with group=", "use mesh.set() instead")
         if not isinstance(key, str):
             raise TypeError(f"event.set({key!r:.60}, ...): the key must be a string")
         self._sets[key] = snapshot(key, value)
@@ -191,7 +191,7 @@ class _Stream:
             if name in ("event", "caught_up"):
                 self._fields["after"] = document["place"]
                 return Event.of(document) if name == "event" else None
-        raise AssertionError("the stream of a node has no end")
+        raise AssertionError("the node closed the event stream")
 
     async def close(self) -> None:
         await self._events.aclose()

@@ -173,8 +173,8 @@ class LocalNode:
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])
         return ConnectionLost(
-            f"the node at {self.path} ended the connection before it answered {method} {path}",
-            "it may have happened: look before you repeat it",
+            f"the node at {self.path} closed the connection before it answered {method} {path}",
+            "it may have happened; check before you repeat it",
             code="E215",
             changed="unknown",
         )
@@ -278,7 +278,7 @@ class LocalNode:
                 if self.is_closed:
                     raise self.closed() from None
                 if pause == LAST_PAUSE and not was_told:
-                    why = gone.message if isinstance(gone, Error) else "it ended the stream"
+                    why = gone.message if isinstance(gone, Error) else "it closed the stream"
                     log.warning("waiting for the node: %s", why)
                     was_told = True
             await asyncio.sleep(pause)

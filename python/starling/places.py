@@ -41,7 +41,7 @@ def node_place(node: str | int | None = None) -> Place:
         return Place(wanted)
     if ":" in wanted:
         raise AddressUnsupported(
-            f"node {wanted!r}: a node listens for programs on a Unix socket",
+            f"node {wanted!r}: expected the Unix socket of a node",
             "node='unix:PATH', with the path that starling node printed",
             code="E205",
         )
@@ -50,12 +50,12 @@ def node_place(node: str | int | None = None) -> Place:
         return _named(wanted, nodes)
     if not nodes:
         raise NoNode(
-            "no node of yours runs on this machine",
-            "starling dev, in another terminal",
+            "none of your nodes is running on this machine",
+            "run starling dev in another terminal",
             code="E201",
         )
     if len(nodes) > 1 and not nodes[0].is_dev:
-        raise _several("run here", nodes)
+        raise _several("are running on this machine", nodes)
     return nodes[0].place
 
 
@@ -80,18 +80,18 @@ def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
     if len(found) == 1 or (found and found[0].is_dev):
         return found[0].place
     if found:
-        raise _several(f"are called {wanted}", found)
+        raise _several(f"match {wanted}", found)
     means_dev = name.startswith("dev-")
     if not nodes or (means_dev and not nodes[0].is_dev):
         whose = "starling dev" if means_dev else "yours"
         raise DevNotRunning(
-            f"node {wanted!r} means a node of {whose} on this machine, but none runs",
-            "starling dev, in another terminal, or node='unix:PATH'",
+            f"node {wanted!r} selects a node of {whose} on this machine, but none is running",
+            "run starling dev in another terminal, or pass node='unix:PATH'",
             code="E211",
         )
     raise NodeNotFound(
         f"no node here is called {wanted!r}; there are {', '.join(map(str, nodes))}",
-        "take one of these; a node of another machine is asked there",
+        "pass one of these; for a node on another machine, run the client there",
         code="E213",
     )
 
@@ -99,7 +99,7 @@ def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
 def _several(what: str, nodes: list[_LocalNode]) -> SeveralNodes:
     return SeveralNodes(
         f"{len(nodes)} nodes {what}: {', '.join(map(str, nodes))}",
-        f"say which: node={nodes[0].id[:8]!r}, or STARLING_NODE",
+        f"select one with node={nodes[0].id[:8]!r}, or STARLING_NODE",
         code="E219",
     )
 

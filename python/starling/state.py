@@ -31,7 +31,7 @@ def _step(action: str, key: str, *values: Any) -> dict[str, Any]:
     if action not in _STEPS or len(values) != 1:
         raise Invalid(
             f"{(action, key, *values)!r} is no step of a write",
-            'steps look like ("set", key, value), ("delete", key) or ("add", key, 5)',
+            'use a step such as ("set", key, value), ("delete", key) or ("add", key, 5)',
         )
     return {"action": action, "key": key, _STEPS[action]: values[0]}
 

@@ -33,7 +33,7 @@ def check_limits(value: Any) -> None:
     if size > BYTES_MAX:
         raise ValueTooLong(
             f"the value takes at least {size} bytes, the limit is {BYTES_MAX}",
-            "store large data elsewhere and keep its address here",
+            "store the data elsewhere and save a reference to it",
             code="E304",
         )
 

@@ -74,7 +74,7 @@ class Tools(Session):
         if _said(block, "type") != "tool_use":
             raise Invalid(
                 f"this is no call of a tool: {block!r:.100}",
-                "hand over a tool_use block, or an item of tool_calls",
+                "pass a tool_use block, or an item of tool_calls",
             )
         text, is_error = await self._use(_said(block, "name"), _said(block, "input"), allow_policy)
         return {
@@ -90,7 +90,9 @@ class Tools(Session):
             try:
                 arguments = from_json((arguments or "{}").encode())
             except ValueError as broken:
-                return _refusal("json_malformed", f"the arguments are no JSON: {broken}"), True
+                return _refusal(
+                    "json_malformed", f"the arguments are not valid JSON: {broken}"
+                ), True
         fields = {"arguments": arguments, "agent": self.agent, "session": self._session}
         if allow_policy:
             fields["allow_policy"] = True

@@ -172,10 +172,10 @@ def _map_of(pairs: list[Any]) -> dict[str, Any]:
     """Raises ValueError when the list has anything but texts with their values, each text once."""
     for pair in pairs:
         if not (isinstance(pair, list) and len(pair) == 2 and isinstance(pair[0], str)):
-            raise ValueError("no map")
+            raise ValueError("not a map")
     found = dict(pairs)
     if len(found) != len(pairs):
-        raise ValueError("a key stands twice")
+        raise ValueError("a key appears twice")
     return found
 
 

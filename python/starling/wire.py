@@ -241,8 +241,8 @@ def _event_in(text: bytes) -> Event:
 
 def unreachable(path: str, cause: OSError) -> NodeUnreachable:
     return NodeUnreachable(
-        f"nobody answers at {path}: {cause.strerror or cause}",
-        "start the node, or name another with node=",
+        f"no node is listening on {path}: {cause.strerror or cause}",
+        "start the node, or select another with node=",
         code="E202",
     )
 
@@ -250,7 +250,7 @@ def unreachable(path: str, cause: OSError) -> NodeUnreachable:
 def timed_out(path: str, seconds: float) -> TimedOut:
     return TimedOut(
         f"the node at {path} did not answer within {seconds:g} s",
-        "give it longer with connect(timeout=); is its process stopped?",
+        "raise connect(timeout=), and check that its process is not paused",
         code="E203",
         changed="unknown",
     )

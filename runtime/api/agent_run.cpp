@@ -40,7 +40,8 @@ AgentRun::~AgentRun() {
 Result<void> AgentRun::run(Agent& agent) {
     if (inside_handler()) {
         return failure(ErrorCode::would_deadlock, "would_deadlock",
-                       "an agent runs inside a handler", "run it from the program itself");
+                       "an agent cannot be run inside a handler",
+                       "run it from one of your own threads");
     }
     Ctx ctx(*this, agent);
     while (!is_over() && !node_.ready()) {

@@ -157,7 +157,7 @@ Result<Node> Node::open(Options options) {
     } catch (const std::system_error& error) {
         return too_little(error.code().message());
     } catch (const std::bad_alloc&) {
-        return too_little("no memory is left");
+        return too_little("out of memory");
     }
 }
 

@@ -12,8 +12,9 @@ namespace {
 Pending<TaskReport> end(detail::Assigned& assigned, const detail::ReportAsk& ask) {
     if (assigned.ended) {
         return detail::failed_call<TaskReport>(
-            assigned.inbox, {ErrorCode::invalid, "task_ended", "this task was ended before",
-                             "end a task once", Changed::no});
+            assigned.inbox,
+            {ErrorCode::invalid, "task_ended", "this task has already been finished",
+             "finish each task only once", Changed::no});
     }
     assigned.ended = true;
     return assigned.report(ask);

@@ -42,10 +42,9 @@ Result<std::string> state_dir(std::string_view name) {
     const auto home = environment_value("HOME");
     if (base) return fmt::format("{}/starling/{}", *base, name);
     if (home) return fmt::format("{}/.local/state/starling/{}", *home, name);
-    return failure(
-        ErrorCode::invalid, "home_missing",
-        "there is no place for keys and journals: neither HOME nor XDG_STATE_HOME is set",
-        "name a directory with --dir, or set one of them");
+    return failure(ErrorCode::invalid, "home_missing",
+                   "there is no default data directory: neither HOME nor XDG_STATE_HOME is set",
+                   "pass --dir, or set one of these variables");
 }
 
 Result<std::string> read_text(const std::string& path, std::size_t most) {
@@ -88,15 +87,15 @@ Result<void> write_new_text(const std::string& path, std::string_view text) {
     constexpr mode_t anybody = 0666;  // but for the umask
     const Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, anybody));
     if (!file.is_open() && errno == EEXIST) {
-        return refused("file_exists", EEXIST, "another name, files are never overwritten");
+        return refused("file_exists", EEXIST, "choose another name; files are never overwritten");
     }
-    if (!file.is_open()) return refused("file_unwritable", errno, "another path");
+    if (!file.is_open()) return refused("file_unwritable", errno, "choose another path");
     if (::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size())) {
         return {};
     }
     const int cause = errno;
     ::unlink(path.c_str());
-    return refused("file_unwritable", cause, "another path");
+    return refused("file_unwritable", cause, "choose another path");
 }
 
 Result<void> make_private_directories(const std::string& path) {

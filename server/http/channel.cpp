@@ -18,13 +18,13 @@ constexpr unsigned first_error = 300;
 
 Error late(const std::string& path) {
     return Error{ErrorCode::unknown, "timed_out",
-                 "the node at unix:" + path + " did not answer in time",
+                 "the node at unix:" + path + " did not respond in time",
                  "starling --node unix:" + path + " status", Changed::unknown};
 }
 
 Error malformed_answer(const std::string& path) {
     return Error{ErrorCode::failed, "answer_malformed",
-                 "what answers at unix:" + path + " does not speak HTTP/1.1", "", Changed::unknown};
+                 "the server at unix:" + path + " does not speak HTTP/1.1", "", Changed::unknown};
 }
 
 // The text of a field of one server-sent event, its lines joined.
@@ -48,7 +48,8 @@ Result<Value> document_of(const Result<HttpReply>& reply) {
     auto document = json_value(reply->body);
     if (document) return document;
     return failure(ErrorCode::failed, "answer_malformed",
-                   "the answer is no JSON: " + document.error().message, {}, Changed::unknown);
+                   "the response is not valid JSON: " + document.error().message, {},
+                   Changed::unknown);
 }
 
 void poll_once(const std::vector<Pollable*>& all, std::chrono::milliseconds timeout) {

@@ -31,8 +31,8 @@ Result<HttpReply> HttpClient::exchange(const std::string& request) const {
 Error HttpClient::timed_out() const {
     return Error{
         ErrorCode::unknown, "timed_out",
-        fmt::format("the node at unix:{} did not answer within {} ms", path_, timeout_.count()),
-        "ask again with --timeout 30s; is its process stopped?", Changed::unknown};
+        fmt::format("the node at unix:{} did not respond within {} ms", path_, timeout_.count()),
+        "retry with --timeout 30s, and check that its process is not paused", Changed::unknown};
 }
 
 Result<Value> HttpClient::get(std::string_view target) const {

@@ -57,7 +57,7 @@ void LastingStream::turn(Clock::time_point now) {
     on_lost(
         {ErrorCode::unknown, "timed_out",
          "the node did not accept the stream within " + std::to_string(patience_.count()) + " ms",
-         "ask again with --timeout 30s; is its process stopped?", Changed::no});
+         "retry with --timeout 30s, and check that its process is not paused", Changed::no});
 }
 
 void LastingStream::on_lost(const Error& why) {

@@ -126,7 +126,8 @@ void get_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
         }
         exchange.fail({ErrorCode::not_found, "key_missing",
                        "there is no value under " + printable(key),
-                       "starling ls shows keys; a write may not have arrived yet", Changed::no});
+                       "list keys with starling ls; a recent write may not have replicated yet",
+                       Changed::no});
     });
 }
 

@@ -76,7 +76,8 @@ def level_changes_without_the_schema(place):
 
 
 def data(place):
-    assert "keeps discount/2" in place.run("contract", "check", "discount", '{"percent": 5}').stdout
+    checked = place.run("contract", "check", "discount", '{"percent": 5}')
+    assert "matches discount/2" in checked.stdout
     error = place.refused(5, "broken_contract", "contract", "check", "discount/1", "-",
                           given='{"percent": "five"}\n')
     assert "/percent: it is a string, not an integer" in error["message"], error

@@ -168,7 +168,7 @@ class Restart(unittest.TestCase):
             task = self.offer("away", "7")
             await_true(lambda: self.count_runs() == 1, "the program to run")
             self.dev.must("dev", "restart", "dev-2", "--after", "2s")
-            worker.await_said("lost the node", worker.err)
+            worker.await_said("lost the connection", worker.err)
             with open(self.dev.root + "/go", "w", encoding="utf-8"):
                 pass
             await_true(lambda: self.state(task)["state"] == "done", "the result")

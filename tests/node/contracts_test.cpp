@@ -154,9 +154,10 @@ TEST_CASE("a record that breaks its contract is refused, strict or shared, at ev
             INFO(key << " at " << node);
             CHECK(mesh.error(node, WriteStep::set(key, bad)) == "broken_contract");
             CHECK(mesh.last.rule == "discount/1#/properties/percent/type");
-            CHECK(mesh.last.message == "'" + key +
-                                           "' breaks discount/1: /percent: it is a string, not an "
-                                           "integer");
+            CHECK(mesh.last.message ==
+                  "'" + key +
+                      "' violates discount/1: /percent: it is a string, not an "
+                      "integer");
             CHECK(mesh.error(node, WriteStep::set(key, good)).empty());
             CHECK(mesh.error(node, WriteStep::patch(key, bad)) == "broken_contract");
             CHECK(mesh.error(node, WriteStep::patch(key, Map{{"percent", Value()}})) ==
@@ -217,8 +218,8 @@ TEST_CASE("an event that breaks its contract is not published", "[node][contract
         return mesh.error(1, WriteStep::publish(Publication{.type = type, .data = data}));
     };
     CHECK(publish("log.raw", bad) == "broken_contract");
-    CHECK(
-        mesh.last.message.starts_with("an event of type 'log.raw' breaks discount/1: /percent: "));
+    CHECK(mesh.last.message.starts_with(
+        "an event of type 'log.raw' violates discount/1: /percent: "));
     CHECK(publish("log.", Value()) == "broken_contract");
     CHECK(publish("log.raw", good).empty());
     CHECK(publish("lo", bad).empty());

@@ -168,7 +168,7 @@ TEST_CASE("a cassette read from its own bytes has the same calls", "[sim][agents
 TEST_CASE("bytes that are no cassette are refused with the place", "[sim][agents][outside]") {
     Bytes bytes = detail::cassette_bytes(recorded());
     CHECK(detail::cassette_from(view_of("PK\3\4"), "tape").error().message ==
-          "tape: this is no cassette");
+          "tape: the file is not a valid cassette");
     for (std::size_t size = 0; size < bytes.size(); ++size) {
         const auto read = detail::cassette_from(ByteView(bytes).first(size), "tape");
         CHECK((!read || read->calls().size() < 3));

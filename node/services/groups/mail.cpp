@@ -179,9 +179,9 @@ Result<void> check_own_type(std::string_view type, const Value& contents, std::s
                                                           : type == receipt_type(agent));
     if (is_fine) return {};
     return failure(ErrorCode::invalid, "event_malformed",
-                   is_mail(type) ? "a message has a sender: the agent that writes it"
-                                 : "types that begin with starling/ are the mesh's own",
-                   is_mail(type) ? "say who acts" : "take another type");
+                   is_mail(type) ? "the message has no sender"
+                                 : "event types that begin with starling/ are reserved",
+                   is_mail(type) ? "name the sending agent" : "use another type");
 }
 
 bool fits_mailbox(const GroupOptions& options) {

@@ -38,7 +38,7 @@ std::optional<Error> violation_of(const ContractVersion& contract, const Value& 
     if (!fault) return std::nullopt;
     const std::string label = contract.label();
     Error error{ErrorCode::invalid, "broken_contract",
-                "the value breaks " + label + ": " + fault->text(),
+                "the value violates " + label + ": " + fault->text(),
                 "starling contract show " + label, Changed::no};
     error.rule = label + '#' + fault->rule;
     return error;

@@ -84,7 +84,7 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
         if (auto fault = rules_.foreign_write(step.key, agent)) return fault;
         if (step.action < WriteAction::begin) continue;
         return Error{ErrorCode::invalid, "key_not_strict",
-                     "'" + step.key + "' is a shared key: two agents could act on it at once",
+                     "'" + step.key + "' is a shared key, but an act requires a strict key",
                      "make its prefix strict: starling help apply", Changed::no};
     }
     return std::nullopt;
@@ -94,11 +94,12 @@ std::optional<Error> StateService::foreign_policy(const WriteAsk& ask) const {
     const std::string& agent = ask.options.agent;
     if (ask.options.root_signature.empty()) {
         if (rules_.policy().may_apply(agent)) return std::nullopt;
-        return Error{ErrorCode::conflict, "not_owner",
-                     "the rules name who may change them, and it is not " +
-                         (agent.empty() ? "an agent without a name" : agent),
-                     "starling policy show; starling apply --as AGENT, or with --root-key FILE",
-                     Changed::no};
+        return Error{
+            ErrorCode::conflict, "not_owner",
+            "may_apply in the policy does not include " +
+                (agent.empty() ? "an agent without a name" : agent),
+            "see starling policy show; use starling apply with --as AGENT or --root-key FILE",
+            Changed::no};
     }
     const WriteStep& step = ask.steps.front();
     const auto signature = Signature::from_hex(ask.options.root_signature);
@@ -114,8 +115,9 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     WriteStep& step = ask.steps.front();
     if (step.key != policy_key) return std::nullopt;
     if (step.action != WriteAction::put) {
-        return Error{ErrorCode::invalid, "policy_malformed", "a policy is written as a whole",
-                     "starling apply -f FILE", Changed::no};
+        return Error{ErrorCode::invalid, "policy_malformed",
+                     "the policy can only be replaced as a whole", "starling apply -f FILE",
+                     Changed::no};
     }
     if (STARLING_MUTANT(229, !step.if_version, false)) {
         step.if_version = rules_.version() == 0 ? "" : std::to_string(rules_.version());
@@ -143,7 +145,8 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
             return Error{ErrorCode::conflict, "prefix_in_use",
                          "'" + view.key + "' has a value: '" + prefix +
                              "' cannot change between strict and shared",
-                         "remove what is under it first, or take another prefix", Changed::no};
+                         "delete the keys under the prefix first, or use another prefix",
+                         Changed::no};
         }
     }
     return std::nullopt;
@@ -162,8 +165,8 @@ std::optional<Error> StateService::fault_in_contract(WriteStep& step, const Turn
     const auto named = ContractName::of_key(step.key);
     if (!named || step.action != WriteAction::put) {
         return Error{ErrorCode::invalid, "contract_malformed",
-                     "'" + step.key + "': a version of a contract is written once, as a whole",
-                     "starling contract push FILE makes the next one", Changed::no};
+                     "'" + step.key + "': a contract version cannot be changed",
+                     "create the next version with starling contract push FILE", Changed::no};
     }
     const auto next = Contract::from(step.value);
     if (!next) return next.error();
@@ -183,14 +186,14 @@ std::optional<Error> StateService::fault_in_contract(WriteStep& step, const Turn
         const auto breach = breach_of(each->second.schema, next->schema, level);
         if (!breach) continue;
         const std::string before = ContractName{named->name, each->first}.text();
-        Error error{ErrorCode::conflict, "breaking_change",
-                    named->name + " breaks " + before + " at " +
-                        (breach->rule.empty() ? "its root" : breach->rule) + ": " + breach->what,
-                    "keep what " + level_name +
-                        " asks for, push it under another name, or with --level NONE once nobody "
-                        "uses " +
-                        before,
-                    Changed::no};
+        Error error{
+            ErrorCode::conflict, "breaking_change",
+            named->name + " is incompatible with " + before + " at " +
+                (breach->rule.empty() ? "its root" : breach->rule) + ": " + breach->what,
+            "keep what " + level_name +
+                " requires, push it under another name, or use --level NONE once no client uses " +
+                before,
+            Changed::no};
         error.rule = breach->rule;
         return error;
     }
@@ -212,7 +215,7 @@ std::optional<Error> StateService::broken_contract(
         if (step.action == WriteAction::add || step.action == WriteAction::insert) {
             return Error{ErrorCode::invalid, "broken_contract",
                          "'" + step.key + "' has the contract " + *contract +
-                             ": it is no counter and no set",
+                             ", so it cannot be a counter or a set",
                          "starling set and starling update write it", Changed::no};
         }
         if (step.action == WriteAction::remove) continue;

@@ -31,7 +31,7 @@ std::optional<Error> act_conflict(const quorum::Snapshot& snapshot, const quorum
 Error conflict_about(const std::string& key, const std::vector<crdt::View>& views, WallTime now) {
     const auto newest =
         std::ranges::max_element(views, {}, [](const crdt::View& view) { return view.time; });
-    std::string what = "'" + key + "' has no value here";
+    std::string what = "'" + key + "' has no value on this node";
     if (newest != views.end()) {
         const auto& [agent, reason, trace] = newest->author;
         const auto age =
@@ -40,13 +40,14 @@ Error conflict_about(const std::string& key, const std::vector<crdt::View>& view
                std::to_string(age.count()) + " ms ago" +
                (reason.empty() ? "" : " (" + reason + ")") + ": " + version_text(*newest);
     }
-    return {ErrorCode::conflict, "conflict", what, "read it again, then decide", Changed::no};
+    return {ErrorCode::conflict, "conflict", what, "read the current value, then retry if needed",
+            Changed::no};
 }
 
 Error condition_false(const std::string& key, const std::vector<crdt::View>& views, WallTime now) {
     Error error = conflict_about(key, views, now);
     error.name = "condition_false";
-    error.message = "the condition does not hold; " + error.message;
+    error.message = "the condition is false; " + error.message;
     return error;
 }
 
@@ -58,17 +59,17 @@ Error StrictKeys::refusal_by_rules(const Told& told) const {
     const auto record = stands == nullptr ? std::nullopt : quorum::Record::from(*stands);
     const Value value = record ? record->value : Value();
     Error error{ErrorCode::conflict, std::string(quorum::name_of(told.ended.reason)),
-                key + ": the rules of the mesh refuse it", "starling policy show", Changed::no};
+                key + ": the policy rejects the write", "starling policy show", Changed::no};
     if (told.ended.reason == Reason::deferred) {
         const auto* rule = rules_.policy().deferral(told.key, told.agent, value);
         if (rule == nullptr) return error;  // they changed meanwhile
-        error.message = key + ": it is the turn of " + rule->to + " while " + rule->text;
-        error.hint = "try again when that has ended: starling watch " + told.key;
+        error.message = key + ": the policy gives priority to " + rule->to + " while " + rule->text;
+        error.hint = "retry when that no longer holds: starling watch " + told.key;
         error.agent = rule->to;
         error.rule = rule->text;
     } else if (told.ended.reason == Reason::broken_contract) {
         const auto after = told.edit ? quorum::value_after(value, *told.edit) : Value();
-        error.message = key + ": who had to judge it has no copy of its contract yet";
+        error.message = key + ": the node that validates the write does not have its contract yet";
         error.hint = "try again";
         return rules_.fault_in(Governed::records, told.key, after).value_or(error);
     } else if (told.edit) {
@@ -93,8 +94,8 @@ Error StrictKeys::error_of(const Told& told, const Turn& turn) {
     if (reason == Reason::act_over) {
         return {ErrorCode::conflict, "act_over",
                 "'" + told.key +
-                    "': this act is not running: it never began, has already ended, or "
-                    "lost its turn to another act",
+                    "': this act is not running: it never began, has already ended, or was "
+                    "superseded by another act",
                 "read the record, then begin again", Changed::no};
     }
     if (told.ended.outcome == Outcome::unknown && reason != Reason::no_quorum) {
@@ -111,7 +112,7 @@ Error StrictKeys::error_of(const Told& told, const Turn& turn) {
     }
     if (reason == Reason::invalid) {
         return {ErrorCode::invalid, "wrong_content",
-                "'" + told.key + "': the register of this name holds no record of a strict key",
+                "'" + told.key + "': the register of this name does not hold a strict key",
                 "use another key", Changed::no};
     }
     if (reason == Reason::too_large) {
@@ -119,7 +120,7 @@ Error StrictKeys::error_of(const Told& told, const Turn& turn) {
                 "'" + told.key +
                     "': after this write the value, its author and its acts would take "
                     "more than 64 KiB",
-                "store large data elsewhere and keep its address here", Changed::no};
+                "store the data elsewhere and save a reference to it", Changed::no};
     }
     const bool conflicts = reason == Reason::version_mismatch ||
                            reason == Reason::condition_false || reason == Reason::cancelled;

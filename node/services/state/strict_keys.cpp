@@ -72,12 +72,11 @@ std::optional<Failed> fault_in(const WriteAsk& ask) {
     const bool is_plain = step.action == WriteAction::put || step.action == WriteAction::patch ||
                           step.action == WriteAction::erase;
     if (ask.steps.size() > 1 || (!acts && !is_plain)) {
-        return refused_edit(
-            "strict_key",
-            "'" + step.key +
-                "' is strict: it holds one value, which is set, patched or removed by "
-                "itself",
-            "make one write for each strict key");
+        return refused_edit("strict_key",
+                            "'" + step.key +
+                                "' is a strict key: it holds one value, and cannot be written "
+                                "together with other keys",
+                            "write each strict key separately");
     }
     if (acts && (step.act.empty() || step.act.size() > act_id_max)) {
         return refused_edit("act_malformed",
@@ -87,8 +86,8 @@ std::optional<Failed> fault_in(const WriteAsk& ask) {
     }
     if (step.if_version && !version_in(*step.if_version)) {
         return refused_edit("version_malformed",
-                            "'" + *step.if_version + "' is no version of a strict key",
-                            "give the version that get shows");
+                            "'" + *step.if_version + "' is not a valid strict key version",
+                            "use the version that starling get prints");
     }
     if (!step.condition) return std::nullopt;
     const auto condition = Condition::parse(*step.condition);

@@ -286,7 +286,8 @@ void TaskService::tell_cancelled(const Turn& turn) {
                     answer.call,
                     task_failure(ErrorCode::no_quorum, "no_quorum",
                                  "too few replicas of task " + answer.task.hex() + " responded",
-                                 "see starling members; cancel it again later", Changed::unknown));
+                                 "check starling members, and cancel it again later",
+                                 Changed::unknown));
                 break;
         }
     }

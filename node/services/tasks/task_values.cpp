@@ -98,9 +98,10 @@ Failed task_failure(ErrorCode code, std::string name, std::string message, std::
 }
 
 Failed no_such_task(const std::string& word, bool partial) {
-    return task_failure(ErrorCode::not_found, "task_not_found", "no task has the id or key " + word,
-                        partial ? "some task replicas did not respond: try again when they are back"
-                                : "see starling task ls; finished tasks are kept for 24 h");
+    return task_failure(
+        ErrorCode::not_found, "task_not_found", "no task has the id or key " + word,
+        partial ? "some task replicas did not respond: try again when they are back"
+                : "list tasks with starling task ls; finished tasks are retained for 24 h");
 }
 
 Failed invalid_offer(auction::SpecFault fault) {
@@ -114,39 +115,40 @@ std::optional<Failed> missing_result(const TaskInfo& info, const std::string& ca
     if (!cause.empty()) {
         return task_failure(ErrorCode::no_quorum, "no_quorum",
                             "task " + info.id + " is done, but " + cause,
-                            "see starling members; ask again later", Changed::yes);
+                            "check starling members, and retry later", Changed::yes);
     }
     return task_failure(
         ErrorCode::not_found, "result_gone",
         "task " + info.id + " is done, but its result was dropped to make room for newer ones",
-        "offer it with another key to have it done again");
+        "offer it with another key to run it again");
 }
 
 Failed not_given_up(const TaskId& task, TaskState state) {
     return task_failure(
         ErrorCode::not_found, "task_not_found",
-        "task " + task.hex() + " was not given up: it is " + std::string(name_of(state)),
+        "task " + task.hex() + " is not dead-lettered: it is " + std::string(name_of(state)),
         "starling task show " + task.hex());
 }
 
 Failed too_many_calls() {
     return task_failure(ErrorCode::overloaded, "overloaded",
-                        "too many requests about tasks are open at this node",
-                        "wait, then ask again");
+                        "too many requests about tasks are open at this node", "wait, then retry");
 }
 
 Failed key_differs(const std::string& key, const TaskId& task) {
-    return task_failure(
-        ErrorCode::conflict, "key_differs",
-        "the key \"" + key + "\" was offered for another payload or skill: task " + task.hex(),
-        "one key is one piece of work: use another key for this one");
+    return task_failure(ErrorCode::conflict, "key_differs",
+                        "the key \"" + key +
+                            "\" was already used with a different payload or skill: task " +
+                            task.hex(),
+                        "use a different key for each distinct task");
 }
 
 Failed not_ended(const auction::TaskView& view, const std::vector<std::string>& served) {
-    return task_failure(ErrorCode::unknown, "timed_out",
-                        "task " + view.id.hex() + " has not ended: " + reason_text(view, served),
-                        "it goes on; starling task show " + view.id.hex() + " tells how it stands",
-                        Changed::yes);
+    return task_failure(
+        ErrorCode::unknown, "timed_out",
+        "task " + view.id.hex() + " has not ended: " + reason_text(view, served),
+        "the task continues; starling task show " + view.id.hex() + " shows its state",
+        Changed::yes);
 }
 
 Award award_text(const TaskId& task, const auction::Epoch& epoch) {
