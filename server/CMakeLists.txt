@@ -20,6 +20,7 @@ target_sources(starling_server PRIVATE
   http/pool.cpp
   http/problem.cpp
   http/server.cpp
+  routes/bids.cpp
   routes/cloud_events.cpp
   routes/fields.cpp
   routes/openapi.cpp
@@ -28,6 +29,7 @@ target_sources(starling_server PRIVATE
   routes/routes.cpp
   routes/routes_agents.cpp
   routes/routes_agreement.cpp
+  routes/routes_bids.cpp
   routes/routes_claims.cpp
   routes/routes_connect.cpp
   routes/routes_contracts.cpp

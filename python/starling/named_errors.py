@@ -380,6 +380,14 @@ class FinishUnknown(Unknown):
     """It is not yet known whether the task's result was accepted. The node keeps submitting it."""
 
 
+class PreferMalformed(Invalid):
+    """The rule that ranks the bids is not valid."""
+
+
+class BidMalformed(Invalid):
+    """The bid is not valid. It counts as failed, and the task loses no attempt."""
+
+
 class KeyDiffers(Conflict):
     """The idempotency key was already used with other data or another skill."""
 

@@ -280,7 +280,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "list tasks with starling task ls; finished tasks are retained for 24 h"},
     {"E502", "worker_refused", Exit::usage, "The node rejected the worker.",
      "stay within the limits: 1 to 256 bytes per skill name, 64 skills per node, 1 to 256 slots "
-     "per worker"},
+     "and 16 labels per worker"},
     {"E503", "offer_unknown", Exit::timed_out,
      "Too few task replicas responded. The task may have been stored.",
      "offer the task again with the same key"},
@@ -323,6 +323,12 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E524", "result_gone", Exit::failed,
      "The task completed earlier, but its result was evicted by newer results.",
      "offer it with another key to run it again"},
+    {"E525", "prefer_malformed", Exit::usage, "The rule that ranks the bids is not valid.",
+     "use cheapest, fastest, confident, reliable, or weights of cost, seconds, confidence and "
+     "reliability"},
+    {"E526", "bid_malformed", Exit::usage,
+     "The bid is not valid. It counts as failed, and the task loses no attempt.",
+     "use a cost and seconds from 0 to 1e9, and a confidence from 0 to 1"},
     {"E601", "identity_exists", Exit::failed,
      "The directory already has an identity, which is never overwritten.",
      "use it (starling id show), or choose another --dir"},

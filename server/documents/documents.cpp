@@ -90,7 +90,8 @@ Value::Map document_of(const Task& task) {
             {"run_limit_ms", ms_value(task.run_limit())},
             {"agent", task.agent()},
             {"deadline_left_ms", ms_value(task.deadline_left())},
-            {"behind", task.behind()}};
+            {"behind", task.behind()},
+            {"bid", shown("bid", task.bid())}};
 }
 
 Value::Map document_of(const Award& award, TaskStop why) {

@@ -159,7 +159,7 @@ std::span<const Route> routes() {
         for (const auto table :
              {node_routes(), state_routes(), policy_routes(), contract_routes(), agreement_routes(),
               hold_routes(), claim_routes(), event_routes(), group_routes(), mail_routes(),
-              task_routes(), agent_routes(), tool_routes(), connect_routes()}) {
+              task_routes(), bid_routes(), agent_routes(), tool_routes(), connect_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -1,5 +1,6 @@
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
+#include "server/routes/bids.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/read_into.hpp"
@@ -55,6 +56,28 @@ void get_task(Node& node, const HttpRequest& request, const Exchange& exchange) 
     answer_with(node.task(path_rest(request, task_path)), exchange, shown_document);
 }
 
+void await_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const auto wait_for = in.duration("timeout_ms", {});
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::task_result(path_rest(request, task_path, "/result"), wait_for)),
+                exchange, shown_document);
+}
+
+void stream_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    const auto changed = [exchange](const Result<TaskInfo>& task) {
+        if (!task) return exchange.end_stream(task.error());
+        exchange.push("task", json_text(document_of(*task)));
+        const bool has_ended = task->state == TaskState::done || task->state == TaskState::dead ||
+                               task->state == TaskState::cancelled;
+        if (has_ended) exchange.end_stream();
+    };
+    auto watch = node.follow(calls::watch_task(path_rest(request, task_path, "/watch")), changed);
+    if (!watch) return exchange.fail(watch.error());
+    const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
+    exchange.begin_stream([kept] { kept->reset(); });
+}
+
 void cancel_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = request.body.empty() ? Fields::of_query(request) : Fields::of_body(request);
     const std::string reason = in.text("reason");
@@ -70,7 +93,7 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
     Fields in = Fields::of_body(request);
     const Award award{rest.substr(0, slash), in.required("epoch")};
     const Value result = action == "finish" ? in.value("result") : Value();
-    const std::string reason = action == "fail" ? in.text("reason") : "";
+    const std::string reason = action == "fail" || action == "decline" ? in.text("reason") : "";
     const bool retry = action == "fail" && in.flag("retry", true);
     std::optional<std::chrono::nanoseconds> later;
     if (action == "fail" && in.has("retry_after_ms")) later = in.duration("retry_after_ms", {});
@@ -79,6 +102,8 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
     if (const auto error = in.error()) return exchange.fail(*error);
     if (action == "finish")
         return answer_with(node.finish(award, result), exchange, shown_document);
+    if (action == "decline")
+        return answer_with(node.ask(calls::decline_task(award, reason)), exchange, shown_document);
     if (later) return answer_with(node.fail(award, reason, *later), exchange, shown_document);
     if (action == "fail")
         return answer_with(node.fail(award, reason, retry), exchange, shown_document);
@@ -86,7 +111,7 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
 }
 
 // A worker for as long as the client listens.  Events: `task`, an assignment; `stop` {id, epoch,
-// why}, nothing of it counts any more; `error`.
+// why}, no report of it is accepted any more; `bid`, a request for a bid; `error`.
 void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     ServeOptions options;
@@ -94,6 +119,8 @@ void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchang
     options.slots = static_cast<std::uint32_t>(in.number("slots", 1, {1, 256}));
     options.agent = in.text("agent");
     options.session = in.text("session");
+    read_worker_fields(in, options);
+    if (in.flag("bidder")) options.on_bid_request = bid_request_sender(exchange);
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
     const auto assigned = [exchange](Task task) {
@@ -164,10 +191,26 @@ const std::vector<Route> task_route_table{
       {"attempts", "dead-letter the task after this many failures", Field::number},
       {"backoff_min_ms", "delay after the first failure", Field::duration},
       {"backoff_max_ms", "maximum delay; the delay grows with each failure", Field::duration},
+      require_field,
+      prefer_field,
+      bid_within_field,
       {"within", "the parent task, whose worker lends its slot while it waits"},
       {"agent", "the agent name to act as"},
       {"trace", "W3C trace id"}}},
-    {"GET", "/v1/tasks/{task}", "returns a task with its attempts and result", get_task},
+    {"GET", "/v1/tasks/{task}",
+     "returns a task, by its id or key, with its attempts, bids and result", get_task},
+    {"GET",
+     "/v1/tasks/{task}/result",
+     "waits for a task to end, and returns it",
+     await_task,
+     {{"timeout_ms", "fail with timed_out after this time; the task continues", Field::duration}},
+     Answer::late},
+    {"GET",
+     "/v1/tasks/{task}/watch",
+     "streams the changes of a task until it ends",
+     stream_task,
+     {},
+     Answer::events},
     {"DELETE",
      "/v1/tasks/{task}",
      "cancels a task",
@@ -189,6 +232,11 @@ const std::vector<Route> task_route_table{
        "retry after this delay without using up an attempt; 0 uses the task's backoff",
        Field::duration}}},
     {"POST",
+     "/v1/tasks/{task}/decline",
+     "passes a task on to other workers without using up an attempt",
+     report_task,
+     {epoch_field, {"reason", "why this worker does not want the task"}}},
+    {"POST",
      "/v1/tasks/{task}/progress",
      "reports the progress of a task",
      report_task,
@@ -200,7 +248,11 @@ const std::vector<Route> task_route_table{
      {{"skill", "the skills that the worker serves", Field::texts, Field::required},
       {"slots", "number of concurrent tasks", Field::number},
       {"agent", "the agent name to act as"},
-      {"session", "the session from /v1/session, if the client has one"}},
+      {"session", "the session from /v1/session, if the client has one"},
+      {"description", "what the skills do, for people and models"},
+      {"labels", R"(a JSON object for the `require` of tasks, such as {"gpu": 24})"},
+      {"bid", R"(a JSON object with the worker's bid for every task, such as {"cost": 2})"},
+      {"bidder", "send a `bid` event for each task that the worker may bid for", Field::flag}},
      Answer::events},
     {"GET",
      "/v1/dead-letters",

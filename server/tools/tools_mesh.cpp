@@ -45,6 +45,28 @@ void tell_mesh(ToolCall& call) {
     });
 }
 
+// What a model needs to choose and call a skill. A worker without any of it is left out.
+Value::List shown_workers(const AttachedAgent& agent) {
+    Value::List workers;
+    for (const WorkerInfo& worker : agent.workers) {
+        Value::Map shown;
+        const auto* labels = worker.labels.as<Value::Map>();
+        if (!worker.description.empty()) shown["description"] = worker.description;
+        if (labels != nullptr && !labels->empty()) shown["labels"] = *labels;
+        for (const auto& [field, contract] :
+             {std::pair{"data_schema_key", &worker.contract},
+              std::pair{"result_schema_key", &worker.result_contract}}) {
+            if (!contract->empty()) shown[field] = "starling/contract/" + *contract;
+        }
+        if (worker.reliability < 1) shown["reliability"] = worker.reliability;
+        if (worker.breaker != "closed") shown["breaker"] = worker.breaker;
+        if (shown.empty()) continue;
+        shown["skill"] = worker.skill;
+        workers.emplace_back(std::move(shown));
+    }
+    return workers;
+}
+
 void list_attached(ToolCall& call) {
     const std::string after = call.arguments.text("after");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
@@ -52,9 +74,13 @@ void list_attached(ToolCall& call) {
         Value::List items;
         for (const AttachedAgent& each : page.agents) {
             Value::List skills(each.skills.begin(), each.skills.end());
-            items.emplace_back(Value::Map{{"agent", each.agent},
-                                          {"node", each.node.substr(0, 8)},
-                                          {"skills", std::move(skills)}});
+            Value::Map item{{"agent", each.agent},
+                            {"node", each.node.substr(0, 8)},
+                            {"skills", std::move(skills)}};
+            if (auto workers = shown_workers(each); !workers.empty()) {
+                item["workers"] = std::move(workers);
+            }
+            items.emplace_back(std::move(item));
         }
         Value::Map shown{{"items", std::move(items)}};
         if (page.more) shown["more_after"] = page.last;
@@ -135,7 +161,7 @@ const std::vector<Tool> mesh_tool_table{
     {"mesh_status", "Lists the nodes of the mesh and whether each is alive.", Tool::reads,
      tell_mesh},
     {"agent_list",
-     "Lists connected agents and the skills that they serve for task_offer.",
+     "Lists connected agents and their skills for task_offer, with descriptions and labels.",
      Tool::reads,
      list_attached,
      {{"after", "cursor: more_after of the previous page"}}},

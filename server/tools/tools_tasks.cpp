@@ -1,5 +1,6 @@
 // Tools of a model: work that others do for it, and work that it does for others.
 #include "server/common/words.hpp"
+#include "server/routes/bids.hpp"
 #include "server/routes/read_into.hpp"
 #include "server/tools/tools.hpp"
 
@@ -18,6 +19,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t offer_wait_seconds = 10;  // unless told
 constexpr std::uint64_t take_wait_seconds = 20;
+constexpr std::uint64_t bid_seconds_max = 30;
 constexpr std::uint64_t hold_seconds = 600;
 constexpr std::uint64_t hold_seconds_max = 86'400;
 constexpr std::uint64_t deadline_seconds_max = 30ULL * 86'400;
@@ -32,8 +34,24 @@ Value::Map shown_task(const TaskInfo& task) {
     if (!task.why.empty()) shown["why"] = task.why;
     if (!task.agent.empty()) shown["offered_by"] = task.agent;
     if (!task.winner.empty()) shown["worker"] = "node " + task.winner.substr(0, 8);
+    if (!task.worker.empty()) shown["worker"] = task.worker;
+    if (!task.note.empty()) shown["progress"] = task.note;
     if (task.result) shown["result"] = *task.result;
     return shown;
+}
+
+// Without the fields that are empty, which would only cost tokens.
+Value::List shown_bids(const std::vector<BidEntry>& bids) {
+    Value::List items;
+    for (const BidEntry& bid : bids) {
+        Value::Map item = document_of(bid);
+        item["node"] = bid.node.substr(0, 8);
+        std::erase_if(item, [](const auto& field) {
+            return field.second.is_null() || field.second == Value("");
+        });
+        items.emplace_back(std::move(item));
+    }
+    return items;
 }
 
 Value::Map shown_attempts(const TaskInfo& task) {
@@ -41,10 +59,13 @@ Value::Map shown_attempts(const TaskInfo& task) {
     Value::List attempts;
     for (const TaskAttempt& attempt : task.attempts) {
         Value::Map each{{"outcome", attempt.outcome}};
+        if (!attempt.worker.empty()) each["worker"] = attempt.worker;
         if (!attempt.reason.empty()) each["reason"] = attempt.reason;
         attempts.emplace_back(std::move(each));
     }
     if (!attempts.empty()) shown["attempts"] = std::move(attempts);
+    if (!task.bids.empty()) shown["bids"] = shown_bids(task.bids);
+    if (task.bids_omitted > 0) shown["bids_omitted"] = task.bids_omitted;
     return shown;
 }
 
@@ -68,15 +89,36 @@ void answer_end(Node& node, const ToolAnswer& answer, const std::string& id,
     });
 }
 
-void offer_work(ToolCall& call) {
+// The arguments that decide which worker wins.
+TaskOffer auction_arguments(ToolCall& call) {
     Fields& in = call.arguments;
     TaskOffer task;
     task.skill = in.required("skill");
     task.payload = in.value("data");
-    task.key = in.text("key");
-    task.deadline = std::chrono::seconds(in.number("within_seconds", 0, {0, deadline_seconds_max}));
+    task.require = in.text("require");
+    const std::string prefer = in.text("prefer");
+    if (!prefer.empty()) task.prefer = json_in_string(prefer).value_or(prefer);
+    task.bid_within = std::chrono::seconds(in.number("bid_seconds", 0, {0, bid_seconds_max}));
     task.agent = call.agent;
     task.trace = call.trace;
+    return task;
+}
+
+void quote_work(ToolCall& call) {
+    const TaskOffer task = auction_arguments(call);
+    if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.ask(calls::bids(task)), [](const BidTable& table) {
+        Value::Map shown{{"items", shown_bids(table.bids)}};
+        if (table.omitted > 0) shown["omitted"] = table.omitted;
+        return shown;
+    });
+}
+
+void offer_work(ToolCall& call) {
+    Fields& in = call.arguments;
+    TaskOffer task = auction_arguments(call);
+    task.key = in.text("key");
+    task.deadline = std::chrono::seconds(in.number("within_seconds", 0, {0, deadline_seconds_max}));
     const std::chrono::seconds wait(
         in.number("wait_seconds", offer_wait_seconds, {0, tool_wait_seconds_max}));
     if (const auto error = in.error()) return call.answer.refuse(*error);
@@ -96,8 +138,16 @@ void offer_work(ToolCall& call) {
 
 void show_work(ToolCall& call) {
     const std::string id = call.arguments.required("task");
+    const std::chrono::seconds wait(
+        call.arguments.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
-    call.answer.give(call.node.task(id), shown_attempts);
+    if (wait == 0s) return call.answer.give(call.node.task(id), shown_attempts);
+    call.node.ask(calls::task_result(id, wait))
+        .then([&node = call.node, answer = call.answer, id](const Result<TaskInfo>& end) {
+            if (end) return answer.give(shown_attempts(*end));
+            if (end.error().name != "timed_out") return answer.refuse(end.error());
+            answer.give(node.task(id), shown_attempts);
+        });
 }
 
 void list_work(ToolCall& call) {
@@ -189,6 +239,8 @@ void take_work(ToolCall& call) {
     const std::chrono::seconds wait(
         in.number("wait_seconds", take_wait_seconds, {1, tool_wait_seconds_max}));
     const std::chrono::seconds hold(in.number("hold_seconds", hold_seconds, {1, hold_seconds_max}));
+    ServeOptions options{.skills = {skill}, .agent = call.agent, .session = call.session};
+    read_worker_fields(in, options);
     if (const auto error = in.error()) return call.answer.refuse(*error);
     if (call.taken->is_full()) {
         return call.answer.refuse({ErrorCode::overloaded, "overloaded",
@@ -197,8 +249,7 @@ void take_work(ToolCall& call) {
     }
     const Taker taker{call.taken, call.taken->add(), call.answer, skill, hold};
     auto watch = call.node.serve(
-        {.skills = {skill}, .slots = 1, .agent = call.agent, .session = call.session},
-        [taker](Task task) { hand_over(taker, std::move(task)); },
+        options, [taker](Task task) { hand_over(taker, std::move(task)); },
         [taker](const Error& error) {
             taker.answer.refuse(error);
             if (const auto taken = taker.taken.lock()) taken->end(taker.worker);
@@ -239,11 +290,18 @@ void fail_work(ToolCall& call) {
     const Award award = award_of(call.arguments.required("handle"));
     const std::string reason = call.arguments.required("reason");
     const bool retry = call.arguments.flag("retry", true);
+    const bool decline = call.arguments.flag("decline");
+    if (decline && !retry) call.arguments.fault("decline contradicts retry: false");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
-    answer_report(call, award, call.node.fail(award, reason, retry));
+    answer_report(call, award,
+                  decline ? call.node.ask(calls::decline_task(award, reason))
+                          : call.node.fail(award, reason, retry));
 }
 
-constexpr Field task_field{"task", "task id from task_offer", Field::text, Field::required};
+constexpr Field task_field{"task", "task id or key", Field::text, Field::required};
+constexpr Field require_argument{"require", "condition such as .gpu >= 16 and .bid.cost <= 5"};
+constexpr Field prefer_argument{"prefer", "cheapest, fastest, confident or reliable"};
+constexpr Field bid_seconds_argument{"bid_seconds", "wait for bids; default 1", Field::number};
 constexpr Field handle_field{"handle", "from task_take", Field::text, Field::required};
 
 const std::vector<Tool> task_tool_table{
@@ -255,13 +313,25 @@ const std::vector<Tool> task_tool_table{
      {{"skill", "the skill that a worker needs, such as resize", Field::text, Field::required},
       {"data", "any JSON: the worker's input", Field::value},
       {"key", "idempotency key: the same key refers to the same task"},
+      require_argument,
+      prefer_argument,
+      bid_seconds_argument,
       {"wait_seconds", "how long to wait for the result, 0 to 50; default 10", Field::number},
       {"within_seconds", "dead-letter the task after this time; default never", Field::number}}},
+    {"task_bids",
+     "Lists the workers' bids for a task, best first, without submitting it.",
+     Tool::reads,
+     quote_work,
+     {{"skill", "as in task_offer", Field::text, Field::required},
+      {"data", "as in task_offer", Field::value},
+      require_argument,
+      prefer_argument,
+      bid_seconds_argument}},
     {"task_show",
-     "Returns a task's state, its result, and the error of each attempt.",
+     "Returns a task's state, result and bids, and the error of each attempt.",
      Tool::reads,
      show_work,
-     {task_field}},
+     {task_field, {"wait_seconds", "wait for its end, 0 to 50; default 0", Field::number}}},
     {"task_list",
      "Lists the tasks of the mesh with their states.",
      Tool::reads,
@@ -281,7 +351,10 @@ const std::vector<Tool> task_tool_table{
      take_work,
      {{"skill", "the skill that you serve", Field::text, Field::required},
       {"wait_seconds", "how long to wait for a task, 1 to 50; default 20", Field::number},
-      {"hold_seconds", "time allowed for the work, up to a day; default 600", Field::number}}},
+      {"hold_seconds", "time allowed for the work, up to a day; default 600", Field::number},
+      {"description", "what you do, for agent_list"},
+      {"labels", "object that a task's require is matched against", Field::value},
+      {"bid", "object with cost, seconds or confidence", Field::value}}},
     {"task_finish",
      "Completes a task that you took, with its result.",
      Tool::changes,
@@ -293,7 +366,8 @@ const std::vector<Tool> task_tool_table{
      fail_work,
      {handle_field,
       {"reason", "what went wrong", Field::text, Field::required},
-      {"retry", "true (default): others may retry it; false: it fails permanently", Field::flag}}},
+      {"retry", "true (default): others may retry it; false: it fails permanently", Field::flag},
+      {"decline", "true: it does not suit you; uses no attempt", Field::flag}}},
 };
 
 }  // namespace

@@ -94,6 +94,10 @@ TEST_CASE("the page about HTTP explains each field of the answers", "[cli][http_
         {"Vote", names_of(Vote{})},
         {"Task", names_of(task)},
         {"Attempt", names_of(TaskAttempt{})},
+        {"Worker", names_of(WorkerInfo{})},
+        {"Bid", names_of(Bid{})},
+        {"Bid request", names_of(BidRequest{})},
+        {"Bid entry", names_of(BidEntry{})},
         {"Report", names_of(TaskReport{})},
     };
     for (const auto& [heading, names] : documents) {
