@@ -4,7 +4,9 @@ target_sources(starling_cli PRIVATE
   acp/lenient_json.cpp
   acp/turn.cpp
   arguments.cpp
+  bid_texts.cpp
   client/asking.cpp
+  client/bid_options.cpp
   client/follow.cpp
   client/node_names.cpp
   client/values.cpp
@@ -26,6 +28,7 @@ target_sources(starling_cli PRIVATE
   commands/members.cpp
   commands/names.cpp
   commands/new_agent.cpp
+  commands/offers.cpp
   commands/openapi.cpp
   commands/policy.cpp
   commands/remove_all.cpp
@@ -41,6 +44,7 @@ target_sources(starling_cli PRIVATE
   dev/links.cpp
   dev/supervisor.cpp
   door.cpp
+  exec/bid_program.cpp
   exec/child_end.cpp
   exec/event_runner.cpp
   exec/kept_program.cpp

@@ -1,4 +1,5 @@
 
+#include "cli/bid_texts.hpp"
 #include "cli/terminal.hpp"
 #include "cli/texts.hpp"
 #include "server/common/json.hpp"
@@ -160,6 +161,7 @@ std::string members_text(const Value::List& members, const Value& status) {
 
 std::string agents_text(const Value::List& agents, const Value::List& members) {
     std::vector<std::vector<std::string>> rows{{"AGENT", "NODE", "SKILLS"}};
+    Value::List workers;
     for (const Value& agent : agents) {
         const std::string name = printable(text_at(agent, "agent"));
         const std::string node = text_at(agent, "node");
@@ -173,8 +175,13 @@ std::string agents_text(const Value::List& agents, const Value::List& members) {
         rows.push_back({name.empty() ? "-" : name,
                         member == members.end() ? brief(node) : shown_name(*member),
                         skills.empty() ? "-" : skills});
+        for (const Value& worker : list_at(agent, "workers")) {
+            workers.emplace_back(Value::Map{
+                {"agent", rows.back()[0]}, {"node", rows.back()[1]}, {"worker", worker}});
+        }
     }
-    return agents.empty() ? "no agents\n" : table_text(rows);
+    if (agents.empty()) return "no agents\n";
+    return table_text(rows) + (workers.empty() ? "" : '\n' + workers_text(workers));
 }
 
 std::string member_event_text(const Value& event) {

@@ -1,5 +1,6 @@
 #include "cli/texts.hpp"
 
+#include "cli/bid_texts.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -49,8 +50,9 @@ std::string offered_text(const Value& task) {
 
 std::string attempt_text(const Value& attempt) {
     const std::string reason = text_at(attempt, "reason");
-    return fmt::format("  {}  {}  {}{}{}\n", brief_at(attempt, "node"), text_at(attempt, "outcome"),
-                       age_at(attempt, "took_ms"), flag_at(attempt, "executed") ? "  ran" : "",
+    return fmt::format("  {}  {}  {}{}{}\n", worker_text(attempt, "node"),
+                       text_at(attempt, "outcome"), age_at(attempt, "took_ms"),
+                       flag_at(attempt, "executed") ? "  ran" : "",
                        reason.empty() ? "" : "  " + printable(reason));
 }
 
@@ -210,6 +212,9 @@ std::string task_text(const Value& task) {
         fmt::format("{}  {}  {}{}\n", text_at(task, "id"), printable(text_at(task, "skill")),
                     text_at(task, "state"), why.empty() ? "" : " (" + why + ")");
     text += offered_text(task);
+    if (!text_at(task, "worker").empty()) text += "  worker " + worker_text(task, "winner") + "\n";
+    const std::string note = printable(text_at(task, "note"));
+    if (!note.empty()) text += "  progress " + note + "\n";
     const auto* map = task.as<Value::Map>();
     if (map != nullptr && map->contains("result")) {
         text += "  result " + cut(value_line(at(task, "result"))) + "\n";
@@ -220,7 +225,9 @@ std::string task_text(const Value& task) {
     if (number_at(task, "stale_refused") > 0) {
         text += fmt::format("  {} late results refused\n", number_at(task, "stale_refused"));
     }
-    if (flag_at(task, "partial")) text += "  some custodians did not answer\n";
+    if (flag_at(task, "partial")) text += "  some task replicas did not respond\n";
+    const auto& bids = list_at(task, "bids");
+    if (!bids.empty()) text += '\n' + bids_text(bids, number_at(task, "bids_omitted"));
     return text;
 }
 

@@ -13,8 +13,8 @@ namespace {
 
 constexpr auto asks_apart = std::chrono::seconds(5);
 constexpr std::array<std::string_view, 4> id_fields{"node", "winner", "announcer", "elector"};
-constexpr std::array<std::string_view, 7> parts{"items", "entry",    "votes", "values",
-                                                "acts",  "attempts", "act"};
+constexpr std::array<std::string_view, 8> parts{"items", "entry",    "votes", "values",
+                                                "acts",  "attempts", "act",   "bids"};
 
 }  // namespace
 

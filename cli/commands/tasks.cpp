@@ -1,22 +1,20 @@
-#include "base/limits.hpp"
+#include "cli/commands/tasks.hpp"
+
+#include "cli/bid_texts.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/client/node_names.hpp"
-#include "cli/client/values.hpp"
 #include "cli/commands.hpp"
 #include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/moments.hpp"
-#include "server/common/places.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>
-#include <sys/random.h>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <functional>
 
@@ -29,104 +27,6 @@ constexpr Option skill_option{.name = "skill",
                               .value = "SKILL",
                               .help = "only tasks that need this skill",
                               .only_flag = true};
-
-// A key of our own lets the same offer be asked after again.
-std::string fresh_key() {
-    std::array<std::uint64_t, 2> random{};
-    static_cast<void>(::getrandom(random.data(), sizeof(random), 0));
-    return fmt::format("cli-{:016x}{:016x}", random[0], random[1]);
-}
-
-// "1s..5m", or the first rest alone.
-Result<void> add_backoff(const Invocation& call, Value::Map& body) {
-    if (!call.has("backoff")) return {};
-    const std::string text = call.text("backoff");
-    const auto dots = text.find("..");
-    const auto least = parse_duration(text.substr(0, dots));
-    const auto most = dots == std::string::npos ? least : parse_duration(text.substr(dots + 2));
-    if (!least || !most || *most < *least) {
-        return failure(ErrorCode::invalid, "bad_option",
-                       "--backoff: must be two durations such as 1s..5m",
-                       "starling help task offer");
-    }
-    body["backoff_min_ms"] = std::int64_t{least->count()};
-    if (dots != std::string::npos) body["backoff_max_ms"] = std::int64_t{most->count()};
-    return {};
-}
-
-// The offer as the node wants it; fields not given are left out.
-Result<Value::Map> offer_of(const Invocation& call) {
-    auto payload = value_of_word(call, call.words[1], payload_options);
-    if (!payload) return tl::unexpected(payload.error());
-    Value::Map body{{"skill", call.words[0]},
-                    {"payload", std::move(*payload)},
-                    {"key", call.has("key") ? call.text("key") : fresh_key()},
-                    {"agent", call.text("as")},
-                    {"wait", call.has("wait")},
-                    {"within", environment_value("STARLING_TASK_ID").value_or("")}};
-    if (call.has("wait")) body["timeout_ms"] = timeout_value(call);
-    for (const auto& [option, field] :
-         {std::pair{"deadline", "deadline_ms"}, std::pair{"run-limit", "run_limit_ms"},
-          std::pair{"estimate", "estimate_ms"}}) {
-        auto duration = duration_of(call, option);
-        if (!duration) return tl::unexpected(duration.error());
-        body[field] = std::move(*duration);
-    }
-    const auto priority = call.number("priority", 0, 9);
-    if (!priority) return tl::unexpected(priority.error());
-    body["priority"] = static_cast<std::int64_t>(*priority);
-    const auto attempts = call.number("attempts", 1, limits::task_failures);
-    if (!attempts) return tl::unexpected(attempts.error());
-    body["attempts"] = static_cast<std::int64_t>(*attempts);
-    if (const auto added = add_backoff(call, body); !added) return tl::unexpected(added.error());
-    return body;
-}
-
-Result<Exit> ended(const HttpClient& client, const Value& task, ValueForm form,
-                   Terminal& terminal) {
-    const std::string state = text_at(task, "state");
-    if (state == "dead") {
-        return failure(ErrorCode::failed, "dead_lettered",
-                       fmt::format("task {} was given up: {}", text_at(task, "id"),
-                                   printable(text_at(task, "why"))),
-                       "starling dead requeue " + text_at(task, "id"), Changed::yes);
-    }
-    if (state == "cancelled") {
-        return failure(ErrorCode::failed, "task_cancelled",
-                       fmt::format("task {} was cancelled", text_at(task, "id")),
-                       "starling task show " + text_at(task, "id"), Changed::yes);
-    }
-    print_value(map_of(task), at(task, "result"), form, terminal);
-    if (terminal.format() == Format::text && form != ValueForm::raw) {
-        terminal.note(fmt::format("task {} done by {}", text_at(task, "id"),
-                                  brief_at(NodeNames(client).in(task), "winner")));
-    }
-    return Exit::ok;
-}
-
-Result<Exit> offer(const Invocation& call, Terminal& terminal) {
-    const auto client = client_for(call);
-    if (!client) return tl::unexpected(client.error());
-    auto body = offer_of(call);
-    if (!body) return tl::unexpected(body.error());
-    const std::string key = text_at(*body, "key");
-    auto answer = client->post("/v1/tasks", Value(std::move(*body)));
-    const auto may_go_on = [](const Error& error) {
-        return error.changed == Changed::unknown || error.name == "timed_out";
-    };
-    if (!answer && may_go_on(answer.error())) {
-        answer.error().hint = fmt::format(
-            "it may go on; the same words with --key {} ask after it, starling task ls shows why "
-            "it waits",
-            printable(key));
-    }
-    if (answer && call.has("wait")) {
-        return ended(*client, *answer, call.has("raw") ? ValueForm::raw : ValueForm::line,
-                     terminal);
-    }
-    return print(answer, terminal,
-                 [](const Value& task) { return text_at(task, "id") + "  acknowledged"; });
-}
 
 // Every task of a listing; `partial` when some custodians did not answer.
 Result<Value::List> all_tasks(const Invocation& call, const HttpClient& client,
@@ -181,7 +81,7 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
     if (!skill.empty()) {
         std::erase_if(*items, [&](const Value& task) { return text_at(task, "skill") != skill; });
     }
-    if (partial) terminal.note("some custodians did not answer: tasks may be missing");
+    if (partial) terminal.note("some task replicas did not respond: tasks may be missing");
     Value::Map listing{{"items", std::move(*items)}, {"partial", partial}};
     if (path == dead_path && skill.empty()) {
         auto events = all_dead_events(*client);
@@ -201,20 +101,23 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
     return print_named(*client, Value(std::move(listing)), terminal, listing_text);
 }
 
-// The id that begins with this word; what is no beginning of an id is left to the node.
+// The task that a key, an id or the beginning of an id names. The node resolves the first two.
 Result<std::string> task_named(const Invocation& call, const HttpClient& client,
                                const std::string& path) {
     constexpr std::size_t digits = 32;
     const std::string& word = call.words[0];
-    if (const std::size_t slash = word.find('/'); path == dead_path && slash != std::string::npos) {
+    const std::size_t slash = path == dead_path ? word.find('/') : std::string::npos;
+    const bool is_beginning =
+        word.size() < digits && word.find_first_not_of("0123456789abcdef") == std::string::npos;
+    if (!is_beginning && slash == std::string::npos) return word;
+    const auto keyed = client.get(fmt::format("{}/{}", task_path, percent_encoded(word)));
+    if (keyed && !word.empty()) return text_at(*keyed, "id");
+    if (slash != std::string::npos) {
         return failure(ErrorCode::invalid, "task_malformed",
                        printable(word) + " names a dead event, and this command takes a task id",
                        "requeue the dead events of the group: starling dead requeue --all " +
                            shell_word(printable(word.substr(0, slash))));
     }
-    const bool is_beginning =
-        word.size() < digits && word.find_first_not_of("0123456789abcdef") == std::string::npos;
-    if (!is_beginning) return word;
     bool partial = false;
     const auto tasks = all_tasks(call, client, path, partial);
     if (!tasks) return tl::unexpected(tasks.error());
@@ -225,7 +128,7 @@ Result<std::string> task_named(const Invocation& call, const HttpClient& client,
     if (ids.size() == 1) return ids.front();
     if (ids.empty()) {
         return failure(ErrorCode::not_found, "task_not_found",
-                       "no task that is kept has an id that begins with " + word,
+                       "no task has the key " + word + " or an id that begins with it",
                        "starling " + std::string(path == task_path ? "task" : "dead") + " ls");
     }
     return failure(ErrorCode::invalid, "task_malformed",
@@ -252,6 +155,27 @@ Result<Exit> show(const Invocation& call, Terminal& terminal, const std::string&
 
 Result<Exit> task_show(const Invocation& call, Terminal& terminal) {
     return show(call, terminal, task_path);
+}
+
+Result<Exit> task_bids(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto target = task_target(call, *client);
+    if (!target) return tl::unexpected(target.error());
+    const auto task = client->get(*target);
+    if (!task) return tl::unexpected(task.error());
+    const Value table = Value::Map{{"items", list_at(*task, "bids")},
+                                   {"omitted", number_at(*task, "bids_omitted")}};
+    return print_named(*client, table, terminal, [&](const Value& named) -> std::string {
+        const auto& bids = list_at(named, "items");
+        if (!bids.empty()) return bids_text(bids, number_at(named, "omitted"));
+        if (text_at(*task, "winner").empty()) {
+            return fmt::format("no bids: the task is {} ({})\n", text_at(*task, "state"),
+                               printable(text_at(*task, "why")));
+        }
+        return "no bids: the workers do not bid and the task has no --require or --prefer, so "
+               "it was assigned by load\n";
+    });
 }
 
 Result<Exit> dead_show(const Invocation& call, Terminal& terminal) {
@@ -298,30 +222,6 @@ Result<Exit> cancel(const Invocation& call, Terminal& terminal) {
 }
 
 const std::vector<Command> task_table{
-    {.name = "task offer",
-     .group = "work",
-     .summary = "submit a task to the workers that have a skill",
-     .usage = "SKILL PAYLOAD",
-     .options = options_and(
-         {{"key", "KEY", "idempotency key: the same key refers to the same task for 24 h"},
-          {"wait", "", "wait for the result and print it; --timeout limits the wait"},
-          {"raw", "", "print only the raw result, without a trailing newline"},
-          {"deadline", "TIME", "dead-letter the task if it is unfinished after TIME"},
-          {"run-limit", "TIME", "timeout for each attempt"},
-          {"attempts", "N", "dead-letter the task after N failures, 1 to 32", "5"},
-          {"backoff", "TIME..TIME", "delay between attempts, which grows with each failure"},
-          {"priority", "0..9", "task priority; 9 is the highest", "0"},
-          {"estimate", "TIME", "expected run time, used for bidding"},
-          {"as", "AGENT", "the agent name to act as"}},
-         payload_options),
-     .examples = {"starling task offer upper '{\"text\":\"hello\"}' --wait",
-                  "starling task offer render - --key job-17 --deadline 10m < job.json",
-                  "starling task offer sync 7 --attempts 9 --backoff 1s..5m --run-limit 1h"},
-     .notes = "PAYLOAD is parsed like the VALUE of starling set. Offering a key again returns the "
-              "same result, or retries the task if it was dead-lettered. Exit code 7: the task was "
-              "dead-lettered (see starling dead show); 1: it was cancelled; 5: the key belongs to "
-              "a different task.",
-     .run = offer},
     {.name = "task ls",
      .group = "work",
      .summary = "list tasks, newest first",
@@ -329,14 +229,23 @@ const std::vector<Command> task_table{
                  skill_option},
      .examples = {"starling task ls --state waiting", "starling task ls --skill render",
                   "starling task ls -o jsonl"},
-     .notes = "Commands that take a task id also accept a prefix of it.",
+     .notes = "Commands that take a task id also accept a prefix of it, or the task's key.",
      .run = task_ls},
     {.name = "task show",
      .group = "work",
-     .summary = "show a task with its attempts and result",
+     .summary = "show a task with its worker, attempts, bids and result",
      .usage = "ID",
      .examples = {"starling task show 0f3a..."},
      .run = task_show},
+    {.name = "task bids",
+     .group = "work",
+     .summary = "show why a worker won a task, or why the task waits",
+     .usage = "ID",
+     .examples = {"starling task bids 0f3a...", "starling task bids job-17 -o jsonl"},
+     .notes = "It lists the latest round of bids, best first. The lowest score wins. An outcome is "
+              "won, lost, declined, failed, late, busy, unmatched or breaker_open. To see the bids "
+              "without offering a task, use starling task quote.",
+     .run = task_bids},
     {.name = "task cancel",
      .group = "work",
      .summary = "cancel a task",
@@ -389,6 +298,12 @@ const std::vector<Command> task_table{
 };
 
 }  // namespace
+
+Result<std::string> task_target(const Invocation& call, const HttpClient& client) {
+    return task_named(call, client, task_path).map([](const std::string& id) {
+        return fmt::format("{}/{}", task_path, percent_encoded(id));
+    });
+}
 
 std::span<const Command> task_commands() {
     return task_table;

@@ -1,8 +1,10 @@
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
 #include "cli/client/asking.hpp"
+#include "cli/client/bid_options.hpp"
 #include "cli/client/follow.hpp"
 #include "cli/commands.hpp"
+#include "cli/exec/bid_program.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/exec/run_events.hpp"
 #include "cli/exec/runner.hpp"
@@ -74,6 +76,9 @@ Report report_of(ProgramEnd end) {
             return failed("the program could not be started", true);
     }
     if (end.number == retry_later) return put_off(end);
+    if (end.number == exit_declined) {
+        return {"decline", {{"reason", printable(end.last_words)}}, reason_with("declined", end)};
+    }
     if (end.number != 0) {
         return failed(reason_with(fmt::format("exit code {}", end.number), end), false);
     }
@@ -126,15 +131,22 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (!grace) return tl::unexpected(grace.error());
     auto words = words_of(call);
     if (!words) return tl::unexpected(words.error());
+    const auto terms = worker_parameters(call);
+    if (!terms) return tl::unexpected(terms.error());
+    auto bid_words = call.has("bid-with") ? Programs::check({call.text("bid-with")})
+                                          : std::vector<std::string>();
+    if (!bid_words) return tl::unexpected(bid_words.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
     const auto status = client->get("/v1/status");
     if (!status) return tl::unexpected(status.error());
     const std::string session = random_name();
-    const std::string target = "/v1/serve" + query_of({{"skill", call.text("skill")},
-                                                       {"slots", std::to_string(*slots)},
-                                                       {"agent", call.text("as")},
-                                                       {"session", session}});
+    const std::string target = "/v1/serve" +
+                               query_of({{"skill", call.text("skill")},
+                                         {"slots", std::to_string(*slots)},
+                                         {"agent", call.text("as")},
+                                         {"session", session}}) +
+                               *terms;
     terminal.note(
         fmt::format("serving {} at unix:{}", printable(call.text("skill")), client->path()));
     const Worker::Work work{.words = std::move(*words),
@@ -143,7 +155,8 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
                             .node = text_at(*status, "id"),
                             .report_of = report_of,
                             .session = session,
-                            .limit = *limit};
+                            .limit = *limit,
+                            .bid_words = std::move(*bid_words)};
     Worker worker(*client, work, results_of(*client, text_at(*status, "mesh"), call.text("skill")),
                   terminal);
     return serve_with(worker, *client, call, {target, "tasks", *grace}, *signals);
@@ -157,6 +170,23 @@ const std::vector<Command> run_table{
      .words_max = 1024,
      .options =
          {{"skill", "S[,S]", "the skills whose tasks the program runs"},
+          {.name = "description",
+           .value = "TEXT",
+           .help = "with --skill: what the skills do, for people and models",
+           .only_flag = true},
+          {.name = "label",
+           .value = "NAME=VALUE",
+           .help = "with --skill: a label that tasks can require; may be repeated",
+           .repeats = true,
+           .only_flag = true},
+          {.name = "bid",
+           .value = "TERMS",
+           .help = "with --skill: a fixed bid, such as cost=2,seconds=5,confidence=0.9",
+           .only_flag = true},
+          {.name = "bid-with",
+           .value = "PROGRAM",
+           .help = "with --skill: a program that reads each payload and prints a bid as JSON",
+           .only_flag = true},
           {"on", "TYPE", "the event type to handle, or a pattern such as log.*"},
           {"group", "NAME", "with --on: the consumer group; its consumers divide the events"},
           {"out", "TYPE", "with --on: publish the program's output as an event of this type"},
@@ -185,13 +215,15 @@ const std::vector<Command> run_table{
           once_option},
      .examples = {"starling run --skill upper -- ./upper.sh",
                   "starling run --skill render --slots 4 -- python3 render.py --fast",
+                  "starling run --skill ocr --label gpu=24 --bid-with ./price.sh -- ./ocr.sh",
                   "starling run --skill code --acp --allow-tools -- claude-code-acp",
                   "starling run --on log.raw --group parse --out log.parsed -- ./parse.py",
                   "starling run --on-mail --as reviewer -- ./review.sh"},
      .notes =
          "The program receives the payload as JSON on standard input and prints the result as JSON "
          "or text, at most 16 MiB. Exit code 0 completes the task. Exit code 75 retries it after "
-         "the delay that the program prints, such as 30s, or else after the task's backoff. Any "
+         "the delay that the program prints, such as 30s, or else after the task's backoff. Exit "
+         "code 69 declines a task, also in --bid-with: it goes to another worker. Any "
          "other code dead-letters it, with the last line of standard error as the reason; with "
          "--attempts, it is a failed attempt instead. Death by a signal is a failed attempt. The "
          "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "

@@ -36,6 +36,7 @@ Worker::Worker(const HttpClient& client, const Work& work, Results results, Term
     : client_(client),
       work_(work),
       programs_(work.words, work.output_max),
+      bidder_(client, work.bid_words),
       results_(std::move(results)),
       terminal_(terminal) {}
 
@@ -66,6 +67,7 @@ void Worker::kill() {
 void Worker::take(std::string_view event, const Value& document) {
     if (event == "task") begin(document);
     if (event == "stop") end(document);
+    if (event == "bid") bidder_.begin(document);
 }
 
 void Worker::note(std::string_view text) {

@@ -15,6 +15,7 @@
 // One thread calls the public methods; programs run in threads of their own.
 #pragma once
 
+#include "cli/exec/bid_program.hpp"
 #include "cli/exec/programs.hpp"
 #include "cli/exec/results.hpp"
 #include "cli/exec/runner.hpp"
@@ -34,7 +35,7 @@ namespace starling::cli {
 
 // The end of an attempt, as the node and people are told.
 struct Report {
-    std::string action;  // finish or fail
+    std::string action;  // finish, fail or decline
     Value::Map body;
     std::string said;
     bool halted = false;  // whoever asked for that knows that it does not count
@@ -48,8 +49,9 @@ public:
         std::size_t output_max = 0;
         std::string node;  // id of the one that it serves
         Report (*report_of)(ProgramEnd end) = nullptr;
-        std::string session{};              // of its stream
-        std::chrono::milliseconds limit{};  // of one program; zero: none
+        std::string session{};                 // of its stream
+        std::chrono::milliseconds limit{};     // of one program; zero: none
+        std::vector<std::string> bid_words{};  // the program that bids; empty: none
     };
 
     Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal);
@@ -96,6 +98,7 @@ private:
     const HttpClient& client_;
     const Work work_;
     Programs programs_;
+    BidProgram bidder_;
     const Results results_;
     Terminal& terminal_;
 

@@ -91,6 +91,7 @@ Result<LoadSetup> load_setup_of(const Invocation& call) {
     setup.slots = static_cast<unsigned>(*slots);
     setup.seed = *seed;
     setup.kill_every = *kill_every;
+    setup.bids = call.has("bids");
     const auto found = find_targets(call, setup);
     if (!found) return tl::unexpected(found.error());
     if (setup.kill_every.count() == 0 || !setup.control.empty()) return setup;
@@ -162,6 +163,7 @@ const std::vector<Command> load_table{
      .usage = "[SOURCE]",
      .options = {{"speed", "X", "submit and run tasks X times as fast as recorded", "20"},
                  {"slots", "N", "number of concurrent tasks per node", "4"},
+                 {"bids", "", "let the workers bid a price per token that rises with their load"},
                  {"for", "TIME",
                   "how long to submit tasks (default 20s if synthetic, else the whole trace)"},
                  {"seed", "N", "random seed for the generator and other choices", "1"},

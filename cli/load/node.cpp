@@ -26,8 +26,9 @@ LoadNode::LoadNode(std::size_t number, LoadTarget target, const LoadStreams& str
       pool_(target_.socket, channels_max, patience),
       serve_(
           target_.socket,
-          fmt::format("/v1/serve?skill={}&slots={}&agent=load", percent_encoded(streams.skill),
-                      streams.slots),
+          fmt::format("/v1/serve?skill={}&slots={}&agent={}", percent_encoded(streams.skill),
+                      streams.slots,
+                      streams.bids ? fmt::format("model-{}&bidder=true", number + 1) : "load"),
           [this](std::string_view event, const Value& task) { take_task(event, task); },
           [this](const Error& why) { lose(why); }),
       members_(
@@ -107,6 +108,7 @@ void LoadNode::detach() {
 // The node refuses the worker with an event `error`.
 void LoadNode::take_task(std::string_view event, const Value& task) {
     if (event == "task") return listener_.on_assigned(*this, task);
+    if (event == "bid") return listener_.on_bid_request(*this, task);
     if (event == "error") lose(error_of_problem(json_text(task)));
 }
 

@@ -31,6 +31,7 @@ struct LoadStreams {
     std::string skill;
     unsigned slots = 1;
     std::vector<std::string> prefixes;  // each watched by a stream of its own
+    bool bids = false;                  // the worker has a bid function
 };
 
 class LoadNode;
@@ -43,6 +44,7 @@ public:
     virtual ~LoadListener() = default;
 
     virtual void on_assigned(LoadNode& node, const Value& task) = 0;
+    virtual void on_bid_request(LoadNode& node, const Value& request) = 0;
     virtual void on_state(LoadNode& node, const Value& change) = 0;
     virtual void on_member(LoadNode& node, const Value& event) = 0;
     virtual void on_gone(LoadNode& node) = 0;  // before its requests end without an answer

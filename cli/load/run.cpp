@@ -24,7 +24,7 @@ constexpr std::size_t shards_max = 64;
 
 // A stream begins with all that is there, and a node ends one whose reader is 1 MiB behind.
 LoadStreams streams_of(const LoadSetup& setup, std::size_t shards) {
-    LoadStreams streams{"infer", setup.slots, {}};
+    LoadStreams streams{"infer", setup.slots, {}, setup.bids};
     for (std::size_t i = 0; i < shards; ++i)
         streams.prefixes.push_back(fmt::format("done/{}.{}.", setup.run, i));
     return streams;

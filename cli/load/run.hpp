@@ -46,6 +46,7 @@ struct LoadSetup {
     unsigned slots = 1;
     std::uint64_t seed = 1;
     std::chrono::nanoseconds kill_every{};  // zero: never
+    bool bids = false;                      // workers price each task
 };
 
 class LoadRun : private LoadListener {
@@ -136,6 +137,7 @@ private:
 
     // work.cpp: demo workers, and what is written for accepted results
     void on_assigned(LoadNode& node, const Value& task) override;
+    void on_bid_request(LoadNode& node, const Value& request) override;
     void on_gone(LoadNode& node) override;
     void finish_due(Clock::time_point now);
     void finish(const Running& run);

@@ -1,5 +1,6 @@
 #include "cli/load/run.hpp"
 #include "server/common/json.hpp"
+#include "server/common/words.hpp"
 
 #include <fmt/format.h>
 
@@ -41,6 +42,25 @@ void LoadRun::on_assigned(LoadNode& node, const Value& task) {
                              {"epoch", run.epoch},
                              {"attempt", attempt}});
     running_.emplace(now + service, run);
+}
+
+// Each node has its own price per token, which doubles as its slots fill up. The cheapest worker
+// therefore wins until it is busy enough to be underbid.
+void LoadRun::on_bid_request(LoadNode& node, const Value& request) {
+    const Value& payload = at(request, "payload");
+    const LoadRequest size{
+        .context = static_cast<std::uint32_t>(number_at(payload, "context")),
+        .generated = static_cast<std::uint32_t>(number_at(payload, "generated"))};
+    const std::int64_t running = totals_[node.number()].running;
+    const double price = 1 + 0.1 * static_cast<double>(node.number());
+    const double surcharge = 1 + static_cast<double>(running) / setup_.slots;
+    const double tokens = static_cast<double>(size.context) + size.generated;
+    const Value::Map bid{{"cost", price * surcharge * tokens / 1000},
+                         {"seconds", seconds_of(service_time(size) / setup_.speed)},
+                         {"reason", fmt::format("{} of {} slots busy", running, setup_.slots)}};
+    // A bid that gets lost shows as late, and costs the task nothing.
+    node.pool().post("/v1/bids/" + percent_encoded(text_at(request, "id")),
+                     Value::Map{{"bid", bid}}, [](const Result<HttpReply>&) {});
 }
 
 // Its workers died with it: nothing they did is told any more.

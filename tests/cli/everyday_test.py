@@ -318,8 +318,8 @@ def agreement(place):
                   "--status-quo", "no")
     for name, words in (("no_such_option", ("decide", "vote", "ship", "maybe")),
                         ("not_found", ("decide", "vote", "nothing", "yes")),
-                        ("task_malformed", ("task", "show", "nonsense"))):
-        error = place.refused(1 if name == "not_found" else 2, name, *words)
+                        ("task_not_found", ("task", "show", "nonsense"))):
+        error = place.refused(1 if name.endswith("not_found") else 2, name, *words)
         assert "starling" in error["hint"] and name not in error["message"], error
     voted = place.json("decide", "vote", "ship", "yes", "--reason", "tests pass")
     assert voted["votes"][0]["reason"] == "tests pass", voted
@@ -366,7 +366,7 @@ def work(place):
     assert waiting["id"] in [t["id"] for t in place.json("task", "ls")["items"]]
     assert place.json("task", "cancel", waiting["id"], "--reason", "test")["state"] == "cancelled"
     place.refused(1, "task_not_found", "task", "show", "0" * len(waiting["id"]))
-    place.refused(2, "task_malformed", "task", "show", "nonsense")
+    place.refused(1, "task_not_found", "task", "show", "nonsense")
     place.refused(2, "program_missing", "run", "--skill", "s", "no-such-program")
     place.refused(4, "timed_out", "task", "offer", "nobody", "1", "--wait", "--timeout", "200ms")
 

@@ -387,7 +387,7 @@ TEST_CASE("a list of tasks is partial when one of its pages is", "[cli][client]"
     REQUIRE(document);
     CHECK(list_at(*document, "items").size() == 2);
     CHECK(flag_at(*document, "partial"));
-    CHECK(err.str().find("some custodians did not answer") != std::string::npos);
+    CHECK(err.str().find("some task replicas did not respond") != std::string::npos);
 }
 
 }  // namespace

@@ -1,0 +1,306 @@
+// Commands that offer a task, ask for its bids, and wait for its end.
+#include "base/limits.hpp"
+#include "cli/bid_texts.hpp"
+#include "cli/client/asking.hpp"
+#include "cli/client/bid_options.hpp"
+#include "cli/client/node_names.hpp"
+#include "cli/client/values.hpp"
+#include "cli/commands.hpp"
+#include "cli/commands/tasks.hpp"
+#include "server/common/json.hpp"
+#include "server/common/places.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/lasting.hpp"
+#include "server/http/message.hpp"
+#include "server/http/server.hpp"
+
+#include <fmt/format.h>
+#include <sys/random.h>
+
+#include <array>
+#include <chrono>
+#include <optional>
+
+namespace starling::cli {
+namespace {
+
+constexpr auto explain_wait_after = std::chrono::seconds(3);
+
+constexpr Option raw_result_option{"raw", "",
+                                   "print only the raw result, without a trailing newline"};
+constexpr Option require_option{"require", "CONDITION",
+                                "only workers whose labels and bid satisfy CONDITION"};
+constexpr Option prefer_option{
+    "prefer", "RULE", "cheapest, fastest, confident, reliable, or weights: cost=1,seconds=0.1"};
+constexpr Option bid_within_option{"bid-within", "TIME",
+                                   "how long to wait for bid functions, up to 30s (default 1s)"};
+
+// With a key, an offer whose response was lost can be repeated.
+std::string fresh_key() {
+    std::array<std::uint64_t, 2> random{};
+    static_cast<void>(::getrandom(random.data(), sizeof(random), 0));
+    return fmt::format("cli-{:016x}{:016x}", random[0], random[1]);
+}
+
+// "1s..5m", or only the first delay.
+Result<void> add_backoff(const Invocation& call, Value::Map& body) {
+    if (!call.has("backoff")) return {};
+    const std::string text = call.text("backoff");
+    const auto dots = text.find("..");
+    const auto least = parse_duration(text.substr(0, dots));
+    const auto most = dots == std::string::npos ? least : parse_duration(text.substr(dots + 2));
+    if (!least || !most || *most < *least) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "--backoff: must be two durations such as 1s..5m",
+                       "starling help task offer");
+    }
+    body["backoff_min_ms"] = std::int64_t{least->count()};
+    if (dots != std::string::npos) body["backoff_max_ms"] = std::int64_t{most->count()};
+    return {};
+}
+
+// The fields of a request that decide which worker wins.
+Result<Value::Map> auction_of(const Invocation& call) {
+    auto payload = value_of_word(call, call.words[1], payload_options);
+    if (!payload) return tl::unexpected(payload.error());
+    auto prefer = preference_of(call);
+    if (!prefer) return tl::unexpected(prefer.error());
+    auto bid_within = duration_of(call, "bid-within");
+    if (!bid_within) return tl::unexpected(bid_within.error());
+    return Value::Map{{"skill", call.words[0]},
+                      {"payload", std::move(*payload)},
+                      {"require", call.text("require")},
+                      {"prefer", std::move(*prefer)},
+                      {"bid_within_ms", std::move(*bid_within)},
+                      {"agent", call.text("as")}};
+}
+
+Result<Value::Map> offer_of(const Invocation& call) {
+    auto auction = auction_of(call);
+    if (!auction) return auction;
+    Value::Map body = std::move(*auction);
+    body["key"] = call.has("key") ? call.text("key") : fresh_key();
+    body["wait"] = call.has("wait");
+    body["within"] = environment_value("STARLING_TASK_ID").value_or("");
+    if (call.has("wait") && call.timeout_given) body["timeout_ms"] = timeout_value(call);
+    for (const auto& [option, field] :
+         {std::pair{"deadline", "deadline_ms"}, std::pair{"run-limit", "run_limit_ms"},
+          std::pair{"estimate", "estimate_ms"}}) {
+        auto duration = duration_of(call, option);
+        if (!duration) return tl::unexpected(duration.error());
+        body[field] = std::move(*duration);
+    }
+    const auto priority = call.number("priority", 0, 9);
+    if (!priority) return tl::unexpected(priority.error());
+    body["priority"] = static_cast<std::int64_t>(*priority);
+    const auto attempts = call.number("attempts", 1, limits::task_failures);
+    if (!attempts) return tl::unexpected(attempts.error());
+    body["attempts"] = static_cast<std::int64_t>(*attempts);
+    if (const auto added = add_backoff(call, body); !added) return tl::unexpected(added.error());
+    return body;
+}
+
+// Sends a request that has no deadline. A misspelt skill would look like a command that hangs, so
+// it notes once why the task at `target` waits.
+Result<Value> await_task_end(const HttpClient& client, const std::string& request,
+                             const std::string& target, Terminal& terminal) {
+    using Clock = HttpChannel::Clock;
+    std::optional<Result<HttpReply>> reply;
+    HttpChannel channel(client.path());
+    channel.begin(
+        request, [&](const Result<HttpReply>& answer) { reply = answer; },
+        Clock::time_point::max());
+    auto look_at = Clock::now() + explain_wait_after;
+    while (!reply) {
+        poll_once({&channel}, explain_wait_after);
+        if (reply || Clock::now() < look_at) continue;
+        const Value task = client.get(target).value_or(Value());
+        const std::string state = text_at(task, "state");
+        look_at = state == "open" ? Clock::now() : Clock::time_point::max();
+        if (state != "waiting") continue;
+        terminal.note(fmt::format("task {0} is waiting ({1}); starling task show {0} has details",
+                                  text_at(task, "id"), printable(text_at(task, "why"))));
+    }
+    return document_of(*reply);
+}
+
+// The error of a task that has ended without a result.
+std::optional<Error> task_end_error(const Value& task) {
+    const std::string state = text_at(task, "state");
+    const std::string id = text_at(task, "id");
+    if (state == "dead") {
+        return Error{
+            ErrorCode::failed, "dead_lettered",
+            fmt::format("task {} was dead-lettered: {}", id, printable(text_at(task, "why"))),
+            "starling dead requeue " + id, Changed::yes};
+    }
+    if (state != "cancelled") return std::nullopt;
+    return Error{ErrorCode::failed, "task_cancelled", fmt::format("task {} was cancelled", id),
+                 "starling task show " + id, Changed::yes};
+}
+
+Result<Exit> print_task_end(const Invocation& call, const HttpClient& client, const Value& task,
+                            Terminal& terminal) {
+    if (const auto error = task_end_error(task)) return tl::unexpected(*error);
+    const ValueForm form = call.has("raw") ? ValueForm::raw : ValueForm::line;
+    print_value(map_of(task), at(task, "result"), form, terminal);
+    if (terminal.format() == Format::text && form != ValueForm::raw) {
+        terminal.note(fmt::format("task {} done by {}", text_at(task, "id"),
+                                  worker_text(NodeNames(client).in(task), "winner")));
+    }
+    return Exit::ok;
+}
+
+Result<Exit> offer(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto body = offer_of(call);
+    if (!body) return tl::unexpected(body.error());
+    const std::string key = text_at(*body, "key");
+    auto answer =
+        call.has("wait") && !call.timeout_given
+            ? await_task_end(*client, http_request_text("POST", "/v1/tasks", json_text(*body)),
+                             "/v1/tasks/" + percent_encoded(key), terminal)
+            : client->post("/v1/tasks", *body);
+    if (!answer &&
+        (answer.error().changed == Changed::unknown || answer.error().name == "timed_out")) {
+        answer.error().hint = fmt::format(
+            "the task may still run; repeat the command with --key {0} to get its "
+            "result, or see starling task show {0}",
+            shell_word(printable(key)));
+    }
+    if (answer && call.has("wait")) return print_task_end(call, *client, *answer, terminal);
+    return print(answer, terminal,
+                 [](const Value& task) { return text_at(task, "id") + "  acknowledged"; });
+}
+
+Result<Exit> task_quote(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto body = auction_of(call);
+    if (!body) return tl::unexpected(body.error());
+    const auto round = std::chrono::milliseconds(number_at(*body, "bid_within_ms"));
+    const auto table = HttpClient(client->path(), call.timeout + round).post("/v1/bids", *body);
+    return print_named(*client, table, terminal, [&](const Value& named) {
+        const auto& bids = list_at(named, "items");
+        return bids.empty() ? fmt::format("no worker has the skill {}\n", printable(call.words[0]))
+                            : bids_text(bids, number_at(named, "omitted"));
+    });
+}
+
+Result<Exit> task_result(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto target = task_target(call, *client);
+    if (!target) return tl::unexpected(target.error());
+    const auto task =
+        call.timeout_given
+            ? client->get(fmt::format("{}/result?timeout_ms={}", *target, call.timeout.count()))
+            : await_task_end(*client, http_request_text("GET", *target + "/result", {}), *target,
+                             terminal);
+    if (!task) return tl::unexpected(task.error());
+    return print_task_end(call, *client, *task, terminal);
+}
+
+// "running  ann at dev-2  half way"
+std::string task_change_text(const Value& task) {
+    std::string text = text_at(task, "state");
+    if (!text_at(task, "winner").empty()) text += "  " + worker_text(task, "winner");
+    for (const char* field : {"why", "note"}) {
+        if (!text_at(task, field).empty()) text += "  " + printable(text_at(task, field));
+    }
+    return text;
+}
+
+Result<Exit> task_watch(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto target = task_target(call, *client);
+    if (!target) return tl::unexpected(target.error());
+    NodeNames names(*client);
+    std::optional<Error> error;
+    bool has_ended = false;
+    const auto take = [&](std::string_view event, const Value& task) {
+        if (event == "error") error = error_of_problem(json_text(task));
+        if (event != "task") return;
+        terminal.item(map_of(task), [&] { return task_change_text(names.in(task)); });
+        error = task_end_error(task);
+        has_ended = text_at(task, "state") == "done" || !terminal.has_reader();
+    };
+    LastingStream stream(client->path(), *target + "/watch", call.timeout,
+                         LastingStream::Lasts::over_restarts,
+                         {.take = take, .ended = [&](const Error& why) { error = why; }});
+    stream.open();
+    while (!has_ended && !error) poll_streams({&stream});
+    if (error) return tl::unexpected(*error);
+    return Exit::ok;
+}
+
+const std::vector<Command> offer_table{
+    {.name = "task offer",
+     .group = "work",
+     .summary = "submit a task to the workers that have a skill",
+     .usage = "SKILL PAYLOAD",
+     .options = options_and(
+         {{"key", "KEY", "idempotency key: the same key refers to the same task for 24 h"},
+          {"wait", "", "wait for the result and print it; only --timeout limits the wait"},
+          raw_result_option,
+          require_option,
+          prefer_option,
+          bid_within_option,
+          {"deadline", "TIME", "dead-letter the task if it is unfinished after TIME"},
+          {"run-limit", "TIME", "timeout for each attempt"},
+          {"attempts", "N", "dead-letter the task after N failures, 1 to 32", "5"},
+          {"backoff", "TIME..TIME", "delay between attempts, which grows with each failure"},
+          {"priority", "0..9", "task priority; 9 is the highest", "0"},
+          {"estimate", "TIME", "expected run time, used for bidding"},
+          {"as", "AGENT", "the agent name to act as"}},
+         payload_options),
+     .examples = {"starling task offer upper '{\"text\":\"hello\"}' --wait",
+                  "starling task offer render - --key job-17 --deadline 10m < job.json",
+                  "starling task offer sync 7 --attempts 9 --backoff 1s..5m --run-limit 1h",
+                  "starling task offer ocr scan.png --require '.gpu >= 16' --prefer fastest"},
+     .notes = "PAYLOAD is parsed like the VALUE of starling set. Offering a key again returns the "
+              "same result, or retries the task if it was dead-lettered. Exit code 7: the task was "
+              "dead-lettered (see starling dead show); 1: it was cancelled; 5: the key belongs to "
+              "a different task.",
+     .run = offer},
+    {.name = "task quote",
+     .group = "work",
+     .summary = "collect the bids for a task without offering it",
+     .usage = "SKILL PAYLOAD",
+     .options = options_and({require_option,
+                             prefer_option,
+                             bid_within_option,
+                             {"as", "AGENT", "the agent name to act as"}},
+                            payload_options),
+     .examples = {"starling task quote translate 'Guten Tag'",
+                  "starling task quote ocr scan.png --prefer cost=1,seconds=0.1"},
+     .notes = "The worker that would get the task has the outcome won. A quote reserves nothing.",
+     .run = task_quote},
+    {.name = "task result",
+     .group = "work",
+     .summary = "wait for a task to end and print its result",
+     .usage = "ID",
+     .options = {raw_result_option},
+     .examples = {"starling task result job-17", "starling task result 0f3a... --timeout 1m"},
+     .notes = "Without --timeout it waits until the task ends. Exit code 7: the task was "
+              "dead-lettered; 1: it was cancelled.",
+     .run = task_result},
+    {.name = "task watch",
+     .group = "work",
+     .summary = "print a task's state and progress notes until it ends",
+     .usage = "ID",
+     .examples = {"starling task watch job-17"},
+     .notes = "Exit code 7: the task was dead-lettered; 1: it was cancelled.",
+     .run = task_watch},
+};
+
+}  // namespace
+
+std::span<const Command> offer_commands() {
+    return offer_table;
+}
+
+}  // namespace starling::cli
