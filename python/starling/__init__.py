@@ -14,11 +14,16 @@ scripts and notebooks, without `await`. `python -m starling new agent.py` writes
 """
 
 from .acts import Act as Act
+from .bids import Bid as Bid
+from .bids import BidEntry as BidEntry
+from .bids import BidRequest as BidRequest
+from .bids import Worker as Worker
 from .blocking import SyncLease as SyncLease
 from .blocking import SyncMesh as SyncMesh
 from .blocking import connect_sync as connect_sync
 from .claims import Claim as Claim
 from .errors import Conflict as Conflict
+from .errors import Decline as Decline
 from .errors import Error as Error
 from .errors import Failed as Failed
 from .errors import Invalid as Invalid

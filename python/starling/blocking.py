@@ -368,7 +368,10 @@ class SyncMesh:
     decision = _blocking(Mesh.decision)
     decisions = _blocking(Mesh.decisions)
 
+    bids = _blocking(Mesh.bids)
     task = _blocking(Mesh.task)
+    result = _blocking(Mesh.result)
+    watch_task = _iterating(Mesh.watch_task)
     tasks = _blocking(Mesh.tasks)
     cancel = _blocking(Mesh.cancel)
     dead_letters = _blocking(Mesh.dead_letters)
@@ -413,15 +416,15 @@ class SyncMesh:
         return self._loop.run(self._mesh.offer(skill, data, **options))
 
     @overload
-    def skill(self, name: Handler, *, slots: int = 1) -> Handler: ...
+    def skill(self, name: Handler, **options: Any) -> Handler: ...
 
     @overload
-    def skill(self, name: str | None = None, *, slots: int = 1) -> Callable[[Handler], Handler]: ...
+    def skill(self, name: str | None = None, **options: Any) -> Callable[[Handler], Handler]: ...
 
-    def skill(self, name: Any = None, *, slots: int = 1) -> Any:
+    def skill(self, name: Any = None, **options: Any) -> Any:
         if callable(name):
-            return self.skill(slots=slots)(name)
-        return self._registering(self._mesh.skill(name, slots=slots))
+            return self.skill(**options)(name)
+        return self._registering(self._mesh.skill(name, **options))
 
     def on(self, type: str, **how: Any) -> Callable[[Handler], Handler]:
         return self._registering(self._mesh.on(type, **how))

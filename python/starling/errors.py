@@ -148,6 +148,17 @@ class Reject(Exception):
         self.why = why
 
 
+class Decline(Exception):
+    """Raise this in a bid function or a skill's handler to leave the task to other workers.
+
+    It uses none of the task's attempts.
+    """
+
+    def __init__(self, why: str = "") -> None:
+        super().__init__(why)
+        self.why = why
+
+
 # For names that this package does not know: the code of a general error, then the HTTP status.
 _BY_CODE: dict[str, type[Error]] = {
     "E108": Invalid,

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import AsyncGenerator, Callable, Generator, Iterable
+from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Mapping
 from types import TracebackType
 from typing import Any, overload
 
 from .acts import Act
 from .agreement import Agreement
+from .bidding import Bidding, BidFunction
+from .bids import Bid
 from .claims import Claim
 from .contracts import Contracts
 from .errors import Invalid
@@ -99,12 +101,36 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
     # ---- handlers
 
     @overload
-    def skill(self, name: Handler, *, slots: int = 1) -> Handler: ...
+    def skill(
+        self,
+        name: Handler,
+        *,
+        slots: int = 1,
+        description: str = "",
+        labels: Mapping[str, Any] | None = None,
+        bid: Bid | BidFunction | None = None,
+    ) -> Handler: ...
 
     @overload
-    def skill(self, name: str | None = None, *, slots: int = 1) -> Callable[[Handler], Handler]: ...
+    def skill(
+        self,
+        name: str | None = None,
+        *,
+        slots: int = 1,
+        description: str = "",
+        labels: Mapping[str, Any] | None = None,
+        bid: Bid | BidFunction | None = None,
+    ) -> Callable[[Handler], Handler]: ...
 
-    def skill(self, name: Any = None, *, slots: int = 1) -> Any:
+    def skill(
+        self,
+        name: Any = None,
+        *,
+        slots: int = 1,
+        description: str = "",
+        labels: Mapping[str, Any] | None = None,
+        bid: Bid | BidFunction | None = None,
+    ) -> Any:
         """Registers a function as a worker for this skill, running up to `slots` tasks at a
         time.
 
@@ -112,9 +138,13 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
         receives the task's data; a parameter called `task` receives the task itself. Its return
         value is the result. It may raise Retry(after=20) or Reject("why"). After any other
         exception, the task is retried. A function that is not a coroutine runs in a thread.
+
+        `description` tells people and models what the skill does. A task's `require` is matched
+        against `labels`. `bid` is a fixed Bid, or a function that receives a task's data and
+        returns one. That function and the handler may raise Decline("why").
         """
         if callable(name):
-            return self.skill(slots=slots)(name)
+            return self.skill(slots=slots, description=description, labels=labels, bid=bid)(name)
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
         if not 1 <= slots <= SLOTS_MAX:
@@ -122,7 +152,10 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
 
         def serve(handler: Handler) -> Handler:
             check_handler(handler)
-            self._begin(lambda: Skill(self, name or skill_name_of(handler), slots, handler))
+            skill = name or skill_name_of(handler)
+            self._begin(
+                lambda: Skill(self, skill, slots, handler, Bidding(description, labels, bid))
+            )
             return handler
 
         return serve

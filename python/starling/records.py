@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
+from .bids import BidEntry, Worker
+
 Document = dict[str, Any]
 
 
@@ -146,6 +148,11 @@ class Agent:
     def of(cls, document: Document) -> Agent:
         return cls(document["agent"], document["node"], document["skills"], document)
 
+    @property
+    def workers(self) -> list[Worker]:
+        """Its skills with their descriptions, labels, bids and track records."""
+        return [Worker.of(each) for each in self.document.get("workers", ())]
+
     def __repr__(self) -> str:
         skills = f" serves {', '.join(self.skills)}" if self.skills else ""
         return f"<agent {self.agent or 'without a name'} at {_brief(self.node)}{skills}>"
@@ -207,6 +214,26 @@ class TaskInfo:
             said("result"),
             document,
         )
+
+    @property
+    def agent(self) -> str:
+        """The agent that offered the task."""
+        return str(self.document.get("agent") or "")
+
+    @property
+    def worker(self) -> str:
+        """The agent that runs the task, or that finished it."""
+        return str(self.document.get("worker") or "")
+
+    @property
+    def note(self) -> str:
+        """The latest progress note of a running task."""
+        return str(self.document.get("note") or "")
+
+    @property
+    def bids(self) -> list[BidEntry]:
+        """The latest round of bids, best first. It is empty if the task was assigned by load."""
+        return [BidEntry.of(each) for each in self.document.get("bids", ())]
 
     def __repr__(self) -> str:
         why = f" ({self.why})" if self.why else ""

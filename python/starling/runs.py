@@ -187,7 +187,7 @@ def outcome_of(error: BaseException) -> Outcome:
         reason = f"invalid Retry(after={after!r}): expected a number of seconds"
         return Outcome("failed", reason=reason_of(reason), error=error)
     reason = f"{type(cause).__name__}: {reason_of(cause)}".removesuffix(": ")
-    return Outcome("failed", reason=reason_of(reason), error=error)
+    return Outcome("failed", reason=reason_of(reason), error=cause)
 
 
 def reason_of(cause: object) -> str:

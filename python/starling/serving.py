@@ -33,6 +33,8 @@ PASSING = (NodeUnreachable, ConnectionLost, NotReady, NodeClosed, TimedOut, Over
 class Serving:
     """A registered handler and its runs. Subclasses read the node's stream and report outcomes."""
 
+    _expected: tuple[type[Exception], ...] = ()  # a subclass reports these itself
+
     def __init__(
         self, session: Session, name: str, handler: Callable[..., Any], slots: int
     ) -> None:
@@ -164,7 +166,10 @@ class Serving:
             if is_cancelled and self._is_closing:
                 run.stopped = CLOSED
             outcome = outcome_of(error)
-            if outcome.end == "failed" and not (is_cancelled and run.stopped):
+            is_expected = isinstance(outcome.error, self._expected) or (
+                is_cancelled and run.stopped
+            )
+            if outcome.end == "failed" and not is_expected:
                 log.error("%s: the handler failed on %s", self.name, run.id, exc_info=error)
         finally:
             run.is_cancellable = False

@@ -17,7 +17,9 @@ from contextlib import aclosing
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
-from .errors import Error, error_of
+from .bidding import Bidding
+from .bids import Bid
+from .errors import Decline, Error, error_of
 from .handlers import arguments_of
 from .local_node import LAST_PAUSE, LocalNode, log
 from .named_errors import FinishUnknown, QueryMalformed
@@ -34,7 +36,7 @@ REMEMBERED_MAX = 256  # results that came too late, in case their tasks come aga
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
 RETRY_AFTER = "retry_after_ms"
 
-Report: TypeAlias = tuple[str, Document]  # finish or fail, and the fields of the request
+Report: TypeAlias = tuple[str, Document]  # finish, fail or decline, and the fields of the request
 
 
 @dataclass(slots=True, eq=False)
@@ -53,6 +55,11 @@ class Task:
     _epoch: str = field(repr=False)  # names the attempt to the node
     _node: LocalNode = field(repr=False)
     stopped: str = ""  # why the handler must stop: cancelled, lost, run_limit, leaving or closed
+
+    @property
+    def bid(self) -> Bid | None:
+        """The bid with which this worker won, or None if it does not bid."""
+        return Bid.of(self.document.get("bid"))
 
     async def progress(self, note: str) -> bool:
         """Reports progress. Returns False if this attempt's result is no longer needed."""
@@ -85,8 +92,10 @@ class BlockingTask:
 class Skill(Serving):
     """A worker: the handler of a skill, and the tasks that it runs."""
 
+    _expected = (Decline,)
+
     def __init__(
-        self, session: Session, name: str, slots: int, handler: Callable[..., Any]
+        self, session: Session, name: str, slots: int, handler: Callable[..., Any], bidding: Bidding
     ) -> None:
         super().__init__(session, f"skill {name}", handler, slots)
         self._skill = name
@@ -94,15 +103,25 @@ class Skill(Serving):
         self._arguments = arguments_of(handler)
         self._path = "/v1/serve" + query_of(
             {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
+            | bidding.query
         )
+        self._bidding = bidding
         self._newest: dict[str, Run] = {}  # by the id of the task
         self._late: OrderedDict[str, Report] = OrderedDict()
 
     async def _read(self) -> None:
+        try:
+            await self._read_events()
+        finally:
+            self._bidding.cancel()
+
+    async def _read_events(self) -> None:
         async with aclosing(self._node.events(self._path)) as events:
             async for name, document in events:
                 if name == "task":
                     self._take(document)
+                elif name == "bid":
+                    self._bidding.begin(self._node, document)
                 elif name == "stop":
                     run = self._newest.get(document["id"])
                     if run is not None and run.item._epoch == document["epoch"]:
@@ -204,6 +223,8 @@ def _report_of(outcome: Outcome) -> Report:
         return "fail", {"reason": outcome.reason, "retry": True, RETRY_AFTER: outcome.after_ms}
     if outcome.end == "stopped":  # the attempt is over already; this frees the slot
         return "fail", {"reason": f"stopped: {outcome.reason}", "retry": True}
+    if isinstance(outcome.error, Decline):
+        return "decline", {"reason": reason_of(outcome.error.why)}
     return "fail", {"reason": outcome.reason, "retry": outcome.end == "failed"}
 
 

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import math
-from contextlib import suppress
-from typing import Any, Literal, overload
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing, suppress
+from typing import Any, Literal, TypeAlias, overload
 
-from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown
+from .bids import BidEntry
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
 from .local_node import log
 from .named_errors import DeadLettered, TaskCancelled, TooManyConnections
 from .records import TaskInfo
+from .runs import lending_slot
 from .session import Session
 from .tracing import fresh_id, handled
 from .wire import path_of, query_of
@@ -19,6 +22,9 @@ WAITING_MAX = 64  # offers that have a connection each until they end; further o
 LOOK_FIRST = 0.05  # seconds between two looks for the end of a task; doubles up to LOOK_LAST
 LOOK_LAST = 1.0
 HINT_AFTER = 3.0  # seconds without a result
+ENDED = ("done", "dead", "cancelled")
+
+Prefer: TypeAlias = str | Mapping[str, float] | None
 
 
 class Work(Session):
@@ -37,6 +43,9 @@ class Work(Session):
         *,
         within: float | None = None,
         id: str | None = None,
+        require: str | None = None,
+        prefer: Prefer = None,
+        bid_within: float | None = None,
         wait: Literal[True] = True,
         **more: Any,
     ) -> Any: ...
@@ -49,6 +58,9 @@ class Work(Session):
         *,
         within: float | None = None,
         id: str | None = None,
+        require: str | None = None,
+        prefer: Prefer = None,
+        bid_within: float | None = None,
         wait: Literal[False],
         **more: Any,
     ) -> TaskInfo: ...
@@ -60,6 +72,9 @@ class Work(Session):
         *,
         within: float | None = None,
         id: str | None = None,
+        require: str | None = None,
+        prefer: Prefer = None,
+        bid_within: float | None = None,
         wait: bool = True,
         **more: Any,
     ) -> Any:
@@ -70,6 +85,10 @@ class Work(Session):
         key: for a day, it refers to the same task for every client. Other keyword arguments, such
         as priority=9 or attempts=3, are passed to the node. Raises DeadLettered or TaskCancelled if
         the task ends without a result.
+
+        `require` is a condition on a worker's labels and bid, such as '.gpu >= 16 and .bid.cost <=
+        5'. `prefer` is "cheapest", "fastest", "confident", "reliable", or weights such as {"cost":
+        1, "seconds": 0.1}. Bid functions have `bid_within` seconds to answer, 1 by default.
         """
         if more.get("reason"):
             raise Invalid(
@@ -83,6 +102,7 @@ class Work(Session):
             )
         fresh = fresh_id()
         fields = {"skill": skill, "payload": data, "key": id or fresh, **more}
+        fields |= _auction_fields(require, prefer, bid_within)
         if within is not None:
             fields["deadline_ms"] = max(1, round(within * 1000))
         self._signed(None, fields).pop("reason", None)
@@ -94,7 +114,8 @@ class Work(Session):
             self._offered.add(skill)
             hint = asyncio.create_task(self._tell_if_it_waits(fields), name=f"hint {skill}")
         try:
-            return _result_of(await self._ended(fields, math.inf if within is None else within))
+            with lending_slot():
+                return _result_of(await self._ended(fields, math.inf if within is None else within))
         finally:
             if hint is not None:
                 hint.cancel()
@@ -108,6 +129,8 @@ class Work(Session):
                 await asyncio.sleep(HINT_AFTER)
             if task.state == "waiting":
                 why = "no agent has it yet" if task.why == "no_agent" else task.why
+                if task.bids:
+                    why += f"; the bids are {task.bids}"
                 log.warning("a task for the skill %r waits: %s", fields["skill"], why)
 
     async def _ended(self, fields: dict[str, Any], within: float) -> TaskInfo:
@@ -127,7 +150,7 @@ class Work(Session):
                 self._waiting -= 1
         task = TaskInfo.of(await node.post_newer("/v1/tasks", fields, newer))
         pause = LOOK_FIRST
-        while task.state not in ("done", "dead", "cancelled"):
+        while task.state not in ENDED:
             await asyncio.sleep(pause)
             pause = min(2 * pause, LOOK_LAST)
             try:
@@ -138,9 +161,59 @@ class Work(Session):
                 raise
         return task
 
+    async def bids(
+        self,
+        skill: str,
+        data: Any = None,
+        *,
+        require: str | None = None,
+        prefer: Prefer = None,
+        bid_within: float | None = None,
+    ) -> list[BidEntry]:
+        """Collects the bids for a task without creating it, and returns them best first.
+
+        The parameters are those of offer(). The worker that would win has the outcome "won".
+        """
+        fields = {"skill": skill, "payload": data, **_auction_fields(require, prefer, bid_within)}
+        self._signed(None, fields).pop("reason", None)
+        waits = bid_within + self._node.timeout if bid_within else 0.0
+        table = await self._node.call("POST", "/v1/bids", fields, safe=True, waits=waits)
+        if table["omitted"]:
+            log.warning("the bids for %r omit %d workers that rank last", skill, table["omitted"])
+        return [BidEntry.of(each) for each in table["items"]]
+
     async def task(self, id: str) -> TaskInfo:
-        """Returns a task and its result, given the `id` of its TaskInfo."""
+        """Returns a task with its worker, bids and result.
+
+        Like every method that takes a task, it accepts the `id` of its TaskInfo or the `id=` that
+        it was offered with.
+        """
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
+
+    async def result(self, id: str, *, within: float | None = None) -> Any:
+        """Waits for a task to end, and returns its result.
+
+        Raises DeadLettered or TaskCancelled if it ends without one. After `within` seconds the call
+        raises TimedOut, and the task continues.
+        """
+        timeout_ms = None if within is None else max(1, round(within * 1000))
+        path = path_of("tasks", id, "result") + query_of({"timeout_ms": timeout_ms})
+        waits = math.inf if within is None else within + self._node.timeout
+        return _result_of(TaskInfo.of(await self._node.call("GET", path, waits=waits)))
+
+    async def watch_task(self, id: str) -> AsyncGenerator[TaskInfo, None]:
+        """Yields a task, and then again whenever its state, worker or progress note changes.
+
+        It ends after the task is done, dead or cancelled. Changes in quick succession are merged.
+        """
+        async with aclosing(self._node.events(path_of("tasks", id, "watch"))) as events:
+            async for name, document in events:
+                if name == "error":
+                    raise error_of(400, document)
+                if name == "task":
+                    yield TaskInfo.of(document)
+                    if document["state"] in ENDED:
+                        return
 
     async def tasks(self, state: str | None = None) -> list[TaskInfo]:
         """Returns the stored tasks, optionally only those in one state, without their results."""
@@ -166,10 +239,24 @@ class Work(Session):
         return tasks
 
 
+def _auction_fields(
+    require: str | None, prefer: Prefer, bid_within: float | None
+) -> dict[str, Any]:
+    """Only the fields that were given, so that other offers still work with an older node."""
+    if bid_within is not None and not 0 < bid_within < math.inf:
+        raise Invalid(f"invalid bid_within={bid_within}", "use more than 0 and at most 30 seconds")
+    fields = {
+        "require": require,
+        "prefer": dict(prefer) if isinstance(prefer, Mapping) else prefer,
+        "bid_within_ms": bid_within and max(1, round(bid_within * 1000)),
+    }
+    return {name: value for name, value in fields.items() if value is not None}
+
+
 def _result_of(task: TaskInfo) -> Any:
     if task.state == "dead":
         raise DeadLettered(
-            f"task {task.id} ({task.skill}) was given up: {task.why}",
+            f"task {task.id} ({task.skill}) was dead-lettered: {task.why}",
             f"await mesh.dead_letter({task.id!r}) has its history",
             code="E509",
             changed="yes",
