@@ -14,3 +14,10 @@ foreach(bench durable_sets events)
   target_compile_options(bench_${bench} PRIVATE -Wall -Wextra -Wpedantic)
   target_link_libraries(bench_${bench} PRIVATE starling::starling Threads::Threads)
 endforeach()
+
+if(TARGET warehouse_floor)
+  add_executable(bench_robots EXCLUDE_FROM_ALL robots.cpp)
+  set_target_properties(bench_robots PROPERTIES OUTPUT_NAME robots CXX_EXTENSIONS OFF
+    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)
+  target_link_libraries(bench_robots PRIVATE warehouse_floor)
+endif()

@@ -29,6 +29,23 @@ if(TARGET starling::sim)
       starling_script_test(example_${name} LABELS sim COMMAND example_${name})
     endif()
   endforeach()
+
+  # bench/robots.cpp measures the same robots.
+  add_library(warehouse_floor OBJECT warehouse/floor.cpp)
+  target_include_directories(warehouse_floor PUBLIC ${PROJECT_SOURCE_DIR})
+  target_compile_options(warehouse_floor PUBLIC -Wall -Wextra -Wpedantic)
+  target_link_libraries(warehouse_floor PUBLIC starling::sim)
+  add_executable(example_warehouse warehouse/main.cpp)
+  set_target_properties(warehouse_floor example_warehouse PROPERTIES CXX_EXTENSIONS OFF)
+  set_target_properties(example_warehouse PROPERTIES OUTPUT_NAME warehouse
+    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
+  target_link_libraries(example_warehouse PRIVATE warehouse_floor)
+  if(STARLING_BUILD_TESTS)
+    add_dependencies(tests_sim example_warehouse)
+    # The data set lies beside the source tree, if it is there at all.
+    file(GLOB maze ${PROJECT_SOURCE_DIR}/../shared/data/lorr-multirobot)
+    starling_script_test(example_warehouse LABELS sim COMMAND example_warehouse ${maze})
+  endif()
 endif()
 
 # This example needs a running node, so its test starts one.

@@ -28,6 +28,19 @@ def test_a_customer_hears_one_voice(dev: DevMesh) -> None:
     assert len(lines) == 6
 
 
+def test_the_router_picks_the_cheapest_model_that_is_confident_enough(dev: DevMesh) -> None:
+    command = [sys.executable, str(EXAMPLES / "model_router.py")]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    lines = done.stdout.splitlines()
+    assert lines[1:8:2] == [
+        "  small, 0.06 cents: Paris",
+        "  large, 1.20 cents: Paris",
+        "  large, 1.40 cents: Multiply them all and add one.",
+        "  large, 1.20 cents: It has no official capital.",
+    ], done.stderr
+    assert [line.split()[:2] for line in lines[9:]] == [["<large", "won"], ["<small", "unmatched"]]
+
+
 class Pipeline:
     """The programs of log_pipeline.py, each in a process that may be killed."""
 
