@@ -26,6 +26,7 @@ nav:
   - Guides:
       - guides/state.md
       - guides/tasks.md
+      - guides/bids.md
       - guides/events.md
       - guides/messages.md
       - guides/locks.md
