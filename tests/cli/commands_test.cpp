@@ -135,7 +135,8 @@ TEST_CASE("an error with --json is one JSON object on the other stream", "[cli][
 
 TEST_CASE("an error for people names code, next step and where to read on", "[cli][commands]") {
     CHECK(run({"explain", "E99"}).err ==
-          "error E106: no error is called E99\n  try: starling explain\n  see: starling explain "
+          "error E106: unknown error code or name E99\n  try: starling explain\n  see: starling "
+          "explain "
           "E106\n");
 }
 
