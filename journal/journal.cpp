@@ -15,9 +15,9 @@ namespace {
 
 // "STRL": tells our files from other SQLite files.
 constexpr int application_id = 0x5354524C;
-constexpr int format_version = 5;
-// Formats 2 to 4 have the same tables: what their records lack has a default, and the first open
-// makes them 5.
+constexpr int format_version = 6;
+// Formats 2 to 5 have the same tables: what their records lack has a default, and the first open
+// makes them 6.
 // Format 1 had no sums.
 constexpr int oldest_format = 2;
 constexpr std::uint64_t logs_kept_max = 4;  // a log of so many usual lengths gives its room back
@@ -38,10 +38,10 @@ constexpr const char* schema_sql =
     // With numbers for keys, whoever passes a row does not read all of it.
     "CREATE TABLE IF NOT EXISTS recent (number INTEGER PRIMARY KEY, records BLOB NOT NULL) STRICT;"
     "PRAGMA application_id = 1398035020;"
-    "PRAGMA user_version = 5;"
+    "PRAGMA user_version = 6;"
     "COMMIT;";
 
-static_assert(application_id == 1398035020 && format_version == 5);
+static_assert(application_id == 1398035020 && format_version == 6);
 
 std::string directory_of(const std::string& path) {
     const std::size_t slash = path.rfind('/');

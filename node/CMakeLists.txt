@@ -43,16 +43,20 @@ target_sources(starling_node PRIVATE
   services/events/event_service.cpp
   services/events/event_times.cpp
   services/events/event_values.cpp
+  services/groups/checkpoints.cpp
+  services/groups/consumer_liveness.cpp
+  services/groups/dead_letters.cpp
   services/groups/event_keeper.cpp
   services/groups/event_sweeper.cpp
   services/groups/group_changes.cpp
-  services/groups/group_output.cpp
+  services/groups/group_deliveries.cpp
   services/groups/group_outputs.cpp
+  services/groups/group_partition.cpp
   services/groups/group_records.cpp
+  services/groups/group_retries.cpp
   services/groups/group_service.cpp
   services/groups/group_sets.cpp
   services/groups/group_share.cpp
-  services/groups/group_share_work.cpp
   services/groups/group_status.cpp
   services/groups/group_survey.cpp
   services/groups/mail.cpp

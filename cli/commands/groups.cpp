@@ -36,12 +36,13 @@ Result<Exit> group_ls(const Invocation& call, Terminal& terminal) {
         const std::string name = printable(text_at(group, "group"));
         if (const auto dropped = number_at(group, "dropped"); dropped > 0) {
             terminal.note(fmt::format(
-                "{} rejected {} older events, too: starling group reset has it handle them again",
+                "{} lost {} dead letters to retention or to a limit; starling group reset replays "
+                "the events that are still retained",
                 name, dropped));
         }
         if (!flag_at(group, "alarm")) continue;
         terminal.note(fmt::format(
-            "alarm: events of {} wait for longer than max_lag: start more members", name));
+            "alarm: events of {} have waited longer than max_lag; start more consumers", name));
         if (call.has("check")) exit = Exit::failed;
     }
     return exit;
@@ -57,7 +58,8 @@ Result<std::size_t> events_since(const HttpClient& client, const std::string& gr
         all, [&](const Value& each) { return text_at(each, "group") == group; });
     if (known == all.end()) {
         return failure(ErrorCode::not_found, "group_missing",
-                       "there is no group " + printable(group), "starling group ls shows them");
+                       "there is no group " + printable(group),
+                       "list the groups with starling group ls");
     }
     const auto events = all_pages(client, [&](const std::string& after) {
         return "/v1/events/list" +
@@ -85,9 +87,20 @@ Result<Exit> group_reset(const Invocation& call, Terminal& terminal) {
     terminal.result(
         {{"group", group}, {"events", number_value(*events)}, {"reset", !call.has("dry-run")}},
         [&] {
-            return fmt::format("{}: {} events {} handled again", printable(group), *events,
+            return fmt::format("{}: {} events {} replayed", printable(group), *events,
                                call.has("dry-run") ? "would be" : "are");
         });
+    return Exit::ok;
+}
+
+Result<Exit> group_rm(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const std::string& group = call.words[0];
+    const auto removed = client->remove("/v1/groups/" + percent_encoded(group), Value::Map{});
+    if (!removed) return tl::unexpected(removed.error());
+    terminal.result({{"group", group}, {"removed", true}},
+                    [&] { return printable(group) + "  removed"; });
     return Exit::ok;
 }
 
@@ -111,6 +124,14 @@ const std::vector<Command> group_table{
      .notes =
          "Output from the replay is published as new events, in addition to the earlier output.",
      .run = group_reset},
+    {.name = "group rm",
+     .group = "events",
+     .summary = "delete a consumer group that has no consumers",
+     .usage = "GROUP",
+     .examples = {"starling group rm summarize"},
+     .notes = "Its checkpoint and dead letters are deleted, and events are no longer retained for "
+              "it. A consumer that joins later creates a new group.",
+     .run = group_rm},
 };
 
 }  // namespace

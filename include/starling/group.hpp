@@ -58,8 +58,8 @@ struct GroupOptions {
 
 // A delivery of events to a handler, or a notice if `id` is empty.
 struct GroupWork {
-    std::string id;  // for WorkReport
-    std::vector<CloudEvent> events;
+    std::string id{};  // for WorkReport
+    std::vector<CloudEvent> events{};
     std::uint32_t attempt = 1;   // above 1: a redelivery, so the events may have had an effect
     std::uint32_t failures = 0;  // earlier attempts that count against max_attempts
 

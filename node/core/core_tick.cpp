@@ -68,7 +68,6 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
         quorum.on_tick(now, out);
         auctions.on_tick(now, out);
         each_service([&](auto& service) { service.on_tick(turn(now, out)); });
-        settle_groups(now, out);
         if (round == call_rounds || !settle_calls(now, out)) break;
     }
     members.tell_ready(facts(now.boot_time), turn(now, out));
@@ -93,26 +92,6 @@ bool NodeCore::Parts::is_busy() const {
     bool busy = false;
     each_service([&](const auto& service) { busy = busy || service.is_busy(); });
     return busy;
-}
-
-// Groups write strict keys as programs do, and hear what becomes of it.
-void NodeCore::Parts::settle_groups(Moment now, Effects& out) {
-    auto& groups = the<GroupService>();
-    auto& state = the<StateService>();
-    std::size_t heard = 0;
-    const auto hear = [&] {
-        for (; heard < out.answers().size(); ++heard) {
-            const Answer answer = out.answers()[heard];
-            groups.on_answer(answer.call, out.view(answer.body), now.boot_time);
-        }
-    };
-    for (const auto& copy : state.take_group_copies()) groups.on_copy(copy, turn(now, out));
-    for (const auto& [call, seen, written] : state.take_notifying()) {
-        groups.await(call, seen, written, turn(now, out));
-    }
-    hear();
-    for (const auto& [call, ask] : groups.act(turn(now, out))) state.on(call, ask, turn(now, out));
-    hear();
 }
 
 // Whoever is away may come back and need what the log has.

@@ -94,7 +94,6 @@ struct NodeCore::Parts final : AddressBook {
     [[nodiscard]] bool is_quiet(BootTime now, const Effects& out) const;
     void tick_all(Moment now, gossip::Input input, Effects& out);
     void tick_services(Moment now, Effects& out);
-    void settle_groups(Moment now, Effects& out);
     // Serves the calls between services and delivers their answers. Returns whether there were any.
     bool settle_calls(Moment now, Effects& out);
     void end_call(CallId call);

@@ -8,9 +8,11 @@
 
 #include "base/effects.hpp"
 #include "crdt/store.hpp"
+#include "node/kit/turn.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
+#include <functional>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -34,9 +36,16 @@ struct CopyHook {
                                                               Effects& out) = nullptr;
 };
 
+// Hears every change of a key, in the order of delivery.
+struct ChangeHook {
+    std::string_view prefix;  // of the key
+    std::function<void(const crdt::Change& change, const Turn& turn)> on_change;
+};
+
 struct WriteHooks {
     std::vector<EventHook> events;
     std::vector<CopyHook> copies;
+    std::vector<ChangeHook> changes;
 };
 
 }  // namespace starling::node

@@ -100,27 +100,28 @@ TEST_CASE("a publisher waits for the groups that the policy names", "[node][even
     CHECK(late.changed == Changed::yes);
 }
 
-TEST_CASE("rejected events are listed, and those without room are counted", "[node][events]") {
+TEST_CASE("dead letters are listed in pages, with their reasons", "[node][events]") {
     Mesh mesh(1);
     Program ann = mesh.join(0);
-    for (std::size_t number = 0; number < dead_kept + 3; ++number) {
+    constexpr std::size_t rejected = 131;
+    for (std::size_t number = 0; number < rejected; ++number) {
         const Publication event{.type = "raw", .data = std::string(2000, 'x')};
         REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::publish(event)}}));
         mesh.report(0, {.id = mesh.next(ann).id, .end = WorkEnd::reject, .reason = "no"});
     }
     mesh.run(100ms);
-    CHECK(mesh.info(0).dropped == 3);
+    CHECK(mesh.info(0).dropped == 0);
     CHECK(mesh.info(0).lag == 0);
     const auto first = mesh.ask<RejectedPage>(0, DeadEventsAsk{}).value();
     const auto second = mesh.ask<RejectedPage>(0, DeadEventsAsk{first.last}).value();
     CHECK(first.more);
     CHECK_FALSE(second.more);
-    CHECK(first.events.size() + second.events.size() == dead_kept);
-    CHECK(second.events.back().reason == "no");
+    CHECK(first.events.size() + second.events.size() == rejected);
+    CHECK(first.events.front().reason == "no");
     REQUIRE(mesh.ask<GroupChanged>(0, GroupRequeueAsk{"team"}));
-    CHECK(mesh.info(0).lag == dead_kept);
+    CHECK(mesh.info(0).lag == rejected);
     REQUIRE(mesh.ask<GroupChanged>(0, GroupResetAsk{"team", 0}));
-    CHECK(mesh.info(0).lag == dead_kept + 3);
+    CHECK(mesh.info(0).lag == rejected);
 }
 
 TEST_CASE("a rule of events that makes no sense is refused by name", "[node][policy]") {

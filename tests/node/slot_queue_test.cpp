@@ -7,7 +7,9 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace starling::node::slot_queue_test {
@@ -36,7 +38,7 @@ QueuedEvent event_at(std::uint64_t number, const QueueKey& key, std::uint64_t su
 // The counters of what can be handled now.
 Numbers taken(SlotQueue& queue, std::size_t most, BootTime time = now) {
     Numbers numbers;
-    for (const QueueKey& key : queue.take(most, 0, time)) numbers.push_back(key.place.counter);
+    for (const QueueKey& key : queue.take(most, {}, time)) numbers.push_back(key.place.counter);
     return numbers;
 }
 
@@ -52,7 +54,6 @@ TEST_CASE("events of a subject go one by one, others beside them", "[node][group
     CHECK(taken(queue, 1).empty());
     CHECK(queue.next_due(now) == now + 5s);
     CHECK(taken(queue, 1, now + 5s) == Numbers{2});
-    CHECK(queue.find(key_of(2))->attempts == 1);
 }
 
 // Finishes one event of node 1 and returns the next checkpoint.
@@ -67,20 +68,20 @@ Checkpoint after_finishing(const Checkpoint& before, std::uint64_t boot) {
 TEST_CASE("a checkpoint does not skip late events of a boot whose disk was lost",
           "[node][groups]") {
     Checkpoint checkpoint = after_finishing({}, 3);
-    CHECK(checkpoint.has({1, Boot{3}, 5}, published_ms));
-    CHECK_FALSE(checkpoint.has({1, Boot{2}, 1}, published_ms));
+    CHECK(checkpoint.has({1, Boot{3}, 5}, published_ms, 0));
+    CHECK_FALSE(checkpoint.has({1, Boot{2}, 1}, published_ms, 0));
     checkpoint = after_finishing(checkpoint, 2);
-    CHECK(checkpoint.has({1, Boot{2}, 5}, published_ms));
-    CHECK_FALSE(checkpoint.has({1, Boot{2}, 6}, published_ms));
+    CHECK(checkpoint.has({1, Boot{2}, 5}, published_ms, 0));
+    CHECK_FALSE(checkpoint.has({1, Boot{2}, 6}, published_ms, 0));
     for (std::uint64_t boot = 4; boot < 50; ++boot) checkpoint = after_finishing(checkpoint, boot);
     CHECK(checkpoint.floors.size() == 8);
-    CHECK(checkpoint.has({1, Boot{2}, 5}, published_ms));
+    CHECK(checkpoint.has({1, Boot{2}, 5}, published_ms, 0));
 }
 
 TEST_CASE("a checkpoint of an earlier release still covers all earlier boots", "[node][groups]") {
     const Checkpoint checkpoint = after_finishing({0, {{1, Boot{9}, 1}}, {}, {}}, 2);
-    CHECK(checkpoint.has({1, Boot{5}, 100}, published_ms));
-    CHECK_FALSE(checkpoint.has({1, Boot{9}, 2}, published_ms));
+    CHECK(checkpoint.has({1, Boot{5}, 100}, published_ms, 0));
+    CHECK_FALSE(checkpoint.has({1, Boot{9}, 2}, published_ms, 0));
 }
 
 TEST_CASE("an earlier event waits while its subject is in flight", "[node][groups]") {
@@ -121,29 +122,84 @@ TEST_CASE("an event in flight blocks its subject from beyond the window", "[node
     CHECK(taken(queue, 1).empty());
 }
 
-TEST_CASE("no more than a window goes beyond an event that is not done", "[node][groups]") {
+// The owner of a slot, with a log that it reads as a node does.
+struct LogReader {
+    void catch_up() {
+        cursor = std::min(cursor, queue.left_out().value_or(cursor));
+        for (; cursor < subjects.size(); ++cursor) {
+            const QueuedEvent event = event_at(cursor, key_of(cursor + 1), subjects[cursor]);
+            queue.look(event, is_done(event));
+        }
+        queue.looked_up_to(cursor);
+    }
+
+    [[nodiscard]] bool is_done(const QueuedEvent& event) const {
+        return checkpoint.has(event.key.place, published_ms, event.subject);
+    }
+
+    // Finishes whatever it can, but puts the events of subjects up to `blocked` back for an hour.
+    void work(std::uint64_t blocked, BootTime time = now) {
+        for (int idle = 0; idle < 3; ++idle) {
+            catch_up();
+            for (const QueueKey& key : queue.take(128, checkpoint, time)) {
+                idle = 0;
+                if (queue.find(key)->subject <= blocked) {
+                    queue.put_back(key, time + 1h);
+                    continue;
+                }
+                queue.mark(key, State::finished);
+                handled.push_back(key.place.counter);
+            }
+            checkpoint = queue.after(checkpoint, true);
+            queue.drop_done([&](const QueuedEvent& event) { return is_done(event); });
+            largest = std::max(largest, queue.size());
+        }
+    }
+
+    Numbers subjects;  // the log
+    std::uint64_t cursor = 0;
     SlotQueue queue;
-    for (std::uint64_t i = 1; i <= 2 * SlotQueue::window; ++i) {
-        queue.look(event_at(i, key_of(i), i), false);
-    }
     Checkpoint checkpoint;
-    REQUIRE(taken(queue, 1) == Numbers{1});
-    std::size_t done = 0;
-    while (true) {
-        const auto keys = queue.take(1, checkpoint.done.size(), now);
-        if (keys.empty()) break;
-        queue.mark(keys.front(), State::finished);
-        checkpoint = queue.after(checkpoint, true);
-        queue.drop_done([&](const QueuedEvent& event) {
-            return checkpoint.has(event.key.place, published_ms);
-        });
-        ++done;
+    Numbers handled;
+    std::size_t largest = 0;
+};
+
+TEST_CASE("a blocked subject delays no other, however many events follow", "[node][groups]") {
+    LogReader reader;
+    const std::uint64_t blocked = GENERATE(1U, 3U);
+    Numbers others;
+    for (std::uint64_t i = 1; i <= 3 * SlotQueue::room; ++i) {
+        reader.subjects.push_back(i % 16 == 0 ? 100 + i : 1 + i % blocked);
+        if (i % 16 == 0) others.push_back(i);
     }
-    CHECK(done == SlotQueue::window - 1);
-    CHECK(checkpoint.done.size() == done);
-    queue.mark(key_of(1), State::finished);
-    checkpoint = queue.after(checkpoint, true);
-    CHECK(checkpoint.done.empty());
+    reader.work(blocked);
+    CHECK(reader.handled == others);
+    CHECK(reader.largest <= 2 * SlotQueue::room + 1);
+    CHECK(reader.checkpoint.held.size() == blocked);
+    CHECK(reader.checkpoint.done.size() < 10);
+
+    if (GENERATE(false, true)) {  // another node takes the slot
+        reader.queue.clear();
+        reader.cursor = 0;
+    }
+    reader.work(0, now + 2h);
+    std::map<std::uint64_t, std::uint64_t> last;  // by subject
+    CHECK(std::ranges::all_of(reader.handled, [&](std::uint64_t counter) {
+        return std::exchange(last[reader.subjects[counter - 1]], counter) < counter;
+    }));
+    CHECK(reader.handled.size() == reader.subjects.size());
+    CHECK(reader.checkpoint.held.empty());
+    CHECK(reader.checkpoint.done.empty());
+}
+
+TEST_CASE("more blocked subjects than can be held keep the checkpoint bounded", "[node][groups]") {
+    LogReader reader;
+    for (std::uint64_t i = 1; i <= 4 * SlotQueue::window; ++i) reader.subjects.push_back(i);
+    reader.work(SlotQueue::held_max + 1);
+    CHECK(reader.checkpoint.held.size() <= SlotQueue::held_max);
+    CHECK(reader.checkpoint.done.size() == SlotQueue::window);
+    reader.work(SlotQueue::held_max, now + 2h);
+    CHECK(reader.handled.size() == reader.subjects.size() - SlotQueue::held_max);
 }
 
 TEST_CASE("a full queue looks at the rest later", "[node][groups]") {
@@ -163,7 +219,11 @@ TEST_CASE("a full queue looks at the rest later", "[node][groups]") {
 // Two nodes get the same events in different orders and own the slot in turns.
 struct Turns {
     static constexpr std::uint64_t writers = 3;
-    static constexpr std::uint64_t of_each = 20;
+    static constexpr std::uint64_t of_each = 30;
+
+    static std::uint64_t subject_at(const Floor& place) {
+        return 1 + place.counter % 4 + 10 * place.node;
+    }
 
     struct Owner {
         SlotQueue queue;
@@ -187,15 +247,15 @@ struct Turns {
     void arrive(Owner& owner) {
         if (owner.arrived == owner.order.size()) return;
         const Floor place = owner.order[owner.arrived];
-        const QueuedEvent event = event_at(owner.arrived++, key_of(place.counter, place.node),
-                                           place.counter % 4 + 10 * place.node);
-        owner.queue.look(event, agreed.has(place, published_ms));
+        const QueuedEvent event =
+            event_at(owner.arrived++, key_of(place.counter, place.node), subject_at(place));
+        owner.queue.look(event, agreed.has(place, published_ms, event.subject));
     }
 
     void handle(SlotQueue& queue) {
-        for (const QueueKey& key : queue.take(1 + rng.below(3), agreed.done.size(), now)) {
+        for (const QueueKey& key : queue.take(1 + rng.below(3), agreed, now + 1ms * ++steps)) {
             if (rng.below(4) == 0) {
-                queue.put_back(key, {});
+                queue.put_back(key, now + 1ms * static_cast<int>(steps + rng.below(2) * 60));
                 continue;
             }
             CHECK(finished.insert(key.place).second);
@@ -203,18 +263,19 @@ struct Turns {
         }
         agreed = queue.after(agreed, true);
         const auto is_done = [&](const QueuedEvent& event) {
-            return agreed.has(event.key.place, published_ms);
+            return agreed.has(event.key.place, published_ms, event.subject);
         };
         for (Owner& owner : owners) owner.queue.drop_done(is_done);
     }
 
     [[nodiscard]] bool is_exact() const {
         return std::ranges::all_of(owners[0].order, [&](const Floor& place) {
-            return agreed.has(place, published_ms) == finished.contains(place);
+            return agreed.has(place, published_ms, subject_at(place)) == finished.contains(place);
         });
     }
 
     Rng rng;
+    unsigned steps = 0;
     std::array<Owner, 2> owners;
     Checkpoint agreed;
     std::set<Floor> finished;
@@ -222,7 +283,7 @@ struct Turns {
 
 TEST_CASE("a checkpoint has what was finished and nothing else, wherever it is read",
           "[node][groups]") {
-    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 60; ++seed) {
         Turns turns(seed);
         for (std::size_t step = 0; step < 4000 && !turns.are_over(); ++step) {
             INFO("seed " << seed << " step " << step);

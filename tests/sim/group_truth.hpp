@@ -7,7 +7,7 @@
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
-#include "node/services/groups/group_output.hpp"
+#include "node/services/groups/group_outputs.hpp"
 #include "node/services/groups/mail.hpp"
 #include "tests/sim/desk.hpp"
 

@@ -69,7 +69,9 @@ bool EventKeeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
         const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
         if (!event) continue;
         if (!is_mail(event->type)) {
-            if (!event->type.starts_with(gap_type(""))) look_->survey.look(*event);
+            if (event->type.starts_with(gap_type(""))) continue;
+            look_->survey.look(*event);
+            look_->survey.look_for_dead(*event);
             continue;
         }
         const Value contents = detail::unpacked(event->contents);

@@ -4,6 +4,8 @@
 //                                  └──> what a group still needs stays, until the log is twice full
 //                                         then it goes, and the group gets a gap event about it
 //
+// A group needs the events that it has not acknowledged, and its dead letters.
+//
 // Invariants:
 //   I1  A message that was not read goes only when its time is over, or the log three times full.
 //   I2  The log never has more than twice its budget for long, messages left out.

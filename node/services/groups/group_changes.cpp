@@ -1,129 +1,179 @@
 #include "node/services/groups/group_changes.hpp"
 
-#include "node/kit/public_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/group_writes.hpp"
+#include "node/services/groups/mail.hpp"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t change_calls = 1ULL << 60U;  // apart from those of programs
+using GroupAction = GroupChange::Action;
+
+constexpr Duration leavers_awaited = std::chrono::seconds{1};
+
+Error group_missing(const std::string& group) {
+    return {ErrorCode::not_found, "group_missing", "there is no group " + group,
+            "list the groups with starling group ls", Changed::no};
+}
+
+Error group_in_use(const std::string& group, std::size_t consumers) {
+    return {ErrorCode::conflict, "group_in_use",
+            "the group " + group + " still has " + std::to_string(consumers) +
+                (consumers == 1 ? " consumer" : " consumers"),
+            "stop its consumers, then remove it again", Changed::no};
+}
+
+// The record of the group after the change; nothing: it stays as it is.
+std::optional<GroupRecord> changed_group(const GroupChange& change,
+                                         const std::optional<GroupRecord>& group) {
+    const std::uint64_t next = group ? group->reset + 1 : 1;
+    if (!group || group->is_removed()) return GroupRecord{change.type, next, {}, {}};
+    if (change.action == GroupAction::remove) return GroupRecord{"", next, {}, {}};
+    if (change.action != GroupAction::reset) return std::nullopt;
+    return GroupRecord{group->type, next, {change.since_ms}, group->members, group->ordered};
+}
+
+std::deque<std::uint32_t> slots_changed_by(const GroupChange& change, const GroupRecord& group) {
+    if (change.action == GroupAction::reset) return {};
+    if (change.action != GroupAction::remove && change.action != GroupAction::requeue_all) {
+        return {slot_for(group.subject_for(change.event.subject, change.event.place))};
+    }
+    std::deque<std::uint32_t> all;
+    for (std::uint32_t slot = 0; slot < group_slots; ++slot) all.push_back(slot);
+    return all;
+}
 
 }  // namespace
 
-void GroupChanges::begin(CallId program, const GroupResetAsk& ask) {
-    changes_.push_back({program, ask.group, ask.since_ms, {std::nullopt}});
+void GroupChanges::begin(GroupChange change, BootTime now) {
+    changes_.push_back({std::move(change), now + leavers_awaited});
 }
 
-void GroupChanges::begin(CallId program, const GroupRequeueAsk& ask) {
-    Change change{program, ask.group, std::nullopt, {}};
-    for (std::uint32_t slot = 0; slot < group_slots; ++slot) change.left.emplace_back(slot);
-    changes_.push_back(std::move(change));
-}
-
-void GroupChanges::begin(CallId program, const GroupFinishAsk& ask,
-                         const crdt::StoredEvent& event) {
-    Change change{program, ask.group, std::nullopt, {std::nullopt}};
-    change.left.emplace_back(slot_of(detail::unpacked(event.contents)));
-    change.type = ask.type;
-    change.finished = floor_at(event.dot);
-    changes_.push_back(std::move(change));
-}
-
-std::optional<GroupWrite> GroupChanges::next_finish(Change& change, Effects& out) {
-    auto [group, version] = agreed_record<GroupRecord>(store_, group_key(change.group), out);
-    const auto& slot = change.left.front();
-    if (!slot) {
-        if (group) return std::nullopt;
-        const GroupRecord made{change.type, 1, {}, {}};
-        return GroupWrite{group_key(change.group), value_of_record(made), version, slot};
-    }
-    const std::string key = slot_key(change.group, *slot);
-    auto [record, slot_version] = agreed_record<SlotRecord>(store_, key, out);
-    SlotRecord next = record.value_or(SlotRecord());
-    if (next.reset != group->reset) next.begin_again(group->reset);
-    if (next.checkpoint.has(*change.finished, UINT64_MAX)) return std::nullopt;
-    std::erase(next.checkpoint.again, *change.finished);
-    next.checkpoint.done.push_back(*change.finished);
-    change.in_write = 1;
-    return GroupWrite{key, value_of_record(next), slot_version, slot};
-}
-
-// Nothing: this record stays as it is.
-std::optional<GroupWrite> GroupChanges::next_write(Change& change, Effects& out) {
-    if (change.finished) return next_finish(change, out);
-    const auto& slot = change.left.front();
-    if (!slot) {
-        auto [record, version] = agreed_record<GroupRecord>(store_, group_key(change.group), out);
-        if (!record) return std::nullopt;
-        ++record->reset;
-        record->begin = {*change.reset_to, {}, {}, {}};
-        return GroupWrite{group_key(change.group), value_of_record(*record), version, slot};
-    }
-    const std::string key = slot_key(change.group, *slot);
-    auto [record, version] = agreed_record<SlotRecord>(store_, key, out);
-    if (!record || record->dead.empty()) return std::nullopt;
-    change.in_write = static_cast<std::uint32_t>(record->dead.size());
-    std::vector<Floor>& again = record->checkpoint.again;
-    if (again.size() > dead_kept) {  // events that no log has any more would pile up
-        record->dropped += again.size() - dead_kept;
-        again.erase(again.begin(), again.end() - dead_kept);
-    }
-    for (const DeadEvent& dead : record->dead) again.push_back(dead.place);
-    record->dead.clear();
-    return GroupWrite{key, value_of_record(*record), version, slot};
-}
-
-std::vector<std::pair<CallId, GroupWrite>> GroupChanges::act(std::uint64_t& last_call,
-                                                             const Turn& turn) {
-    std::vector<std::pair<CallId, GroupWrite>> writes;
+void GroupChanges::on_tick(const Turn& turn) {
     for (auto change = changes_.begin(); change != changes_.end();) {
-        const auto known = agreed_record<GroupRecord>(store_, group_key(change->group), turn.out);
-        if (!known.first && !change->finished) {
-            change->error =
-                Error{ErrorCode::not_found, "group_missing", "there is no group " + change->group,
-                      "starling group ls shows them", Changed::no};
-        }
-        while (!change->write && !change->error && !change->left.empty()) {
-            auto write = next_write(*change, turn.out);
-            if (!write) {
-                change->left.pop_front();
-                continue;
-            }
-            change->write = CallId{change_calls | ++last_call};
-            writes.emplace_back(*change->write, std::move(*write));
-        }
-        if (change->write) {
+        if (change->is_writing || (!change->error && advance(*change, turn))) {
             ++change;
             continue;
         }
         if (change->error)
-            turn.out.answer(change->program, Failed{*change->error});
+            turn.out.answer(change->call, Failed{*change->error});
         else
-            turn.out.answer(change->program, Ok{GroupChanged{change->events}});
+            turn.out.answer(change->call, Ok{GroupChanged{change->events}});
         change = changes_.erase(change);
     }
-    return writes;
 }
 
-bool GroupChanges::on_written(CallId write, const Result<Written>& written) {
-    const auto change = std::ranges::find(changes_, std::optional(write), &Change::write);
-    if (change == changes_.end()) return false;
-    change->write.reset();
-    const bool is_agreed = written || written.error().changed == Changed::yes;
-    if (is_agreed) {
-        change->left.pop_front();
-        change->events += std::exchange(change->in_write, 0);
-        change->tries = 0;
-    } else if (written.error().name != "conflict" || ++change->tries == attempts) {
-        change->error = written.error();
+std::size_t GroupChanges::consumers_of(const GroupRecord& group, BootTime now) const {
+    return static_cast<std::size_t>(std::ranges::count_if(group.members, [&](const auto& member) {
+        return member.node == context_.self ? member.boot == context_.boot
+                                            : !liveness_.is_gone(member, now);
+    }));
+}
+
+bool GroupChanges::advance(Running& change, const Turn& turn) {
+    const std::string key = group_key(change.group);
+    const auto [group, version] = agreed_record<GroupRecord>(context_.store, key, turn.out);
+    if (!change.is_group_done) {
+        const bool removes = change.action == GroupAction::remove;
+        // Removing a mailbox would redeliver all its messages.
+        const bool exists = group && !group->is_removed() && !(removes && is_mail(group->type));
+        if (!exists && change.action != GroupAction::finish) {
+            change.error = group_missing(change.group);
+            return false;
+        }
+        if (const std::size_t count = removes ? consumers_of(*group, turn.now.boot_time) : 0;
+            count > 0) {
+            if (turn.now.boot_time < change.waits_until) return true;
+            change.error = group_in_use(change.group, count);
+            return false;
+        }
+        const auto next = changed_group(change, group);
+        change.slots = slots_changed_by(change, next ? *next : *group);
+        if (next) {
+            write(change, {key, value_of_record(*next), version});
+            return true;
+        }
+        change.is_group_done = true;
     }
-    return true;
+    for (; group && !change.slots.empty() && !change.error; change.slots.pop_front()) {
+        auto next = slot_write(change, *group, turn.out);
+        if (!next) continue;
+        write(change, std::move(*next));
+        return true;
+    }
+    return false;
 }
 
-bool GroupChanges::is_due() const {
-    return std::ranges::any_of(changes_, [](const Change& change) { return !change.write; });
+// Nothing: the slot stays as it is.
+std::optional<GroupWrite> GroupChanges::slot_write(Running& change, const GroupRecord& group,
+                                                   Effects& out) const {
+    const std::string key = slot_key(change.group, change.slots.front());
+    auto [stored, version] = agreed_record<SlotRecord>(context_.store, key, out);
+    SlotRecord next = std::move(stored).value_or(SlotRecord());
+    const bool is_stale = next.reset < group.reset;
+    const bool had_dead = !next.dead.empty() || !next.pages.empty();
+    if (is_stale) next.begin_again(group.reset);
+    const Floor& place = change.event.place;
+    if (change.action == GroupAction::remove) {
+        if (!is_stale || !had_dead) return std::nullopt;
+    } else if (change.action == GroupAction::requeue_all) {
+        change.in_write = DeadLetters::requeue_all(next);
+        if (change.in_write == 0) return std::nullopt;
+    } else if (change.action == GroupAction::finish) {
+        const std::uint64_t subject = group.subject_for(change.event.subject, place);
+        if (next.checkpoint.has(place, UINT64_MAX, subject)) return std::nullopt;
+        next.checkpoint.finish(place, subject);
+        change.in_write = 1;
+    } else {
+        change.in_write = 1;
+        auto write = DeadLetters(context_.store, key, out, version)
+                         .settle(next, place, change.action == GroupAction::requeue);
+        if (write) return write;
+        change.error = Error{ErrorCode::not_found, "event_gone",
+                             "the event is not a dead letter of the group " + change.group,
+                             "list the dead letters with starling dead ls", Changed::no};
+        return std::nullopt;
+    }
+    return GroupWrite{key, value_of_record(next), version};
+}
+
+void GroupChanges::write(Running& change, GroupWrite write) {
+    change.is_writing = true;
+    const bool is_page = write.is_page;
+    const auto then = [this, &change, is_page](const Result<Written>& written, const Turn& turn) {
+        change.is_writing = false;
+        if (written || written.error().changed == Changed::yes) {
+            if (!is_page) on_written(change, turn.out);
+        } else if (written.error().name != "conflict" || ++change.tries == attempts) {
+            change.error = written.error();
+        }
+    };
+    context_.calls.ask(group_write_ask(std::move(write), context_.gossip), then);
+}
+
+void GroupChanges::on_written(Running& change, Effects& out) {
+    change.tries = 0;
+    if (!std::exchange(change.is_group_done, true)) return;
+    const std::string key = slot_key(change.group, change.slots.front());
+    if (const auto record = agreed_record<SlotRecord>(context_.store, key, out).first) {
+        delete_unused_pages({context_.store, key, out}, *record, context_.calls);
+    }
+    change.slots.pop_front();
+    change.events += std::exchange(change.in_write, 0);
+}
+
+std::optional<BootTime> GroupChanges::next_deadline() const {
+    std::optional<BootTime> next;
+    for (const Running& change : changes_) {
+        if (change.is_writing) continue;
+        const bool waits = change.action == GroupAction::remove && !change.is_group_done;
+        next = earlier(next, waits ? change.waits_until : BootTime{});
+    }
+    return next;
 }
 
 }  // namespace starling::node

@@ -1,73 +1,74 @@
-// What people change about a group: where it begins anew, dead letters that are tried again, and
-// events that count as handled.
+// What operators change about a group: reset, remove, requeue or drop dead letters, and acknowledge
+// an event without a delivery.
 //
-//   ask ──> its records, one after the other: read, changed, written ──all agreed──> answer
-//                        ^───── somebody else was first ─────┘
+//   request ──> its records, one after the other: read, change, write ──all committed──> response
+//                            ^───── another writer was first ─────┘
 //
 // Invariants:
-//   I1  Every ask is answered once; an error says that some records may have been changed.
+//   I1  Every request is answered once. After an error, some records may have been changed.
 //
 // Not thread safe.
 #pragma once
 
-#include "crdt/store.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
-#include "node/kit/turn.hpp"
+#include "node/services/groups/consumer_liveness.hpp"
+#include "node/services/groups/group_deliveries.hpp"
 #include "node/services/groups/group_records.hpp"
-#include "node/services/groups/group_share.hpp"
 
 #include <cstdint>
 #include <deque>
 #include <list>
 #include <optional>
 #include <string>
-#include <utility>
-#include <vector>
 
 namespace starling::node {
+
+struct GroupChange {
+    enum class Action : std::uint8_t { reset, remove, requeue_all, requeue, drop, finish };
+
+    CallId call;
+    Action action{};
+    std::string group;
+    std::uint64_t since_ms = 0;  // reset
+    std::string type{};          // finish: of the group, if it has to be created
+    SubjectPlace event{};        // requeue, drop and finish; its subject in an ordered group
+};
 
 class GroupChanges {
 public:
     static constexpr int attempts = 16;  // at one record that others change, too
 
-    explicit GroupChanges(crdt::Store& store) : store_(store) {}
+    GroupChanges(GroupContext& context, const ConsumerLiveness& liveness)
+        : context_(context), liveness_(liveness) {}
 
-    void begin(CallId program, const GroupResetAsk& ask);
-    void begin(CallId program, const GroupRequeueAsk& ask);
-    void begin(CallId program, const GroupFinishAsk& ask, const crdt::StoredEvent& event);
-
-    // The next record of each change; answers those that have ended.  `last_call` gives each write
-    // a number.
-    [[nodiscard]] std::vector<std::pair<CallId, GroupWrite>> act(std::uint64_t& last_call,
-                                                                 const Turn& turn);
-    // False: no write of a change.
-    bool on_written(CallId write, const Result<Written>& written);
-
-    // Whether act() has something to do.
-    [[nodiscard]] bool is_due() const;
+    void begin(GroupChange change, BootTime now);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
 private:
-    struct Change {
-        CallId program;
-        std::string group;
-        std::optional<std::uint64_t> reset_to;          // nothing: dead letters are tried again
-        std::deque<std::optional<std::uint32_t>> left;  // records
-        std::optional<CallId> write{};                  // under way
-        std::uint32_t events = 0;                       // that are tried again
-        std::uint32_t in_write = 0;                     // of them
+    struct Running : GroupChange {
+        BootTime waits_until{};  // for consumers that are just leaving a group to be removed
+        bool is_group_done = false;
+        std::deque<std::uint32_t> slots{};  // still to be changed
+        bool is_writing = false;
+        std::uint32_t events = 0;    // changed so far
+        std::uint32_t in_write = 0;  // changed by the write under way
         int tries = 0;
         std::optional<Error> error{};
-        std::string type{};               // of a group that is made
-        std::optional<Floor> finished{};  // an event that counts as handled
     };
 
-    [[nodiscard]] std::optional<GroupWrite> next_finish(Change& change, Effects& out);
+    // Returns whether the change goes on.
+    [[nodiscard]] bool advance(Running& change, const Turn& turn);
+    [[nodiscard]] std::optional<GroupWrite> slot_write(Running& change, const GroupRecord& group,
+                                                       Effects& out) const;
+    [[nodiscard]] std::size_t consumers_of(const GroupRecord& group, BootTime now) const;
+    void write(Running& change, GroupWrite write);
+    void on_written(Running& change, Effects& out);
 
-    [[nodiscard]] std::optional<GroupWrite> next_write(Change& change, Effects& out);
-
-    crdt::Store& store_;
-    std::list<Change> changes_;
+    GroupContext& context_;
+    const ConsumerLiveness& liveness_;
+    std::list<Running> changes_;
 };
 
 }  // namespace starling::node

@@ -1,4 +1,5 @@
-// What groups give out, as events of this node: out of the copies of their slots' records.
+// The events that groups emit: made from what a handler returned, and added to this node's log
+// from the replicas of the slots' records.
 //
 //   record ──outputs 7, 8──> 6 was the last one here ──> events
 //                            4 was ──> they wait for 5 and 6, which others are asked for
@@ -14,12 +15,27 @@
 #include "crdt/store.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/groups/group_records.hpp"
+#include <starling/event.hpp>
+#include <starling/group.hpp>
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string_view>
+#include <vector>
 
 namespace starling::node {
+
+// What was handled.
+struct HandledEvents {
+    std::string_view group;
+    std::uint64_t reset = 0;
+    const std::vector<std::optional<CloudEvent>>& events;  // some may be gone
+};
+
+// Its id comes from what was handled: whoever gives it out again gives out the same event.
+[[nodiscard]] GroupOutput output_of(const Value& data, const HandledEvents& handled,
+                                    const GroupOptions& options, WallTime now);
 
 class GroupOutputs {
 public:

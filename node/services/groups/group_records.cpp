@@ -1,6 +1,7 @@
 #include "node/services/groups/group_records.hpp"
 
 #include "base/limits.hpp"
+#include "base/mutant.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/event_streams.hpp"
 #include "crdt/operation.hpp"
@@ -8,6 +9,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <tuple>
 
 namespace starling::node {
 namespace {
@@ -25,10 +27,23 @@ bool Checkpoint::is_again(const Floor& place) const {
     return std::ranges::find(again, place) != again.end();
 }
 
-bool Checkpoint::has(const Floor& place, std::uint64_t published_ms) const {
+bool Checkpoint::has(const Floor& place, std::uint64_t published_ms, std::uint64_t subject) const {
     if (is_again(place)) return false;
     if (published_ms < since_ms) return true;
-    return is_below_floor(place) || std::ranges::find(done, place) != done.end();
+    if (is_below_floor(place) && STARLING_MUTANT(263, !is_held(place, subject), true)) return true;
+    return std::ranges::find(done, place, &SubjectPlace::place) != done.end();
+}
+
+bool Checkpoint::is_held(const Floor& place, std::uint64_t subject) const {
+    return std::ranges::any_of(held, [&](const SubjectPlace& from) {
+        return from.subject == subject && from.place.node == place.node &&
+               from.place.boot == place.boot && from.place.counter <= place.counter;
+    });
+}
+
+void Checkpoint::finish(const Floor& place, std::uint64_t subject) {
+    std::erase(again, place);
+    done.push_back({place, subject});
 }
 
 bool Checkpoint::is_below_floor(const Floor& place) const {
@@ -38,17 +53,84 @@ bool Checkpoint::is_below_floor(const Floor& place) const {
     return is_first || floor->boot == place.boot;
 }
 
+// Fields that are read only if they remain came with journal format 6.
+void SubjectPlace::encode(Writer& out) const {
+    write_fields(out, place.node, place.boot, place.counter, subject);
+}
+
+void SubjectPlace::read(Reader& in) {
+    place.read(in);
+    if (in.remaining() > 0) read_fields(in, subject);
+}
+
+void Checkpoint::encode(Writer& out) const {
+    write_fields(out, since_ms, floors, done, again, held);
+}
+
+void Checkpoint::read(Reader& in) {
+    read_fields(in, since_ms, floors, done, again);
+    if (in.remaining() > 0) read_fields(in, held);
+}
+
+void GroupMember::encode(Writer& out) const {
+    write_fields(out, node, boot, call, agent, avoids);
+}
+
+void GroupMember::read(Reader& in) {
+    read_fields(in, node, boot, call, agent);
+    if (in.remaining() > 0) read_fields(in, avoids);
+}
+
+void GroupRecord::encode(Writer& out) const {
+    write_fields(out, type, reset, begin, members, ordered);
+}
+
+bool GroupRecord::decode(Reader& in, GroupRecord& record) {
+    read_fields(in, record.type, record.reset, record.begin, record.members);
+    if (in.remaining() > 0) read_fields(in, record.ordered);
+    return in.ok();
+}
+
+void DeadEvent::encode(Writer& out) const {
+    write_fields(out, place, why, is_requeued);
+}
+
+void DeadEvent::read(Reader& in) {
+    read_fields(in, place, why);
+    if (in.remaining() > 0) read_fields(in, is_requeued);
+}
+
+std::uint64_t GroupRecord::subject_for(std::uint64_t subject, const Floor& place) const {
+    if (ordered || subject != subject_of(Value())) return subject;
+    return Hasher("starling/v1/unordered")
+        .add(place.node)
+        .add(place.boot.value)
+        .add(place.counter)
+        .finish64();
+}
+
+bool is_acknowledged(const GroupRecord& group, const SlotRecord& slot, const SubjectPlace& event,
+                     std::uint64_t published_ms) {
+    const bool is_current = slot.reset == group.reset;
+    if (is_current && slot.checkpoint.is_again(event.place)) return false;
+    return group.begin.has(event.place, published_ms, event.subject) ||
+           (is_current && slot.checkpoint.has(event.place, published_ms, event.subject));
+}
+
 void SlotRecord::begin_again(std::uint64_t next) {
     reset = next;
     checkpoint = {};
     deaths = 0;
     dead.clear();
     dropped = 0;
+    tries.clear();
+    pages.clear();
+    ++pages_epoch;
 }
 
 void SlotRecord::encode(Writer& out) const {
     write_fields(out, reset, owner, deaths, repeated, checkpoint, dead, last_ms, first_output,
-                 outputs, sets, dropped, gathered);
+                 outputs, sets, dropped, gathered, tries, pages, pages_epoch);
 }
 
 bool SlotRecord::decode(Reader& in, SlotRecord& record) {
@@ -56,6 +138,7 @@ bool SlotRecord::decode(Reader& in, SlotRecord& record) {
                 record.dead, record.last_ms, record.first_output, record.outputs);
     if (in.remaining() > 0) read_fields(in, record.sets, record.dropped);  // since protocol 7
     if (in.remaining() > 0) read_fields(in, record.gathered);
+    if (in.remaining() > 0) read_fields(in, record.tries, record.pages, record.pages_epoch);
     return in.ok();
 }
 
@@ -91,17 +174,18 @@ std::uint64_t subject_of(const Value& contents) {
 }
 
 std::uint32_t slot_of(const Value& contents) {
-    return static_cast<std::uint32_t>(subject_of(contents) % group_slots);
+    return slot_for(subject_of(contents));
 }
 
 const GroupMember* owner_of(const GroupRecord& group, std::uint32_t slot) {
     const auto weight = [&](const GroupMember& member) {
-        return Hasher("starling/v1/slot-owner")
-            .add(member.node.view())
-            .add(member.boot.value)
-            .add(member.call)
-            .add(std::uint64_t{slot})
-            .finish64();
+        const std::uint64_t hash = Hasher("starling/v1/slot-owner")
+                                       .add(member.node.view())
+                                       .add(member.boot.value)
+                                       .add(member.call)
+                                       .add(std::uint64_t{slot})
+                                       .finish64();
+        return std::tuple((member.avoids >> slot & 1U) == 0, member.avoids != all_slots, hash);
     };
     const auto heaviest = std::ranges::max_element(group.members, {}, weight);
     return heaviest == group.members.end() ? nullptr : &*heaviest;

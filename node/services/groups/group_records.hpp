@@ -2,6 +2,7 @@
 //
 //   starling/group/NAME         who shares the events of which type, and since when
 //   starling/group/NAME/SLOT    one share of the subjects: who has it, how far it is, what came out
+//   starling/group/NAME/SLOT/.. pages of older dead letters (dead_letters.hpp)
 //
 //   event ──hash of partitionkey, else of subject──> slot ──> its owner ──> handler
 //
@@ -30,7 +31,7 @@
 namespace starling::node {
 
 inline constexpr std::uint32_t group_slots = 16;
-inline constexpr std::size_t dead_kept = 128;  // of a slot, the latest
+inline constexpr std::uint32_t all_slots = (1U << group_slots) - 1;  // a bit for each
 
 // The events of one boot of a node up to a counter.  A node is named by the beginning of its id.
 struct Floor {
@@ -47,48 +48,78 @@ struct Floor {
     return {dot.origin.node.prefix(), dot.origin.boot, dot.counter};
 }
 
+// An event and the hash of its subject. Journal formats up to 5 have no subject: it reads as 0.
+struct SubjectPlace {
+    Floor place;
+    std::uint64_t subject = 0;
+
+    friend auto operator<=>(const SubjectPlace&, const SubjectPlace&) = default;
+
+    void encode(Writer& out) const;
+    void read(Reader& in);
+};
+
 // Which events are done.
 struct Checkpoint {
     std::uint64_t since_ms = 0;  // those published earlier are
     // Ascending.  The first floor of a node also covers all its earlier boots.  Recent boots have
     // floors of their own, because events from before a lost disk can arrive after newer ones.
-    std::vector<Floor> floors;
-    std::vector<Floor> done;   // single ones beyond
-    std::vector<Floor> again;  // single ones that are not, after all
+    std::vector<Floor> floors{};
+    std::vector<SubjectPlace> done{};  // single events that no floor covers
+    std::vector<Floor> again{};        // requeued events, which are not done although covered
+    // A floor does not cover the events of this subject and boot from this place on. One entry thus
+    // lets the floor pass a blocked subject, however many events it has.
+    std::vector<SubjectPlace> held{};
 
-    [[nodiscard]] bool has(const Floor& place, std::uint64_t published_ms) const;
+    [[nodiscard]] bool has(const Floor& place, std::uint64_t published_ms,
+                           std::uint64_t subject) const;
     [[nodiscard]] bool is_again(const Floor& place) const;
     [[nodiscard]] bool is_below_floor(const Floor& place) const;
+    [[nodiscard]] bool is_held(const Floor& place, std::uint64_t subject) const;
 
-    STARLING_FIELDS(since_ms, floors, done, again)
+    void finish(const Floor& place, std::uint64_t subject);
+
+    void encode(Writer& out) const;
+    void read(Reader& in);
 };
 
-// A program that handles events of a group.
+// A consumer of a group.
 struct GroupMember {
     NodeId node;
     Boot boot;
     std::uint64_t call = 0;  // at its node
     std::string agent;
+    std::uint32_t avoids = 0;  // a bit for each slot that another consumer should own
 
     friend bool operator==(const GroupMember&, const GroupMember&) = default;
 
-    // The same program, whatever it calls itself.
+    // The same consumer, whatever it calls itself.
     [[nodiscard]] bool is(const GroupMember& other) const {
         return node == other.node && boot == other.boot && call == other.call;
     }
 
     [[nodiscard]] bool is_nobody() const { return node.is_zero(); }
 
-    STARLING_FIELDS(node, boot, call, agent)
+    void encode(Writer& out) const;
+    void read(Reader& in);
 };
 
 struct GroupRecord {
-    std::string type;  // of its events, or the beginning of several types and *
+    // An event type or a pattern. A removed group has none: its records stay, because the outputs
+    // of a later group of that name must go on with their numbers.
+    std::string type;
     std::uint64_t reset = 1;
     Checkpoint begin;  // what it leaves out
     std::vector<GroupMember> members;
+    bool ordered = true;
 
-    STARLING_FIELDS(type, reset, begin, members)
+    [[nodiscard]] bool is_removed() const { return type.empty(); }
+
+    // The hash that orders an event and selects its slot. `subject` is subject_of(its contents).
+    [[nodiscard]] std::uint64_t subject_for(std::uint64_t subject, const Floor& place) const;
+
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, GroupRecord& record);
 };
 
 // What a handler gave out.
@@ -105,8 +136,36 @@ struct GroupOutput {
 struct DeadEvent {
     Floor place;
     std::string why;
+    bool is_requeued = false;  // the owner of the slot will move it to Checkpoint::again
 
-    STARLING_FIELDS(place, why)
+    // At most, when it is encoded.
+    [[nodiscard]] std::size_t bytes() const { return 32 + why.size(); }
+
+    void encode(Writer& out) const;
+    void read(Reader& in);
+};
+
+// Names a page of dead letters.
+struct DeadPageRef {
+    std::uint64_t epoch = 0;
+    std::uint64_t hash = 0;
+    std::uint32_t count = 0;
+    std::uint32_t requeued = 0;  // if it equals `count`, it overrides the flags in the page
+
+    STARLING_FIELDS(epoch, hash, count, requeued)
+};
+
+// The history of an event that was delivered and is not done (group_retries.hpp).
+struct EventTries {
+    Floor place;
+    std::uint32_t attempts = 0;  // deliveries that have ended
+    std::uint32_t failures = 0;
+    std::uint32_t crashes = 0;
+    std::uint32_t batch = 0;  // the largest batch that it may be part of; 0: any
+    bool in_flight = false;   // stored before the delivery, in case the node dies
+    bool is_alone = false;    // and the consumer has no other delivery
+
+    STARLING_FIELDS(place, attempts, failures, crashes, batch, in_flight, is_alone)
 };
 
 struct GroupSet {
@@ -129,16 +188,19 @@ struct SlotSets {
 struct SlotRecord {
     std::uint64_t reset = 0;     // which the checkpoint counts for
     GroupMember owner;           // nobody: it is free
-    std::uint32_t deaths = 0;    // of owners with events in hand, since the last one was done
+    std::uint32_t deaths = 0;    // of owners' nodes, since a handler last returned
     std::uint64_t repeated = 0;  // events that may have been handled twice
     Checkpoint checkpoint;
-    std::vector<DeadEvent> dead;       // the latest ones that were rejected
+    std::vector<DeadEvent> dead;       // the latest dead letters; `pages` has the others
     std::uint64_t last_ms = 0;         // of all outputs: those of a slot have rising times
     std::uint64_t first_output = 1;    // the number of the first one below
     std::vector<GroupOutput> outputs;  // of the last commit, and of those that may be unknown
     SlotSets sets{};
-    std::uint64_t dropped = 0;   // rejected events that `dead` had no room for
+    std::uint64_t dropped = 0;   // dead letters that were lost to retention or to a limit
     std::uint64_t gathered = 0;  // events of the last commit
+    std::vector<EventTries> tries{};
+    std::vector<DeadPageRef> pages{};  // the oldest first
+    std::uint64_t pages_epoch = 0;     // rises with every change of the set of pages
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 
@@ -147,6 +209,18 @@ struct SlotRecord {
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, SlotRecord& record);
+};
+
+// Whether the group has acknowledged or skipped an event of this slot.
+[[nodiscard]] bool is_acknowledged(const GroupRecord& group, const SlotRecord& slot,
+                                   const SubjectPlace& event, std::uint64_t published_ms);
+
+// A record that is to be committed, if its key still has this version.
+struct GroupWrite {
+    std::string key;
+    Value record;
+    std::string version;
+    bool is_page = false;  // of dead letters: a step before the write that is wanted
 };
 
 [[nodiscard]] std::string group_key(std::string_view group);
@@ -174,11 +248,15 @@ template <class Record>
     return decoded<Record>(decoder, *bytes);
 }
 
-// Of an event whose contents these are.
+[[nodiscard]] constexpr std::uint32_t slot_for(std::uint64_t subject) {
+    return static_cast<std::uint32_t>(subject % group_slots);
+}
+
+// Of an event with these contents, in an ordered group.
 [[nodiscard]] std::uint32_t slot_of(const Value& contents);
 [[nodiscard]] std::uint64_t subject_of(const Value& contents);
 
-// Who has a slot while these are the members: each keeps most of his when another comes or goes.
+// The consumer that should own a slot. Each keeps most of its slots when another joins or leaves.
 [[nodiscard]] const GroupMember* owner_of(const GroupRecord& group, std::uint32_t slot);
 
 // The place of an output: the slot stands for a node.

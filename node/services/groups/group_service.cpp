@@ -4,9 +4,11 @@
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/group_sets.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -16,8 +18,6 @@
 namespace starling::node {
 namespace {
 
-constexpr std::uint64_t calls_of_groups = 1ULL << 60U;  // from here on no program makes any
-constexpr std::uint64_t group_calls = 1ULL << 61U;
 constexpr std::uint64_t work_tags = work_tag(0, 0);
 constexpr std::uint64_t feed_tag = static_cast<std::uint64_t>(Table::event_times) << 56U;
 constexpr std::uint64_t finish_tags = static_cast<std::uint64_t>(Table::event_volumes) << 56U;
@@ -27,34 +27,60 @@ std::uint64_t event_number_of(const FetchedRecord& record) {
     return load_u64(ByteView(record.key).first(crdt::number_bytes));
 }
 
-std::optional<Error> fault_in(const GroupOptions& options) {
-    const std::string_view type = options.type;
-    if (auto fault = fault_in_pattern(type)) return fault;
-    if (options.out.find('*') != std::string::npos) {
-        return Error{ErrorCode::invalid, "group_malformed",
-                     "out is the pattern '" + options.out + "', not an event type",
-                     "name one type, without *", Changed::no};
-    }
-    const bool is_pattern = type == "*" || (type.ends_with('*') && type.size() > 1);
-    const bool fine = is_group_name(options.group) && (is_pattern || crdt::is_key(type)) &&
-                      options.batch >= 1 && options.batch <= batch_max && options.slots >= 1 &&
-                      options.slots <= batch_max && options.limit > Duration{} &&
-                      options.agent.size() <= limits::name_bytes &&
-                      (options.out.empty() || crdt::is_key(options.out)) &&
-                      !options.out.starts_with(reserved_prefix) && fits_mailbox(options);
-    if (fine) return std::nullopt;
-    return Error{ErrorCode::invalid, "group_malformed",
-                 "a group has a name of 1 to 200 bytes without slashes, a type of events, and "
-                 "batches and slots of 1 to 256",
-                 "", Changed::no};
+Error malformed_group(std::string message, std::string hint) {
+    return {ErrorCode::invalid, "group_malformed", std::move(message), std::move(hint),
+            Changed::no};
 }
 
-WriteAsk ask_for(GroupWrite write, std::uint32_t copies) {
-    WriteStep step = WriteStep::set(std::move(write.key), std::move(write.record));
-    step.if_version = std::move(write.version);
-    WriteAsk ask{{std::move(step)}};
-    ask.options.copies = copies;
-    return ask;
+std::optional<Error> fault_in_types(const GroupOptions& options) {
+    const std::string& type = options.type;
+    const std::string& out = options.out;
+    if (auto fault = fault_in_pattern(type)) return fault;
+    if (!type.ends_with('*') && !crdt::is_key(type)) {
+        return malformed_group("'" + type + "' is not a valid event type",
+                               "name a type such as log.raw, or a pattern such as log.*");
+    }
+    if (out.empty()) return std::nullopt;
+    if (out.find('*') != std::string::npos) {
+        return malformed_group("out is the pattern '" + out + "', not an event type",
+                               "name one type, without *");
+    }
+    if (!crdt::is_key(out) || out.starts_with(reserved_prefix)) {
+        return malformed_group("out '" + out + "' is not a valid event type",
+                               "name a type of 1 to 256 bytes that does not begin with starling/");
+    }
+    if (!fits(type, out)) return std::nullopt;
+    return malformed_group("the group " + options.group + " would consume its own output: " + type +
+                               " matches out " + out,
+                           "choose an output type that " + type + " does not match");
+}
+
+std::optional<Error> fault_in(const GroupOptions& options) {
+    if (auto fault = fault_in_types(options)) return fault;
+    if (!is_group_name(options.group)) {
+        return malformed_group("'" + options.group + "' is not a valid group name",
+                               "use 1 to 200 bytes without slashes");
+    }
+    for (const auto& [name, count] :
+         {std::pair("batch", options.batch), std::pair("slots", options.slots)}) {
+        if (count >= 1 && count <= batch_max) continue;
+        return malformed_group(name + (" is " + std::to_string(count)), "use 1 to 256");
+    }
+    for (const auto& [name, time] :
+         {std::pair("limit", options.limit), std::pair("backoff", options.backoff),
+          std::pair("grace", options.grace)}) {
+        if (time >= Duration{}) continue;
+        return malformed_group(name + std::string(" is negative"), "use zero or more");
+    }
+    if (options.agent.size() > limits::name_bytes) {
+        return malformed_group(
+            "the agent's name has " + std::to_string(options.agent.size()) + " bytes",
+            "use at most 256");
+    }
+    if (fits_mailbox(options) && (options.ordered || !is_mail(options.type))) return std::nullopt;
+    return malformed_group(
+        "the options do not match the mailbox of the agent '" + options.agent + "'",
+        "use starling::mailbox(agent), or a name that does not begin with mail:");
 }
 
 std::optional<std::uint64_t> number_in(std::string_view text) {
@@ -64,7 +90,7 @@ std::optional<std::uint64_t> number_in(std::string_view text) {
     return error == std::errc() && end == last ? std::optional(number) : std::nullopt;
 }
 
-// The number of a work of this boot; nothing: it is of another one.
+// The number in the id of a delivery or a consumer; nothing: it is not of this boot.
 std::optional<std::uint64_t> work_in(const std::string& id, Boot boot) {
     const std::string begin = std::to_string(boot.value) + ".";
     return id.starts_with(begin) ? number_in(std::string_view(id).substr(begin.size()))
@@ -73,89 +99,143 @@ std::optional<std::uint64_t> work_in(const std::string& id, Boot boot) {
 
 }  // namespace
 
+GroupService::GroupService(const Cores& cores)
+    : store_(cores.store),
+      context_{cores.store, cores.gossip,      cores.rules,
+               cores.calls, cores.gossip.id(), cores.setup.boot},
+      liveness_(cores.gossip, cores.quorum, cores.setup.boot),
+      outputs_(cores.store),
+      changes_(context_, liveness_),
+      keeper_(cores.store, cores.gossip) {
+    cores.hooks.events.push_back({reserved_prefix, check_own_type});
+    cores.hooks.copies.push_back({group_prefix, sets_with});
+    cores.hooks.changes.push_back(
+        {group_prefix,
+         [this](const crdt::Change& copy, const Turn& turn) { on_copy(copy, turn); }});
+}
+
+// ------------------------------------------------------------------------------------- consumers
+
 void GroupService::on(CallId call, const GroupServeAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in(ask.options)) return turn.out.answer(call, Failed{*fault});
     const std::string& name = ask.options.group;
-    shares_.try_emplace(name, around_, name).first->second.join(call, ask.options);
+    shares_.try_emplace(name, context_, liveness_, name).first->second.join(call, ask.options);
 }
 
 void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) {
-    if (const auto work = work_in(ask.report.id, around_.boot)) {
-        for (auto& [name, share] : shares_) {
-            if (share.report(*work, ask.report, call, turn)) return;
+    const WorkReport& report = ask.report;
+    const std::uint64_t work = work_in(report.id, context_.boot).value_or(0);
+    for (auto& [name, share] : shares_) {
+        if (!share.deliveries().has(work)) continue;
+        if (report.group.empty() || report.group == name) {
+            return share.deliveries().report(work, report, call, turn);
         }
+        const std::string message =
+            "the delivery " + report.id + " belongs to the group " + name + ", not " + report.group;
+        return turn.out.answer(call, Failed{Error{ErrorCode::conflict, "group_differs", message,
+                                                  "report it to " + name, Changed::no}});
     }
     turn.out.answer(call, Ok{WorkReported{false}});
 }
 
-void GroupService::on(CallId call, const GroupFinishAsk& ask, const Turn& turn) {
-    const auto place = number_in(ask.place);
-    if (!place || *place == 0) {
-        return turn.out.answer(
-            call, Failed{Error{ErrorCode::invalid, "invalid",
-                               "'" + ask.place + "' is no place of an event", "", Changed::no}});
+void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
+    if (const auto consumer = work_in(ask.consumer, context_.boot)) {
+        for (auto& [name, share] : shares_) share.drain(CallId{*consumer});
     }
-    const std::uint64_t tag = finish_tags | ++last_write_;
-    finishing_[tag] = {call, ask};
-    const Bytes key = crdt::key_of(*place - 1);
-    turn.out.fetch(tag, Table::events, key, key);
-}
-
-void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
-    await(call, ask, std::nullopt, turn);
-}
-
-void GroupService::await(CallId call, const GroupSeenAsk& ask, std::optional<Written> written,
-                         const Turn& turn) {
-    const auto version = detail::version_of(ask.version);
-    if (!version) {
-        return turn.out.answer(
-            call, Failed{Error{ErrorCode::invalid, "invalid", "'" + ask.version + "' is no version",
-                               "", Changed::no}});
-    }
-    const crdt::Dot dot{{version->node, version->boot}, version->counter};
-    Seeing seeing{call,
-                  floor_at(dot),
-                  slot_of(ask.contents),
-                  ask.groups,
-                  turn.now.boot_time + ask.within,
-                  std::move(written)};
-    if (look(seeing, turn)) seeing_.push_back(std::move(seeing));
-}
-
-bool GroupService::look(Seeing& seeing, const Turn& turn) {
-    std::erase_if(seeing.groups, [&](const std::string& group) {
-        const auto record =
-            agreed_record<SlotRecord>(store_, slot_key(group, seeing.slot), turn.out).first;
-        return record && record->checkpoint.has(seeing.place, UINT64_MAX);
-    });
-    if (!seeing.groups.empty() && turn.now.boot_time < seeing.until) return true;
-    if (!seeing.written) {
-        turn.out.answer(seeing.call, Ok{GroupsUnseen{seeing.groups}});
-    } else if (seeing.groups.empty()) {
-        turn.out.answer(seeing.call, Ok{*seeing.written});
-    } else {
-        turn.out.answer(seeing.call, Failed{not_seen(seeing.written->version, seeing.groups)});
-    }
-    return false;
-}
-
-void GroupService::take_finished(std::uint64_t tag, std::span<const FetchedRecord> records,
-                                 const Turn& turn) {
-    const auto found = finishing_.extract(tag);
-    if (!found) return;
-    const auto& [call, ask] = found.mapped();
-    Decoder decoder;
-    const auto event =
-        records.empty() ? std::nullopt : decoded<crdt::StoredEvent>(decoder, records.front().value);
-    if (event) return changes_.begin(call, ask, *event);
-    turn.out.answer(call, Failed{Error{ErrorCode::not_found, "event_gone",
-                                       "this event is kept no longer", "", Changed::no}});
+    turn.out.answer(call, Ok{GroupChanged{}});
 }
 
 void GroupService::on_call_ended(CallId call) {
     for (auto& [name, share] : shares_) share.leave(call);
     std::erase_if(seeing_, [&](const Seeing& seeing) { return seeing.call == call; });
+}
+
+// --------------------------------------------------------------------------------------- changes
+
+void GroupService::on(CallId call, const GroupResetAsk& ask, const Turn& turn) {
+    changes_.begin({call, GroupChange::Action::reset, ask.group, ask.since_ms}, turn.now.boot_time);
+}
+
+void GroupService::on(CallId call, const GroupRemoveAsk& ask, const Turn& turn) {
+    changes_.begin({call, GroupChange::Action::remove, ask.group}, turn.now.boot_time);
+}
+
+void GroupService::on(CallId call, const GroupRequeueAsk& ask, const Turn& turn) {
+    changes_.begin({call, GroupChange::Action::requeue_all, ask.group}, turn.now.boot_time);
+}
+
+void GroupService::on(CallId call, const DeadEventAsk& ask, const Turn& turn) {
+    const auto action = ask.requeue ? GroupChange::Action::requeue : GroupChange::Action::drop;
+    find_event({call, action, ask.group}, ask.place, turn);
+}
+
+void GroupService::on(CallId call, const GroupFinishAsk& ask, const Turn& turn) {
+    find_event({call, GroupChange::Action::finish, ask.group, 0, ask.type}, ask.place, turn);
+}
+
+void GroupService::find_event(GroupChange change, const std::string& place, const Turn& turn) {
+    const auto number = number_in(place);
+    if (!number || *number == 0) {
+        return turn.out.answer(
+            change.call,
+            Failed{Error{ErrorCode::invalid, "invalid", "'" + place + "' is not a valid offset",
+                         "pass the `place` of an event", Changed::no}});
+    }
+    const std::uint64_t tag = finish_tags | ++last_find_;
+    finding_.emplace(tag, std::move(change));
+    const Bytes key = crdt::key_of(*number - 1);
+    turn.out.fetch(tag, Table::events, key, key);
+}
+
+void GroupService::take_found(std::uint64_t tag, std::span<const FetchedRecord> records,
+                              const Turn& turn) {
+    const auto found = finding_.extract(tag);
+    if (!found) return;
+    GroupChange& change = found.mapped();
+    Decoder decoder;
+    const auto event =
+        records.empty() ? std::nullopt : decoded<crdt::StoredEvent>(decoder, records.front().value);
+    if (!event) {
+        return turn.out.answer(change.call,
+                               Failed{Error{ErrorCode::not_found, "event_gone",
+                                            "this node has no event at that offset",
+                                            "list the events again on this node", Changed::no}});
+    }
+    change.event = {floor_at(event->dot), subject_of(detail::unpacked(event->contents))};
+    changes_.begin(std::move(change), turn.now.boot_time);
+}
+
+// ------------------------------------------------------------------------------ waits for groups
+
+void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
+    const auto version = detail::version_of(ask.version);
+    if (!version) {
+        return turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "invalid",
+                               "'" + ask.version + "' is not a valid version",
+                               "pass the version that publish returned", Changed::no}});
+    }
+    const crdt::Dot dot{{version->node, version->boot}, version->counter};
+    Seeing seeing{call,
+                  {floor_at(dot), subject_of(ask.contents)},
+                  ask.groups,
+                  turn.now.boot_time + ask.within};
+    if (look(seeing, turn)) seeing_.push_back(std::move(seeing));
+}
+
+bool GroupService::look(Seeing& seeing, const Turn& turn) {
+    const Floor& place = seeing.event.place;
+    std::erase_if(seeing.groups, [&](const std::string& name) {
+        const auto group = agreed_record<GroupRecord>(store_, group_key(name), turn.out).first;
+        if (!group) return false;
+        const std::uint64_t subject = group->subject_for(seeing.event.subject, place);
+        const auto slot =
+            agreed_record<SlotRecord>(store_, slot_key(name, slot_for(subject)), turn.out).first;
+        return slot && slot->checkpoint.has(place, UINT64_MAX, subject);
+    });
+    if (!seeing.groups.empty() && turn.now.boot_time < seeing.until) return true;
+    turn.out.answer(seeing.call, Ok{GroupsUnseen{seeing.groups}});
+    return false;
 }
 
 // ---------------------------------------------------------------------------------- what is agreed
@@ -172,49 +252,23 @@ void GroupService::on_copy(const crdt::Change& copy, const Turn& turn) {
     if (share != shares_.end()) share->second.on_copy(place->slot, turn);
 }
 
-std::vector<std::pair<CallId, WriteAsk>> GroupService::act(const Turn& turn) {
+void GroupService::on_tick(const Turn& turn) {
     outputs_.on_tick(turn);
     std::erase_if(seeing_, [&](Seeing& seeing) { return !look(seeing, turn); });
-    std::vector<std::pair<CallId, WriteAsk>> writes;
-    const std::uint32_t copies = gossip_.present_count() > 1 ? 2 : 1;
-    for (auto& [call, write] : changes_.act(last_write_, turn)) {
-        writes.emplace_back(call, ask_for(std::move(write), copies));
-    }
+    const auto peers = [this] {
+        std::set<NodeId> all;
+        for (const auto& [name, share] : shares_) share.add_peers(all);
+        return all;
+    };
+    liveness_.on_tick(!shares_.empty(), peers, turn);
+    changes_.on_tick(turn);
     for (auto share = shares_.begin(); share != shares_.end();) {
-        for (GroupWrite& write : share->second.act(last_work_, turn)) {
-            const CallId call{group_calls | ++last_write_};
-            writing_[call] = {share->first, write.slot};
-            writes.emplace_back(call, ask_for(std::move(write), copies));
-        }
-        for (auto& [agent, receipt] : share->second.take_deliveries()) {
-            WriteAsk ask{{std::move(receipt)}};
-            ask.options.agent = agent;
-            writes.emplace_back(CallId{group_calls | ++last_write_}, std::move(ask));
-        }
+        share->second.on_tick(turn);
         share = share->second.is_over() ? shares_.erase(share) : std::next(share);
     }
     keeper_.on_tick(turn);
-    for (WriteAsk& gap : keeper_.take_gaps(turn.now.boot_time)) {
-        writes.emplace_back(CallId{group_calls | ++last_write_}, std::move(gap));
-    }
+    for (WriteAsk& gap : keeper_.take_gaps(turn.now.boot_time)) context_.calls.ask(std::move(gap));
     read_on(turn);
-    return writes;
-}
-
-bool GroupService::on_answer(CallId call, ByteView body, BootTime now) {
-    if (call.value < calls_of_groups) return false;
-    Decoder decoder;
-    const auto written = answer_from<Written>(decoder, body);
-    if (changes_.on_written(call, written)) return true;
-    const auto found = writing_.find(call);
-    if (found == writing_.end()) return true;  // a receipt
-    const Writing writing = std::move(found->second);
-    writing_.erase(found);
-    const auto share = shares_.find(writing.group);
-    if (share != shares_.end()) {
-        share->second.on_written(writing.slot, written.has_value(), now);
-    }
-    return true;
 }
 
 // ------------------------------------------------------------------------------------------ events
@@ -260,7 +314,8 @@ void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> r
         if (stored) event = event_of(*stored, event_number_of(records.front()), turn.now.wall);
     }
     for (auto& [name, share] : shares_) {
-        if (share.has_work(work)) return share.on_event(work, place, std::move(event), turn);
+        GroupDeliveries& deliveries = share.deliveries();
+        if (deliveries.has(work)) return deliveries.on_event(work, place, std::move(event), turn);
     }
 }
 
@@ -270,7 +325,7 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     if (tag == feed_tag) {
         take_events(records, turn.now.wall);
     } else if (tag >> 56U == finish_tags >> 56U) {
-        take_finished(tag, records, turn);
+        take_found(tag, records, turn);
     } else if (tag >> 56U == work_tags >> 56U) {
         take_work(tag, records, turn);
     } else {
@@ -281,14 +336,15 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 
 void GroupService::measure(Metrics& metrics) const {
     for (const auto& [name, share] : shares_) {
-        if (share.ack_counts().empty()) continue;
-        metrics.histograms.push_back(histogram_of("group_ack/" + name, share.ack_counts()));
+        const auto& counts = share.deliveries().ack_counts();
+        if (!counts.empty())
+            metrics.histograms.push_back(histogram_of("group_ack/" + name, counts));
     }
 }
 
 std::optional<BootTime> GroupService::next_deadline() const {
-    if (changes_.is_due()) return BootTime{};  // at once
-    std::optional<BootTime> next = outputs_.next_deadline();
+    std::optional<BootTime> next = earlier(outputs_.next_deadline(), changes_.next_deadline());
+    next = earlier(next, liveness_.next_deadline());
     for (const Seeing& seeing : seeing_) next = earlier(next, seeing.until);
     for (const auto& [name, share] : shares_) next = earlier(next, share.next_deadline());
     return next;

@@ -4,6 +4,7 @@
 #include "node/kit/reserved.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/dead_letters.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -38,60 +39,78 @@ GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effec
         if (views.size() < records_at_once) break;
         after = views.back().key;
     }
+    std::erase_if(groups_, [](const auto& each) { return each.second.record.is_removed(); });
     for (auto& [name, group] : groups_) {
         GroupInfo& info = group.info;
         info.group = name;
         info.type = group.record.type;
+        info.ordered = group.record.ordered;
         info.members = static_cast<std::uint32_t>(std::ranges::count_if(
             group.record.members,
             [&](const GroupMember& member) { return is_there(member, gossip); }));
-        for (const SlotRecord& slot : group.slots) {
+        for (std::uint32_t number = 0; number < group_slots; ++number) {
+            const SlotRecord& slot = group.slots[number];
             info.repeated += slot.repeated;
             if (slot.reset != group.record.reset) continue;
-            info.dead += slot.dead.size();
             info.dropped += slot.dropped;
-            for (const DeadEvent& each : slot.dead) group.dead[each.place] = each.why;
+            for (DeadEvent& each : DeadLetters(store, slot_key(name, number), out).all(slot)) {
+                if (each.is_requeued)
+                    group.requeued.insert(each.place);
+                else
+                    group.dead[each.place] = std::move(each.why);
+            }
         }
+        info.dead = group.dead.size();
     }
 }
 
-bool GroupSurvey::is_done(const Group& group, std::uint32_t slot, const crdt::StoredEvent& event) {
-    const SlotRecord& record = group.slots[slot];
+// `subject` is the one that the event has in an ordered group.
+bool GroupSurvey::is_done(const Group& group, std::uint64_t subject,
+                          const crdt::StoredEvent& event) {
     const Floor place = floor_at(event.dot);
-    const std::uint64_t ms = event.time.ms();
-    const bool is_current = record.reset == group.record.reset;
-    if (is_current && record.checkpoint.is_again(place)) return false;
-    return group.record.begin.has(place, ms) || (is_current && record.checkpoint.has(place, ms));
+    const std::uint64_t own = group.record.subject_for(subject, place);
+    return !group.requeued.contains(place) &&
+           is_acknowledged(group.record, group.slots[slot_for(own)], {place, own}, event.time.ms());
 }
 
 bool GroupSurvey::is_done(const std::string& group, const crdt::StoredEvent& event) const {
     const auto found = groups_.find(group);
-    return found != groups_.end() && !found->second.record.type.empty() &&
-           is_done(found->second, slot_of(detail::unpacked(event.contents)), event);
+    return found != groups_.end() &&
+           is_done(found->second, subject_of(detail::unpacked(event.contents)), event);
+}
+
+void GroupSurvey::Group::count(std::uint64_t published_ms) {
+    ++info.lag;
+    oldest_ms = oldest_ms == 0 ? published_ms : std::min(oldest_ms, published_ms);
+    newest_ms = std::max(newest_ms, published_ms);
 }
 
 bool GroupSurvey::look(const crdt::StoredEvent& event, bool is_overdue) {
     bool is_open = false;
-    std::optional<std::uint32_t> slot;
+    std::optional<std::uint64_t> subject;
     for (auto& [name, group] : groups_) {
         if (!is_for_group(name, group.record.type, event.type)) continue;
-        if (!slot) slot = slot_of(detail::unpacked(event.contents));
-        if (is_done(group, *slot, event)) continue;
-        const std::uint64_t ms = event.time.ms();
-        ++group.info.lag;
+        if (!subject) subject = subject_of(detail::unpacked(event.contents));
+        if (is_done(group, *subject, event)) continue;
+        group.count(event.time.ms());
         group.info.alarm = group.info.alarm || is_overdue;
         is_open = is_open || !is_mail(group.record.type);
-        group.oldest_ms = group.oldest_ms == 0 ? ms : std::min(group.oldest_ms, ms);
-        group.newest_ms = std::max(group.newest_ms, ms);
     }
     return is_open;
+}
+
+void GroupSurvey::look_for_dead(const crdt::StoredEvent& event) {
+    for (auto& [name, group] : groups_) {
+        if (group.dead.contains(floor_at(event.dot))) group.count(event.time.ms());
+    }
 }
 
 std::uint64_t GroupSurvey::imprint() const {
     Hasher hasher("starling/v1/groups");
     for (const auto& [name, group] : groups_) {
-        if (group.record.type.empty() || is_mail(group.record.type)) continue;
+        if (is_mail(group.record.type)) continue;
         hasher.add(std::string_view(name)).add(group.record.reset);
+        for (const Floor& place : group.requeued) hasher.add(encoded(place));
         for (const SlotRecord& slot : group.slots) {
             for (const Floor& place : slot.checkpoint.again) hasher.add(encoded(place));
         }
@@ -137,7 +156,7 @@ std::vector<MissedEvents> GroupSurvey::missed(WallTime now) const {
 GroupList GroupSurvey::list(WallTime now) const {
     GroupList list;
     for (const auto& [name, group] : groups_) {
-        if (group.record.type.empty() || is_mail(group.record.type)) continue;
+        if (is_mail(group.record.type)) continue;
         list.groups.push_back(group.info);
         if (group.oldest_ms == 0) continue;
         const std::uint64_t now_ms = wall_ms(now);

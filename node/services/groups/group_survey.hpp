@@ -13,6 +13,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,9 @@ public:
 
     // Whether a group, mailboxes left out, has not done it.  Its alarm is on if it `is_overdue`.
     bool look(const crdt::StoredEvent& event, bool is_overdue = false);
+
+    // Counts it as missed for the groups that have it as a dead letter.
+    void look_for_dead(const crdt::StoredEvent& event);
 
     // Events that all groups had done stay done for as long as this stays the same.
     [[nodiscard]] std::uint64_t imprint() const;
@@ -64,11 +68,13 @@ private:
         std::uint64_t oldest_ms = 0;   // of the events that are not done
         std::uint64_t newest_ms = 0;
         std::map<Floor, std::string> dead;
+        std::set<Floor> requeued;  // dead letters that wait for their slot's owner
 
+        void count(std::uint64_t published_ms);
         [[nodiscard]] bool is_live(WallTime now) const;
     };
 
-    [[nodiscard]] static bool is_done(const Group& group, std::uint32_t slot,
+    [[nodiscard]] static bool is_done(const Group& group, std::uint64_t subject,
                                       const crdt::StoredEvent& event);
 
     std::map<std::string, Group> groups_;

@@ -12,7 +12,7 @@
 
 #include "base/moment.hpp"
 #include "node/kit/reserved.hpp"
-#include "node/services/groups/group_output.hpp"
+#include "node/services/groups/group_outputs.hpp"
 #include "node/services/groups/group_records.hpp"
 #include <starling/error.hpp>
 #include <starling/event.hpp>

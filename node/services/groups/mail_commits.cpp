@@ -77,7 +77,8 @@ bool MailCommits::is_committed(const crdt::StoredEvent& message, Effects& out) c
     const auto group = agreed_record<GroupRecord>(store_, group_key(mail_group(message.type)), out);
     const auto record = agreed_record<SlotRecord>(store_, partition_key(message), out).first;
     return group.first && record && record->reset == group.first->reset &&
-           record->checkpoint.has(floor_at(message.dot), UINT64_MAX);
+           record->checkpoint.has(floor_at(message.dot), UINT64_MAX,
+                                  subject_of(detail::unpacked(message.contents)));
 }
 
 void MailCommits::on_call_ended(CallId call) {
@@ -125,17 +126,19 @@ void MailCommits::step(const std::string& key, const Turn& turn) {
     const auto [stored, version] = agreed_record<SlotRecord>(store_, key, turn.out);
     SlotRecord record = stored.value_or(SlotRecord());
     if (record.reset != group->reset) record.begin_again(group->reset);
-    const std::vector<Floor>& done = record.checkpoint.done;
+    const std::vector<SubjectPlace>& done = record.checkpoint.done;
     if (partition.folded && partition.folded->first == version) {
         record.checkpoint = partition.folded->second;
     } else if (!done.empty() && (done.size() % mail_fold_period == 0 || done.size() > ahead_max)) {
         partition.is_busy = true;
         const crdt::EventLog& log = store_.events();
+        std::set<Floor> unseen;
+        for (const SubjectPlace& each : done) unseen.insert(each.place);
         const Fold start{key,
                          version,
                          event.type,
                          record.checkpoint,
-                         std::set<Floor>(done.begin(), done.end()),
+                         std::move(unseen),
                          {log.first(), log.mixed_end()}};
         return fold(std::make_shared<Fold>(start), turn);
     }
@@ -168,7 +171,9 @@ void MailCommits::commit(const std::string& key, SlotRecord record, const std::s
     }
     const Floor place = floor_at(message.event.dot);
     std::erase(record.checkpoint.again, place);
-    if (!record.checkpoint.is_below_floor(place)) record.checkpoint.done.push_back(place);
+    if (!record.checkpoint.is_below_floor(place)) {
+        record.checkpoint.finish(place, subject_of(detail::unpacked(message.event.contents)));
+    }
     // The oldest unread message is always accepted: the next fold then passes it.
     const bool is_oldest =
         record.checkpoint.is_below_floor({place.node, place.boot, place.counter - 1});
@@ -250,7 +255,7 @@ void MailCommits::fold_rows(const std::shared_ptr<Fold>& state, const MailRows& 
         const bool saw_all = store_.has_caught_up() && store_.event_gaps().empty() &&
                              state->log == std::pair(log.first(), log.mixed_end());
         Partition& partition = partitions_.at(state->key);
-        partition.folded = {state->version, state->queue.after(state->checkpoint, saw_all)};
+        partition.folded = {state->version, state->queue.after(state->checkpoint, saw_all, false)};
         partition.is_busy = false;
     };
     index_.load(unknown, turn, then);

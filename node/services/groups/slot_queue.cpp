@@ -1,152 +1,303 @@
 #include "node/services/groups/slot_queue.hpp"
 
 #include "base/mutant.hpp"
+#include "node/services/groups/checkpoints.hpp"
 
 #include <algorithm>
-#include <set>
+#include <iterator>
 
 namespace starling::node {
 namespace {
 
-// A checkpoint has floors for this many boots of a node, or for one if it has too many floors.
-constexpr std::size_t boots_with_floors = 8;
-constexpr std::size_t floors_crowded = 256;
-
-void raise_floor(std::vector<Floor>& floors, const Floor& to) {
-    auto first = std::ranges::lower_bound(floors, Floor{to.node, {}, 0});
-    if (first == floors.end() || first->node != to.node) {
-        first = floors.insert(first, {to.node, {}, 0});  // it covers no earlier boot
-    }
-    if (to.boot < first->boot) return;
-    const auto own = std::lower_bound(first, floors.end(), Floor{to.node, to.boot, 0});
-    if (own != floors.end() && own->node == to.node && own->boot == to.boot) {
-        *own = std::max(*own, to);
-    } else {
-        floors.insert(own, to);
-    }
-}
-
-// Dropping the first floor of a node makes the next one cover every boot before it, so it stays
-// while one of those boots has an unfinished event.
-std::vector<Floor> without_old_boots(const std::vector<Floor>& floors,
-                                     const std::set<Floor>& unfinished) {
-    const std::size_t most = floors.size() > floors_crowded ? 1 : boots_with_floors;
-    std::vector<Floor> kept;
-    for (std::size_t i = 0; i < floors.size(); ++i) {
-        const std::uint64_t node = floors[i].node;
-        const bool is_old = i + most < floors.size() && floors[i + most].node == node;
-        const auto waiting = unfinished.lower_bound({node, {}, 0});
-        const bool is_needed = is_old && waiting != unfinished.end() && waiting->node == node &&
-                               waiting->boot < floors[i + 1].boot;
-        if (!is_old || is_needed) kept.push_back(floors[i]);
-    }
-    return kept;
-}
+constexpr std::size_t parked_max = 256;      // subjects
+constexpr std::size_t parked_room_min = 64;  // events of one of them
+// If the subjects with fewer events fill half of the room, they are more than can be parked.
+constexpr std::size_t worth_parking = SlotQueue::room / parked_max / 2;
 
 }  // namespace
 
+// ---------------------------------------------------------------------------------------- intake
+
 void SlotQueue::look(const QueuedEvent& event, bool is_done) {
-    if (event.number < next_) return;
-    if (!full_at_ && !is_done && events_.size() >= room) {
-        full_at_ = events_.rbegin()->first;
-        next_ = event.number;
+    const auto parked = parked_.find(event.subject);
+    bool gets_in = admits(event, !is_done && parked == parked_.end());
+    if (parked != parked_.end()) gets_in = admits(parked->second, event, is_done);
+    if (!gets_in || is_done) return;
+    const auto [queued, is_new] = events_.try_emplace(event.key, event);
+    if (is_new)
+        list(queued->second);
+    else
+        queued->second.number = event.number;  // it moved to the end of the log
+}
+
+bool SlotQueue::admits(const QueuedEvent& event, bool needs_room) {
+    if (event.number < intake_.next) return false;
+    if (!intake_.full_at && needs_room && events_.size() - parked_waiting_ >= room) {
+        const auto last = std::find_if(events_.rbegin(), events_.rend(), [&](const auto& each) {
+            return !parked_.contains(each.second.subject);
+        });
+        intake_ = {event.number, last == events_.rend() ? QueueKey() : last->first};
     }
-    if (full_at_ && STARLING_MUTANT(230, event.key > *full_at_, true)) return;
-    if (!full_at_) next_ = event.number + 1;
+    if (intake_.full_at && STARLING_MUTANT(230, event.key > *intake_.full_at, true)) return false;
+    if (!intake_.full_at) intake_.next = event.number + 1;
     const Floor& place = event.key.place;
     Floor& seen = seen_.try_emplace({place.node, place.boot}, place).first->second;
     seen = std::max(seen, place);
-    if (is_done) return;
-    const auto [queued, is_new] = events_.try_emplace(event.key, event);
-    if (!is_new) queued->second.number = event.number;  // it moved to the end of the log
+    return true;
+}
+
+bool SlotQueue::admits(Parked& parked, const QueuedEvent& event, bool is_done) {
+    if (event.number < parked.next) return false;
+    const bool is_new = !is_done && !events_.contains(event.key);
+    if (!parked.full_at && is_new && waiting_of(event.subject) >= parked_room()) {
+        parked.full_at = *lanes_.at(event.subject).waiting.rbegin();
+        parked.next = event.number;
+    }
+    if (parked.full_at) {
+        if (!is_new || event.key < *parked.full_at) return true;
+        parked.leave_out(event);
+        return false;
+    }
+    parked.next = event.number + 1;
+    const Floor& place = event.key.place;
+    const auto unread = parked.unread.find({place.node, place.boot});
+    if (unread != parked.unread.end()) unread->second = std::max(unread->second, place.counter + 1);
+    return true;
+}
+
+void SlotQueue::Parked::leave_out(const QueuedEvent& event) {
+    const Floor& place = event.key.place;
+    auto& first = unread.try_emplace({place.node, place.boot}, place.counter).first->second;
+    first = std::min(first, place.counter);
+    next = std::min(next, event.number);
+    last_unread = std::max(last_unread, event.number);
+}
+
+void SlotQueue::looked_up_to(std::uint64_t end) {
+    for (auto each = parked_.begin(); each != parked_.end();) {
+        auto& [subject, parked] = *each;
+        const bool has_all = !parked.full_at && end > parked.last_unread;
+        if (has_all) parked.unread.clear();
+        each = has_all && waiting_of(subject) == 0 ? parked_.erase(each) : std::next(each);
+    }
+}
+
+void SlotQueue::look_again() {
+    intake_ = {};
+    for (auto& [subject, parked] : parked_) {
+        parked.next = 0;
+        parked.full_at.reset();
+    }
 }
 
 std::optional<std::uint64_t> SlotQueue::left_out() {
-    if (!full_at_ || events_.size() > room / 2) return std::nullopt;
-    full_at_.reset();
-    return next_;
+    std::optional<std::uint64_t> first;
+    const auto reopen = [&](Intake& intake) {
+        intake.full_at.reset();
+        first = std::min(first.value_or(intake.next), intake.next);
+    };
+    if (intake_.full_at && events_.size() - parked_waiting_ <= room / 2) reopen(intake_);
+    for (auto& [subject, parked] : parked_) {
+        if (parked.full_at && waiting_of(subject) <= parked_room() / 2) reopen(parked);
+    }
+    return first;
 }
 
-// I4. An event that arrives late sorts before those that were handed out, and can push them out of
-// the window, so this has to be known before any event is chosen.
-std::set<std::uint64_t> SlotQueue::busy_subjects() const {
-    std::set<std::uint64_t> subjects;
-    for (const auto& [key, event] : events_) {
-        if (STARLING_MUTANT(250, key > last_taken_, event.state == QueuedEvent::State::waits))
-            break;
-        if (event.state == QueuedEvent::State::in_hand || event.holds_subject) {
-            subjects.insert(event.subject);
-        }
-    }
-    return subjects;
+bool SlotQueue::is_complete() const {
+    return !intake_.full_at && std::ranges::all_of(parked_, [](const auto& each) {
+        return !each.second.full_at && each.second.unread.empty();
+    });
 }
 
-std::vector<QueueKey> SlotQueue::take(std::size_t most, std::size_t beyond, BootTime now) {
-    std::vector<QueueKey> taken;
-    std::set<std::uint64_t> held_up = busy_subjects();
-    std::size_t left = window - std::min(beyond, window - 1);  // I3
-    for (auto& [key, event] : events_) {
-        if (taken.size() == most || left-- == 0) break;
-        if (event.state >= QueuedEvent::State::reported) continue;
-        const bool waits = event.state == QueuedEvent::State::waits && event.not_before <= now;
-        const bool is_held_up = held_up.contains(event.subject);
-        if (STARLING_MUTANT(173, !waits || is_held_up, !waits)) {
-            held_up.insert(event.subject);
-            continue;
-        }
-        event.state = QueuedEvent::State::in_hand;
-        last_taken_ = std::max(last_taken_, key);
-        taken.push_back(key);
+std::size_t SlotQueue::waiting_of(std::uint64_t subject) const {
+    const auto lane = lanes_.find(subject);
+    return lane == lanes_.end() ? 0 : lane->second.waiting.size();
+}
+
+std::size_t SlotQueue::parked_room() const {
+    return std::max(parked_room_min, room / parked_.size());
+}
+
+// The queue is full, and none of its subjects can proceed.
+void SlotQueue::park() {
+    for (const auto& [subject, lane] : lanes_) {
+        if (parked_.size() == parked_max) break;
+        if (lane.waiting.size() < worth_parking || parked_.contains(subject)) continue;
+        Parked& parked = parked_[subject];
+        parked.next = intake_.next;
+        parked.full_at = *lane.waiting.rbegin();
+        parked_waiting_ += lane.waiting.size();
     }
-    return taken;
+    for (auto& [subject, parked] : parked_) {
+        while (waiting_of(subject) > parked_room()) {
+            const std::set<QueueKey>& waiting = lanes_.at(subject).waiting;
+            const auto last = events_.extract(*waiting.rbegin());
+            unlist(last.mapped());
+            parked.leave_out(last.mapped());
+            parked.full_at = *waiting.rbegin();
+        }
+    }
+}
+
+// ----------------------------------------------------------------------------------------- lanes
+
+void SlotQueue::relink(Lane& lane) {
+    std::optional<Head> head;
+    if (!lane.waiting.empty()) {
+        const QueueKey& first = *lane.waiting.begin();
+        const bool is_free = STARLING_MUTANT(250, lane.busy.empty(),
+                                             lane.busy.empty() || first < *lane.busy.begin());
+        if (STARLING_MUTANT(173, is_free, true)) head = Head{events_.at(first).not_before, first};
+    }
+    if (head == lane.head) return;
+    if (lane.head) heads_.erase(*lane.head);
+    if (head) heads_.insert(*head);
+    lane.head = head;
+}
+
+void SlotQueue::list(const QueuedEvent& event) {
+    const bool waits = event.state == QueuedEvent::State::waits;
+    const bool is_in_hand = event.state == QueuedEvent::State::in_hand;
+    if (!waits) ++taken_;
+    if (is_in_hand) ++in_hand_;
+    if (waits && parked_.contains(event.subject)) ++parked_waiting_;
+    if (!waits && !is_in_hand && !event.holds_subject) return;
+    Lane& lane = lanes_[event.subject];
+    (waits ? lane.waiting : lane.busy).insert(event.key);
+    relink(lane);
+}
+
+void SlotQueue::unlist(const QueuedEvent& event) {
+    const bool waits = event.state == QueuedEvent::State::waits;
+    if (!waits) --taken_;
+    if (event.state == QueuedEvent::State::in_hand) --in_hand_;
+    if (waits && parked_.contains(event.subject)) --parked_waiting_;
+    const auto found = lanes_.find(event.subject);
+    if (found == lanes_.end()) return;
+    Lane& lane = found->second;
+    if ((waits ? lane.waiting : lane.busy).erase(event.key) == 0) return;
+    relink(lane);
+    if (lane.waiting.empty() && lane.busy.empty()) lanes_.erase(found);
+}
+
+void SlotQueue::drop(QueueKey key) {
+    const auto found = events_.find(key);
+    if (found == events_.end()) return;
+    unlist(found->second);
+    events_.erase(found);
+    tries_.erase(key.place);
 }
 
 void SlotQueue::mark(const QueueKey& key, QueuedEvent::State state) {
     const auto found = events_.find(key);
-    if (found != events_.end()) found->second.state = state;
+    if (found == events_.end()) return;
+    unlist(found->second);
+    found->second.state = state;
+    list(found->second);
+    if (state == QueuedEvent::State::finished) tries_.erase(key.place);
 }
 
 void SlotQueue::hold_subject(const QueueKey& key) {
     const auto found = events_.find(key);
-    if (found != events_.end()) found->second.holds_subject = true;
+    if (found == events_.end()) return;
+    unlist(found->second);
+    found->second.holds_subject = true;
+    list(found->second);
 }
 
 void SlotQueue::put_back(const QueueKey& key, BootTime not_before) {
     const auto found = events_.find(key);
     if (found == events_.end()) return;
+    unlist(found->second);
     found->second.state = QueuedEvent::State::waits;
     found->second.not_before = not_before;
     found->second.holds_subject = false;
-    last_due_ = std::max(last_due_, not_before);
-    ++found->second.attempts;
+    list(found->second);
 }
 
-Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass) const {
-    Checkpoint position{before.since_ms, before.floors, {}, {}};
-    if (may_pass) {
-        auto reached = seen_;
-        std::set<Floor> unfinished;
-        for (const auto& [key, event] : events_) {
-            if (event.state == QueuedEvent::State::finished) continue;
-            const Floor& place = key.place;  // the one before it
-            Floor& floor = reached[{place.node, place.boot}];
-            floor = std::min(floor, Floor{place.node, place.boot, place.counter - 1});
-            unfinished.insert({place.node, place.boot, 0});
+// ------------------------------------------------------------------------------------ deliveries
+
+std::vector<QueueKey> SlotQueue::take(std::size_t most, const Checkpoint& checkpoint, BootTime now,
+                                      const Subjects& excluded) {
+    while (true) {  // heads that have become due sort by their keys alone
+        const auto resting = heads_.lower_bound({BootTime{} + Duration{1}, {}});
+        if (resting == heads_.end() || resting->first > now) break;
+        put_back(QueueKey(resting->second), {});
+    }
+    std::vector<QueueKey> taken;
+    const std::size_t used = checkpoint.done.size() + taken_;
+    if (used < window) {
+        taken = next_batch(std::min(most, window - used), now, excluded);
+        if (taken.empty() && intake_.full_at) park();
+    } else if (checkpoint.done.size() >= window / 2) {
+        taken = next_at_floor(checkpoint, excluded);
+    }
+    for (const QueueKey& key : taken) mark(key, QueuedEvent::State::in_hand);
+    return taken;
+}
+
+std::uint32_t SlotQueue::batch_of(const QueueKey& key) const {
+    const auto found = tries_.find(key.place);
+    return found == tries_.end() ? 0 : found->second.batch;
+}
+
+// The parts of a batch that was split are not mixed with other events.
+std::vector<QueueKey> SlotQueue::next_batch(std::size_t most, BootTime now,
+                                            const Subjects& excluded) const {
+    std::vector<QueueKey> taken;
+    std::set<QueueKey> followers;  // the next event of each subject in the batch
+    const auto fits = [&](const QueueKey& key) {
+        return taken.empty() || batch_of(key) == batch_of(taken.front());
+    };
+    auto head = heads_.begin();
+    const auto is_due = [&] { return head != heads_.end() && head->first == BootTime{}; };
+    while (taken.size() < most) {
+        while (is_due() &&
+               (!fits(head->second) || excluded.contains(events_.at(head->second).subject))) {
+            ++head;
         }
-        for (const auto& [origin, floor] : reached) raise_floor(position.floors, floor);
-        position.floors = without_old_boots(position.floors, unfinished);
+        if (is_due() && (followers.empty() || head->second < *followers.begin())) {
+            taken.push_back((head++)->second);
+        } else if (!followers.empty()) {
+            taken.push_back(followers.extract(followers.begin()).value());
+        } else {
+            break;
+        }
+        const std::size_t limit = batch_of(taken.front());
+        if (limit > 0) most = std::min(most, limit);
+        if (taken.size() == most) break;
+        const std::set<QueueKey>& lane = lanes_.at(events_.at(taken.back()).subject).waiting;
+        const auto next = lane.upper_bound(taken.back());
+        if (next != lane.end() && events_.at(*next).not_before <= now && fits(*next)) {
+            followers.insert(*next);
+        }
     }
-    std::set<Floor> done(before.done.begin(), before.done.end());
-    std::set<Floor> again(before.again.begin(), before.again.end());
+    return taken;
+}
+
+// I3. The checkpoint is full, so only an event that does not make it longer may go: one below a
+// floor, or the one at which a floor has stopped.
+std::vector<QueueKey> SlotQueue::next_at_floor(const Checkpoint& checkpoint,
+                                               const Subjects& excluded) const {
+    std::set<Origin> stopped;
     for (const auto& [key, event] : events_) {
-        if (event.state != QueuedEvent::State::finished) continue;
-        done.insert(key.place);
-        again.erase(key.place);
+        const Floor& place = key.place;
+        const bool fits =
+            checkpoint.is_below_floor(place) || stopped.insert({place.node, place.boot}).second;
+        if (fits && heads_.contains({BootTime{}, key}) && !excluded.contains(event.subject)) {
+            return {key};
+        }
     }
-    position.again.assign(again.begin(), again.end());
-    std::ranges::copy_if(done, std::back_inserter(position.done),
-                         [&](const Floor& place) { return !position.is_below_floor(place); });
-    return position;
+    return {};
+}
+
+EventTries& SlotQueue::tries_of(const QueueKey& key) {
+    return tries_.try_emplace(key.place, EventTries{key.place}).first->second;
+}
+
+std::optional<BootTime> SlotQueue::next_due(BootTime after) const {
+    const auto next = heads_.lower_bound({after + Duration{1}, {}});
+    return next == heads_.end() ? std::nullopt : std::optional(next->first);
 }
 
 const QueuedEvent* SlotQueue::find(const QueueKey& key) const {
@@ -154,21 +305,38 @@ const QueuedEvent* SlotQueue::find(const QueueKey& key) const {
     return found == events_.end() ? nullptr : &found->second;
 }
 
-std::optional<BootTime> SlotQueue::next_due(BootTime after) const {
-    std::optional<BootTime> next;
-    if (last_due_ <= after) return next;
-    std::size_t seen = 0;
-    for (const auto& [key, event] : events_) {
-        if (seen++ == window) break;
-        if (event.state != QueuedEvent::State::waits || event.not_before <= after) continue;
-        next = earlier(next, event.not_before);
-    }
-    return next;
+std::set<Floor> SlotQueue::places() const {
+    std::set<Floor> all;
+    for (const auto& [key, event] : events_) all.insert(key.place);
+    return all;
 }
 
-std::size_t SlotQueue::count(QueuedEvent::State state) const {
-    return static_cast<std::size_t>(std::ranges::count_if(
-        events_, [&](const auto& each) { return each.second.state == state; }));
+// ----------------------------------------------------------------------------------- checkpoints
+
+// Requeued events need no floor to wait for them, because the checkpoint lists them.
+std::vector<SubjectPlace> SlotQueue::unfinished(const Checkpoint& checkpoint) const {
+    const std::set<Floor> again(checkpoint.again.begin(), checkpoint.again.end());
+    std::vector<SubjectPlace> open;
+    for (const auto& [key, event] : events_) {
+        if (event.state == QueuedEvent::State::finished || again.contains(key.place)) continue;
+        open.push_back({key.place, event.subject});
+    }
+    for (const auto& [subject, parked] : parked_) {
+        for (const auto& [origin, counter] : parked.unread) {
+            open.push_back({{origin.first, origin.second, counter}, subject});
+        }
+    }
+    return open;
+}
+
+Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass, bool may_hold) const {
+    Checkpoint next = before;
+    for (const auto& [key, event] : events_) {
+        if (event.state == QueuedEvent::State::finished) next.finish(key.place, event.subject);
+    }
+    if (may_pass) raise_floors(next, seen_, unfinished(next), may_hold ? held_max : 0);
+    drop_covered(next);
+    return next;
 }
 
 }  // namespace starling::node

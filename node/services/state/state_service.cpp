@@ -188,8 +188,16 @@ std::optional<GroupSeenAsk> StateService::notice_of(
 void StateService::tell_written(const Waiting& writer, std::uint64_t copies, const Turn& turn) {
     Written written{writer.version, static_cast<std::uint32_t>(copies)};
     if (!writer.seen) return turn.out.answer(writer.call, Ok{std::move(written)});
-    notifying_.push_back({writer.call, *writer.seen, std::move(written)});
-    notifying_.back().seen.version = writer.version;
+    GroupSeenAsk seen = *writer.seen;
+    seen.version = writer.version;
+    notifying_[writer.call] = calls_.ask(
+        std::move(seen),
+        [this, call = writer.call, written](const Result<GroupsUnseen>& unseen, const Turn& later) {
+            notifying_.erase(call);
+            if (unseen && unseen->groups.empty()) return later.out.answer(call, Ok{written});
+            later.out.answer(
+                call, Failed{unseen ? not_seen(written.version, unseen->groups) : unseen.error()});
+        });
 }
 
 void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
@@ -321,6 +329,7 @@ std::optional<Duration> StateService::as_of(BootTime now) const {
 void StateService::on_call_ended(CallId call) {
     strict_.on_call_ended(call);
     watchers_.erase(call);
+    if (const auto seeing = notifying_.extract(call)) calls_.end(seeing.mapped());
     end_waits([&](std::uint64_t /*counter*/, const Waiting& wait) { return wait.call == call; });
 }
 
@@ -363,7 +372,9 @@ std::optional<BootTime> StateService::next_deadline() const {
 void StateService::tell_changes(const Turn& turn) {
     for (const crdt::Change& change : store_.take_changes()) {
         if (change.type == crdt::Type::agreed) strict_.on_copy(change.key, turn.now.boot_time);
-        if (change.key.starts_with(group_prefix)) group_copies_.push_back(change);
+        for (const ChangeHook& hook : hooks_.changes) {
+            if (change.key.starts_with(hook.prefix)) hook.on_change(change, turn);
+        }
         if (change.cause == crdt::Cause::remote) {
             count_latency(staleness_, age_of(change.time, turn.now.wall));
         }

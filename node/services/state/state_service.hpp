@@ -48,6 +48,7 @@ public:
           verifier_(cores.verifier),
           rules_(cores.rules),
           hooks_(cores.hooks),
+          calls_(cores.calls),
           strict_(cores.quorum, cores.calls, cores.store, rules_) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
@@ -69,20 +70,6 @@ public:
         (void)policy(turn);  // the newest counts
         return rules_.guard(key) || key.starts_with(contract_prefix);
     }
-
-    // Every change of an agreed record of a group since the last call.
-    [[nodiscard]] std::vector<crdt::Change> take_group_copies() {
-        return std::exchange(group_copies_, {});
-    }
-
-    // A publisher whose event is durable, and that the policy makes wait for groups.
-    struct Notifying {
-        CallId call;
-        GroupSeenAsk seen;
-        Written written;
-    };
-
-    [[nodiscard]] std::vector<Notifying> take_notifying() { return std::exchange(notifying_, {}); }
 
     // How long ago all whom this node observes last showed equal state roots; nothing until this
     // node has caught up with its mesh.
@@ -153,12 +140,12 @@ private:
     const Verifier& verifier_;
     StandingRules& rules_;
     const WriteHooks& hooks_;
+    ServiceCalls& calls_;
     StrictKeys strict_;
     std::map<CallId, Watcher> watchers_;
     std::multimap<std::uint64_t, Waiting>
-        waiting_;  // by counter of the write, which may be repeated
-    std::vector<crdt::Change> group_copies_;
-    std::vector<Notifying> notifying_;
+        waiting_;                         // by counter of the write, which may be repeated
+    std::map<CallId, CallId> notifying_;  // publishers that wait for groups, and their inner calls
     std::vector<std::uint64_t> staleness_ = std::vector<std::uint64_t>(16);
     std::uint64_t changes_ = 0;
     std::uint64_t conflicts_settled_ = 0;

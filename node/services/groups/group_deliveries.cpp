@@ -1,0 +1,478 @@
+#include "node/services/groups/group_deliveries.hpp"
+
+#include "base/mutant.hpp"
+#include "node/calls/state.hpp"
+#include "node/kit/latency.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/services/groups/group_outputs.hpp"
+#include "node/services/groups/group_retries.hpp"
+#include "node/services/groups/group_sets.hpp"
+#include "node/services/groups/mail.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t why_bytes = 128;
+constexpr Duration contract_awaited = std::chrono::seconds{1};  // its replica is on its way here
+constexpr Duration idle_awaited = std::chrono::seconds{5};      // then a suspect runs beside others
+constexpr Duration group_delay_max = std::chrono::hours{24 * 3650};
+
+// Cuts a reason between two characters.
+std::string why_of(std::string_view reason) {
+    std::size_t size = std::min(reason.size(), why_bytes);
+    const auto is_inside = [&] {
+        return size < reason.size() && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U;
+    };
+    while (size > 0 && is_inside()) --size;
+    return std::string(reason.substr(0, size));
+}
+
+BootTime time_after(Duration delay, const Turn& turn) {
+    return turn.now.boot_time + std::clamp(delay, Duration{}, group_delay_max);
+}
+
+// Why the output or the keys of a report cannot be committed.
+std::optional<Error> fault_in_result(const WorkReport& report, const GroupOptions& options,
+                                     const GroupContext& context, Effects& out) {
+    std::optional<Error> fault;
+    if (!report.set.is_null()) {
+        fault = context.rules.foreign_agent(options.agent, context.self);
+        if (!fault)
+            fault = fault_in_sets(report.set, options.agent, context.rules, context.store, out);
+    }
+    if (!fault && report.output && !options.out.empty()) {
+        fault = context.rules.fault_in(Governed::events, options.out, *report.output);
+    }
+    if (fault) fault->changed = Changed::yes;  // the delivery is rejected
+    return fault;
+}
+
+}  // namespace
+
+// ------------------------------------------------------------------------------------- the start
+
+bool GroupDeliveries::is_stopping(const GroupConsumer& consumer) const {
+    return consumer.is_draining || context_.is_draining;
+}
+
+void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Turn& turn) {
+    const GroupOptions& options = consumer.options;
+    if (consumer.works >= options.slots || is_stopping(consumer)) return;
+    GroupPartition& partition = partitions_[slot];
+    SlotQueue& queue = partition.queue;
+    std::size_t uncommitted = 0;  // a slot with large outputs must not run far ahead of its commits
+    for (const Settled& each : partition.done) uncommitted += each.bytes();
+    while (consumer.works < options.slots && consumer.suspects == 0 &&
+           uncommitted < group_output_bytes) {
+        Work work{CallId{consumer.member.call}, slot,
+                  queue.take(options.batch, partition.record.checkpoint, turn.now.boot_time,
+                             consumer.stopping)};
+        if (work.keys.empty()) return;
+        work.attempt += partition.record.deaths;
+        bool is_dead = false;
+        for (const QueueKey& key : work.keys) {
+            work.subjects.push_back(queue.find(key)->subject);
+            const auto tries = queue.tries().find(key.place);
+            if (tries == queue.tries().end()) continue;
+            work.attempt = std::max(work.attempt, tries->second.attempts + 1);
+            work.failures = std::max(work.failures, tries->second.failures);
+            work.is_suspect = options.max_attempts > 0 && is_suspect(tries->second);
+            is_dead = work.is_suspect && is_poison(tries->second);
+        }
+        if (is_dead) {
+            dead_letter(slot, work.keys, "three consumers that were handling it died", turn);
+            continue;
+        }
+        ++consumer.works;
+        if (work.is_suspect) ++consumer.suspects;
+        const auto added = works_.emplace(++context_.last_work, std::move(work)).first;
+        if (added->second.is_suspect && consumer.works > 1)
+            added->second.until = time_after(idle_awaited, turn);
+        else
+            begin(added->first, added->second, turn);
+    }
+}
+
+void GroupDeliveries::begin(std::uint64_t id, Work& work, const Turn& turn) {
+    const GroupConsumer& consumer = consumers_.at(work.consumer);
+    GroupPartition& partition = partitions_[work.slot];
+    work.until = BootTime::max();
+    const bool follows_death = partition.record.deaths > 0 && consumer.options.max_attempts > 0;
+    if (!work.is_suspect && !follows_death) return read(id, work, turn);
+    for (const QueueKey& key : work.keys) {
+        EventTries& tries = partition.queue.tries_of(key);
+        tries.in_flight = true;
+        tries.is_alone = work.is_suspect && consumer.works == 1;
+    }
+    work.stage = Stage::unannounced;
+    work.is_announced = partition.has_news = true;
+}
+
+void GroupDeliveries::on_commit(std::uint32_t slot) {
+    for (auto& [id, work] : works_) {
+        if (work.slot == slot && work.stage == Stage::unannounced) work.stage = Stage::announcing;
+    }
+}
+
+void GroupDeliveries::on_committed(std::uint32_t slot, bool is_agreed) {
+    for (auto& [id, work] : works_) {
+        if (work.slot != slot || work.stage != Stage::announcing) continue;
+        work.stage = is_agreed ? Stage::announced : Stage::unannounced;
+    }
+}
+
+void GroupDeliveries::read(std::uint64_t id, Work& work, const Turn& turn) {
+    work.stage = Stage::reading;
+    work.events.resize(work.keys.size());
+    work.missing = work.keys.size();
+    for (std::size_t place = 0; place < work.keys.size(); ++place) {
+        const QueuedEvent* queued = partitions_[work.slot].queue.find(work.keys[place]);
+        // If the event was acknowledged meanwhile, this key is one that the log does not have.
+        const Bytes key = crdt::key_of(queued == nullptr ? UINT64_MAX : queued->number);
+        turn.out.fetch(work_tag(id, place), Table::events, key, key);
+    }
+}
+
+void GroupDeliveries::on_event(std::uint64_t id, std::size_t place, std::optional<CloudEvent> event,
+                               const Turn& turn) {
+    const auto found = works_.find(id);
+    if (found == works_.end() || found->second.stage != Stage::reading) return;
+    Work& work = found->second;
+    const QueuedEvent* queued = partitions_[work.slot].queue.find(work.keys.at(place));
+    if (event && queued != nullptr) event->late = queued->late;
+    work.events[place] = std::move(event);
+    if (--work.missing > 0) return;
+    reject_broken(work, turn);
+    deliver(found, turn);
+}
+
+// I2. An event whose contract has not arrived yet waits.
+void GroupDeliveries::reject_broken(Work& work, const Turn& turn) {
+    for (std::size_t place = work.events.size(); place-- > 0;) {
+        const auto& event = work.events[place];
+        const auto fault = event
+                               ? context_.rules.fault_in(Governed::events, event->type, event->data)
+                               : std::nullopt;
+        if (STARLING_MUTANT(201, !fault, true)) continue;
+        const QueueKey key = work.keys[place];
+        if (fault->name == "contract_missing") {
+            SlotQueue& queue = partitions_[work.slot].queue;
+            queue.tries_of(key).in_flight = false;
+            queue.put_back(key, time_after(contract_awaited, turn));
+        } else {
+            dead_letter(work.slot, {key}, fault->message, turn);
+        }
+        work.keys.erase(work.keys.begin() + static_cast<std::ptrdiff_t>(place));
+        work.events.erase(work.events.begin() + static_cast<std::ptrdiff_t>(place));
+    }
+}
+
+void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
+    Work& work = found->second;
+    const GroupOptions& options = consumers_.at(work.consumer).options;
+    GroupWork given{context_.id_of(found->first), {}, work.attempt, work.failures};
+    for (const auto& each : work.events) {
+        if (each) given.events.push_back(*each);
+    }
+    if (given.events.empty()) {
+        if (is_mail(options.type)) {  // the message moved to the end of the log, and comes again
+            for (const QueueKey& key : work.keys) partitions_[work.slot].queue.drop(key);
+        } else if (!work.keys.empty()) {
+            dead_letter(work.slot, work.keys, "the event is no longer retained", turn);
+        }
+        erase(found);
+        return;
+    }
+    if (is_mail(options.type)) {
+        WriteAsk receipt{{delivery_of(given.events.front(), options.agent)}};
+        receipt.options.agent = options.agent;
+        context_.calls.ask(std::move(receipt));
+    }
+    work.stage = Stage::running;
+    if (options.limit > Duration{}) work.until = time_after(options.limit, turn);
+    turn.out.stream(work.consumer, Ok{std::move(given)});
+}
+
+// -------------------------------------------------------------------------------- time and stops
+
+void GroupDeliveries::on_tick(const Turn& turn) {
+    std::map<CallId, std::size_t> stuck;
+    for (auto& [call, consumer] : consumers_) {
+        consumer.member.avoids = is_stopping(consumer) ? all_slots : 0;
+    }
+    for (auto each = works_.begin(); each != works_.end();) {
+        Work& work = each->second;
+        if (!advance(each->first, work, turn)) {
+            each = erase(each);
+            continue;
+        }
+        if (work.stage == Stage::stuck) {
+            GroupConsumer& consumer = consumers_.at(work.consumer);
+            const bool has_no_slot = ++stuck[work.consumer] == consumer.options.slots;
+            consumer.member.avoids |= has_no_slot ? all_slots : 1U << work.slot;
+        }
+        ++each;
+    }
+}
+
+// Returns whether the delivery goes on.
+bool GroupDeliveries::advance(std::uint64_t id, Work& work, const Turn& turn) {
+    const GroupConsumer& consumer = consumers_.at(work.consumer);
+    if (is_stopping(consumer)) unannounce(work);  // I4: the node may stop next
+    if (work.stage < Stage::running && (consumer.has_ended || is_stopping(consumer))) {
+        put_back(work, {});
+        return false;
+    }
+    if (consumer.has_ended) {
+        end_with_consumer(work, turn);
+        return false;
+    }
+    const bool is_due = turn.now.boot_time >= work.until;
+    if (work.stage == Stage::isolating && (is_due || consumer.works == 1)) {
+        begin(id, work, turn);
+    } else if (work.stage == Stage::announced) {
+        read(id, work, turn);
+    } else if (work.stage == Stage::running && is_due) {
+        return time_out(id, work, turn);
+    } else if (work.stage == Stage::stopping && is_due) {
+        fail(work, "the handler timed out and did not stop", false, turn);
+        detach(work, Stage::stuck, BootTime::max());
+    } else if (work.stage == Stage::abandoned && is_due) {
+        work.stage = Stage::stuck;
+        work.until = BootTime::max();
+    }
+    return true;
+}
+
+bool GroupDeliveries::time_out(std::uint64_t id, Work& work, const Turn& turn) {
+    turn.out.stream(work.consumer, Ok{GroupWork{.stop = context_.id_of(id), .timed_out = true}});
+    partitions_[work.slot].repeated += work.keys.size();
+    const Duration grace = consumers_.at(work.consumer).options.grace;
+    if (grace == Duration{}) {
+        fail(work, "the handler timed out", false, turn);
+        return false;
+    }
+    work.stage = Stage::stopping;
+    work.until = time_after(grace, turn);
+    return true;
+}
+
+void GroupDeliveries::end_with_consumer(Work& work, const Turn& turn) {
+    if (work.stage == Stage::stopping) return fail(work, "the handler timed out", false, turn);
+    if (work.stage != Stage::running) return;
+    GroupPartition& partition = partitions_[work.slot];
+    const GroupConsumer& consumer = consumers_.at(work.consumer);
+    partition.repeated += work.keys.size();
+    put_back(work, {});
+    if (is_stopping(consumer) || consumer.options.max_attempts == 0) return;
+    for (const QueueKey& key : work.keys) {
+        count_crash(partition.queue.tries_of(key), work.is_suspect && consumer.works_at_end == 1);
+    }
+}
+
+void GroupDeliveries::abandon(std::uint32_t slot, const Turn& turn) {
+    for (auto each = works_.begin(); each != works_.end();) {
+        auto& [id, work] = *each;
+        if (work.slot != slot || work.stage >= Stage::abandoned) {
+            ++each;
+            continue;
+        }
+        put_back(work, {});
+        const GroupConsumer& consumer = consumers_.at(work.consumer);
+        const Duration grace = consumer.options.grace;
+        if (work.stage < Stage::running || grace == Duration{} || consumer.has_ended) {
+            each = erase(each);
+            continue;
+        }
+        if (work.stage == Stage::running) {
+            turn.out.stream(work.consumer, Ok{GroupWork{.stop = context_.id_of(id)}});
+        }
+        detach(work, Stage::abandoned, time_after(grace, turn));
+        ++each;
+    }
+}
+
+// I3. The delivery holds no events any more, but its handler may still run.
+void GroupDeliveries::detach(Work& work, Stage stage, BootTime until) {
+    GroupConsumer& consumer = consumers_.at(work.consumer);
+    if (STARLING_MUTANT(264, true, false)) {
+        consumer.stopping.insert(work.subjects.begin(), work.subjects.end());
+    }
+    if (std::exchange(work.is_suspect, false)) --consumer.suspects;
+    work.events.clear();
+    work.stage = stage;
+    work.until = until;
+}
+
+GroupDeliveries::Works::iterator GroupDeliveries::erase(Works::iterator found) {
+    const Work& work = found->second;
+    GroupConsumer& consumer = consumers_.at(work.consumer);
+    --consumer.works;
+    if (work.is_suspect) --consumer.suspects;
+    for (std::size_t i = 0; work.stage >= Stage::abandoned && i < work.subjects.size(); ++i) {
+        consumer.stopping.extract(work.subjects[i]);
+    }
+    return works_.erase(found);
+}
+
+bool GroupDeliveries::is_busy() const {
+    return std::ranges::any_of(
+        works_, [](const auto& each) { return each.second.stage < Stage::abandoned; });
+}
+
+std::optional<BootTime> GroupDeliveries::next_deadline() const {
+    std::optional<BootTime> next;
+    for (const auto& [id, work] : works_) {
+        if (work.until != BootTime::max()) next = earlier(next, work.until);
+    }
+    return next;
+}
+
+// -------------------------------------------------------------------------------------- outcomes
+
+void GroupDeliveries::unannounce(Work& work) {
+    if (!std::exchange(work.is_announced, false)) return;
+    GroupPartition& partition = partitions_[work.slot];
+    for (const QueueKey& key : work.keys) {
+        EventTries& tries = partition.queue.tries_of(key);
+        tries.in_flight = tries.is_alone = false;
+    }
+    partition.has_news = true;
+}
+
+void GroupDeliveries::put_back(Work& work, BootTime not_before) {
+    unannounce(work);
+    SlotQueue& queue = partitions_[work.slot].queue;
+    for (const QueueKey& key : work.keys) {
+        if (work.stage >= Stage::running) queue.tries_of(key).attempts = work.attempt;
+        queue.put_back(key, not_before);
+    }
+}
+
+// `is_final`: a single event gets no further attempt.
+void GroupDeliveries::fail(Work& work, const std::string& reason, bool is_final, const Turn& turn) {
+    unannounce(work);
+    GroupPartition& partition = partitions_[work.slot];
+    const GroupOptions& options = consumers_.at(work.consumer).options;
+    for (const QueueKey& key : work.keys) {
+        EventTries& tries = partition.queue.tries_of(key);
+        tries.attempts = work.attempt;
+        const auto delay = count_failure(tries, work.keys.size(), options);
+        if (!delay || (is_final && work.keys.size() == 1)) {
+            dead_letter(work.slot, {key}, reason, turn);
+            continue;
+        }
+        partition.queue.put_back(key, time_after(*delay, turn));
+        partition.has_news = true;
+    }
+}
+
+void GroupDeliveries::dead_letter(std::uint32_t slot, std::vector<QueueKey> keys,
+                                  const std::string& reason, const Turn& turn) {
+    GroupPartition& partition = partitions_[slot];
+    for (const QueueKey& key : keys) {
+        turn.out.trace(Event::event_rejected, short_hash(view_of(group_), 0), slot,
+                       std::max(partition.queue.tries_of(key).attempts, 1U));
+    }
+    partition.settle({.keys = std::move(keys), .rejected = why_of(reason)}, turn.now.boot_time);
+}
+
+void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId call,
+                             const Turn& turn) {
+    const auto found = works_.find(id);
+    Work& work = found->second;
+    if (work.stage != Stage::running) {  // I1
+        if (work.stage == Stage::stopping) fail(work, "the handler timed out", false, turn);
+        if (work.stage > Stage::running) erase(found);
+        return turn.out.answer(call, Ok{WorkReported{false}});
+    }
+    GroupPartition& partition = partitions_[work.slot];
+    if (report.end != WorkEnd::released) {  // the handler did not crash
+        partition.has_survived = true;
+        for (const QueueKey& key : work.keys) {
+            const auto tries = partition.queue.tries().find(key.place);
+            if (tries != partition.queue.tries().end()) tries->second.crashes = 0;
+        }
+    }
+    if (report.end == WorkEnd::done) {
+        if (acknowledge(work, report, call, turn)) erase(found);
+        return;
+    }
+    if (report.end == WorkEnd::released) {
+        partition.repeated += work.keys.size();
+        put_back(work, {});
+    } else if (report.end == WorkEnd::retry) {
+        put_back(work, time_after(report.after, turn));
+    } else {
+        const std::size_t settled = partition.done.size();
+        fail(work, report.reason, report.end == WorkEnd::reject, turn);
+        if (report.agreed && partition.done.size() > settled) {
+            partition.done.back().awaited_by = call;
+            erase(found);
+            return;
+        }
+    }
+    turn.out.answer(call, Ok{WorkReported{true}});
+    erase(found);
+}
+
+// Returns whether the delivery has ended.
+bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId call,
+                                  const Turn& turn) {
+    const GroupOptions& options = consumers_.at(work.consumer).options;
+    if (const auto fault = fault_in_result(report, options, context_, turn.out)) {
+        fail(work, fault->message, true, turn);
+        turn.out.answer(call, Failed{*fault});
+        return true;
+    }
+    Settled settled = settled_by(work, report, turn.now.wall);
+    if (settled.bytes() > group_output_bytes) {
+        const std::string message = "the output and the keys of the report take " +
+                                    std::to_string(settled.bytes()) + " bytes, at most 32 KiB fit";
+        turn.out.answer(call, Failed{Error{ErrorCode::invalid, "value_too_long", message,
+                                           "store large data elsewhere and emit a reference to it",
+                                           Changed::no}});
+        return false;
+    }
+    const bool is_mailbox = is_mail(options.type);
+    for (std::size_t i = 0; !is_mailbox && i < work.keys.size(); ++i) {
+        count_latency(acks_, age_of(work.keys[i].time, turn.now.wall));
+    }
+    if (report.output && options.out.empty() && !is_mailbox) {
+        // Released clients send whatever a handler returns, and do not report a second time.
+        turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "group_malformed",
+                               "the events are acknowledged, but their output was not "
+                               "published: the consumer of " +
+                                   group_ + " has no out",
+                               "name an event type with out, or report no output", Changed::yes}});
+    } else if (report.agreed) {
+        settled.awaited_by = call;
+    } else {
+        turn.out.answer(call, Ok{WorkReported{true}});
+    }
+    partitions_[work.slot].settle(std::move(settled), turn.now.boot_time);
+    return true;
+}
+
+Settled GroupDeliveries::settled_by(const Work& work, const WorkReport& report,
+                                    WallTime now) const {
+    const GroupOptions& options = consumers_.at(work.consumer).options;
+    const HandledEvents handled{group_, partitions_[work.slot].record.reset, work.events};
+    Settled settled{.keys = work.keys};
+    if (is_mail(options.type)) {
+        settled.outputs = mail_outputs(report.output, handled, options, now);
+    } else if (report.output && !options.out.empty()) {
+        settled.outputs.push_back(output_of(*report.output, handled, options, now));
+    }
+    if (const auto* sets = report.set.as<Value::Map>()) {
+        for (const auto& [key, value] : *sets) settled.sets.push_back({key, value_bytes(value)});
+    }
+    return settled;
+}
+
+}  // namespace starling::node

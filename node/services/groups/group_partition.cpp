@@ -1,0 +1,183 @@
+#include "node/services/groups/group_partition.hpp"
+
+#include "base/limits.hpp"
+#include "base/mutant.hpp"
+#include "node/calls/groups.hpp"
+#include "node/services/groups/group_retries.hpp"
+#include "node/services/groups/group_sets.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <tuple>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration gathers_for = std::chrono::milliseconds{250};
+constexpr std::size_t backlog_min = 64;      // events that wait in a slot
+constexpr std::uint64_t handled_beside = 4;  // batches that a dead owner is taken to have had
+constexpr std::size_t tries_stored = 256;
+constexpr std::size_t slot_record_bytes = limits::value_bytes - 1024;
+
+// Stores as much history as fits, that of crashes first. The owner's memory has all of it.
+void store_tries(SlotRecord& record, const std::map<Floor, EventTries>& all) {
+    std::vector<EventTries>& tries = record.tries;
+    tries.clear();
+    for (const auto& [place, each] : all) tries.push_back(each);
+    std::ranges::stable_sort(tries, std::greater(), [](const EventTries& each) {
+        return std::tuple(each.in_flight, each.crashes, each.failures);
+    });
+    tries.resize(std::min(tries.size(), tries_stored));
+    while (!tries.empty() && encoded(record).size() > slot_record_bytes) {
+        tries.resize(tries.size() / 2);
+    }
+}
+
+}  // namespace
+
+std::size_t Settled::bytes() const {
+    constexpr std::size_t around = 24;  // lengths and times
+    std::size_t bytes = rejected ? keys.size() * (DeadEvent().bytes() + rejected->size()) : 0;
+    for (const GroupOutput& each : outputs) {
+        bytes += around + each.type.size() + each.contents.size() + each.agent.size() +
+                 each.trace.size();
+    }
+    for (const GroupSet& each : sets) bytes += around + each.key.size() + each.value.size();
+    return bytes;
+}
+
+void GroupPartition::settle(Settled settled, BootTime now) {
+    for (const QueueKey& key : settled.keys) {
+        queue.mark(key, QueuedEvent::State::reported);
+        if (STARLING_MUTANT(224, !settled.sets.empty(), false)) queue.hold_subject(key);
+    }
+    if (done.empty()) gathers = now + gathers_for;
+    done.push_back(std::move(settled));
+}
+
+// I2. It does not gather while a report or a subject waits for the commit.
+bool GroupPartition::is_gathering(BootTime now) const {
+    if (done.empty() || has_news || now >= gathers || record.deaths > 0) return false;
+    std::size_t events = 0;
+    std::size_t bytes = 0;
+    for (const Settled& each : done) {
+        if (each.awaited_by || !each.sets.empty()) return false;
+        events += each.keys.size();
+        bytes += each.bytes();
+    }
+    return queue.size() >= events + backlog_min && events < SlotQueue::window / 2 &&
+           bytes < group_output_bytes / 2;
+}
+
+SlotRecord GroupPartition::commit(bool may_pass, WallTime now) {
+    SlotRecord next = record;
+    next.first_output = next.next_output();
+    next.outputs.clear();
+    if (!done.empty()) next.gathered = 0;
+    if (!done.empty() || has_survived) next.deaths = 0;
+    std::vector<GroupSet>& sets = next.sets.values;
+    sets.clear();
+    for (std::size_t bytes = 0; !done.empty(); done.pop_front()) {
+        Settled& first = done.front();
+        bytes += first.bytes();
+        const bool fits =
+            bytes <= group_output_bytes && sets.size() + first.sets.size() <= group_sets_max;
+        if (!fits && !committing.empty()) break;
+        sets.insert(sets.end(), first.sets.begin(), first.sets.end());
+        next.gathered += first.keys.size();
+        for (const QueueKey& event : first.keys) {
+            if (first.rejected) next.dead.push_back({event.place, *first.rejected});
+            queue.mark(event, QueuedEvent::State::finished);
+        }
+        for (const GroupOutput& output : first.outputs) {
+            next.last_ms = std::max(next.last_ms, output.time_ms);
+            next.outputs.push_back(output);
+            next.outputs.back().time_ms = next.last_ms;
+        }
+        committing.push_back(std::move(first));
+    }
+    if (!sets.empty()) {
+        ++next.sets.commit;
+        next.sets.agent = next.owner.agent;
+        next.sets.time_ms = std::max(next.sets.time_ms, wall_ms(now));
+    }
+    next.checkpoint = queue.after(next.checkpoint, may_pass, !is_mailbox);
+    next.repeated += std::exchange(repeated, 0);
+    store_tries(next, queue.tries());
+    has_news = false;
+    return next;
+}
+
+SlotRecord GroupPartition::released() {
+    SlotRecord next = record;
+    next.repeated += std::exchange(repeated, 0);
+    next.owner = {};
+    store_tries(next, queue.tries());
+    return next;
+}
+
+SlotRecord GroupPartition::taken(const GroupMember& owner, std::uint32_t batch) const {
+    SlotRecord next = record;
+    next.owner = owner;
+    if (record.owner.is_nobody()) return next;
+    ++next.deaths;
+    next.repeated += std::min<std::uint64_t>(handled_beside * batch + next.gathered, queue.size());
+    for (EventTries& tries : next.tries) {
+        if (!tries.in_flight) continue;
+        ++tries.attempts;
+        tries.crashes = std::max(tries.crashes, 1U);  // only a death makes an owner store flights
+        count_crash(tries, tries.is_alone);
+    }
+    return next;
+}
+
+std::optional<SlotRecord> GroupPartition::tidied(const Checkpoint& known) {
+    is_tidy = true;
+    const std::set<Floor> queued = queue.places();
+    const auto is_lost = [&](const Floor& place) {
+        return known.is_below_floor(place) && !queued.contains(place);
+    };
+    std::erase_if(queue.tries(), [&](const auto& each) { return is_lost(each.first); });
+    SlotRecord next = record;
+    const std::size_t lost = std::erase_if(next.checkpoint.again, is_lost);
+    next.dropped += lost;
+    next.checkpoint = queue.after(next.checkpoint, true, !is_mailbox);
+    const std::size_t listed = record.checkpoint.done.size();
+    const bool is_shorter = listed >= SlotQueue::window / 2 && next.checkpoint.done.size() < listed;
+    return lost > 0 || is_shorter ? std::optional(std::move(next)) : std::nullopt;
+}
+
+// What the replica does not have was not committed.
+void GroupPartition::on_written() {
+    is_writing = false;
+    for (const Settled& each : committing) {
+        for (const QueueKey& event : each.keys) queue.mark(event, QueuedEvent::State::reported);
+    }
+    done.insert(done.begin(), std::make_move_iterator(committing.begin()),
+                std::make_move_iterator(committing.end()));
+    committing.clear();
+}
+
+// A commit may be agreed on although its write failed, or after it did.
+void GroupPartition::forget_committed(const Turn& turn) {
+    std::erase_if(done, [&](const Settled& each) {
+        const auto is_left = [&](const QueueKey& event) { return queue.find(event); };
+        if (STARLING_MUTANT(176, std::ranges::all_of(each.keys, is_left), true)) return false;
+        for (const QueueKey& event : each.keys) queue.put_back(event, {});
+        if (each.awaited_by) turn.out.answer(*each.awaited_by, Ok{WorkReported{true}});
+        return true;
+    });
+}
+
+void GroupPartition::give_up(const Turn& turn) {
+    std::ranges::move(committing, std::back_inserter(done));
+    committing.clear();
+    for (const Settled& each : done) {
+        for (const QueueKey& event : each.keys) queue.put_back(event, {});
+        if (each.awaited_by) turn.out.answer(*each.awaited_by, Ok{WorkReported{false}});
+    }
+    done.clear();
+}
+
+}  // namespace starling::node

@@ -1,0 +1,87 @@
+// One slot (partition) of a group on this node: its record, its unfinished events, and the reports
+// on their way into a commit.
+//
+//   report ──> done ──commit()──> committing ──the replica has them──> gone
+//                ^───────the write failed────────┘
+//
+// What the replica of the record says counts, whatever became of a write.
+//
+// Invariants:
+//   I1  One write is under way at a time, and it fits into a value.
+//   I2  A slot with a backlog gathers reports for a moment: a commit costs every node the same for
+//       one event as for a hundred. Without a backlog it commits at once.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/kit/turn.hpp"
+#include "node/services/groups/group_records.hpp"
+#include "node/services/groups/slot_queue.hpp"
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+inline constexpr std::size_t group_output_bytes = 32 * 1024;  // of a report, and of a commit
+
+// Events that a consumer has acknowledged, or that are dead-lettered.
+struct Settled {
+    std::vector<QueueKey> keys;
+    std::vector<GroupOutput> outputs{};
+    std::vector<GroupSet> sets{};
+    std::optional<std::string> rejected{};  // why
+    std::optional<CallId> awaited_by{};     // a report that waits for the commit
+
+    [[nodiscard]] std::size_t bytes() const;
+};
+
+struct GroupPartition {
+    SlotRecord record;
+    std::string version;   // empty: there is no record
+    GroupMember falls_to;  // the consumer that should own it
+    SlotQueue queue;
+    std::deque<Settled> done;         // not in a commit yet
+    std::vector<Settled> committing;  // in the one that is being written
+    // Its checkpoint holds no subjects, because mail_commits.hpp advances it from a partial view.
+    bool is_mailbox = false;
+    bool is_writing = false;
+    bool is_spread = false;              // the last outputs are known to be on other nodes
+    bool has_news = false;               // the queue's tries have to be committed
+    bool has_survived = false;           // a handler has returned since this node took the slot
+    bool is_tidy = false;                // tidied() has looked at this version
+    std::uint64_t repeated = 0;          // not in the record yet
+    std::uint64_t swept_epoch = 0;       // unused pages of dead letters are deleted up to it
+    BootTime rests{};                    // after a write that failed
+    BootTime gathers{};                  // I2: until then
+    std::optional<BootTime> hands_over;  // no work is given out until then, so that it can move
+    HybridTime latest{};                 // of the events that are done
+
+    void settle(Settled settled, BootTime now);
+    [[nodiscard]] bool is_gathering(BootTime now) const;
+
+    // The record with the next reports. `may_pass`: as for SlotQueue::after.
+    [[nodiscard]] SlotRecord commit(bool may_pass, WallTime now);
+    // The record without an owner.
+    [[nodiscard]] SlotRecord released();
+    // The record with a new owner, who blames the events that a dead one had in flight.
+    [[nodiscard]] SlotRecord taken(const GroupMember& owner, std::uint32_t batch) const;
+    // A shorter record, if there is one. The queue must have every unfinished event that `known`
+    // covers, so a requeued event that it lacks is no longer retained.
+    [[nodiscard]] std::optional<SlotRecord> tidied(const Checkpoint& known);
+
+    void on_written();
+    // Answers the reports that the replica has.
+    void forget_committed(const Turn& turn);
+    // Other consumers will handle the events that were not committed.
+    void give_up(const Turn& turn);
+};
+
+using GroupPartitions = std::array<GroupPartition, group_slots>;
+
+}  // namespace starling::node

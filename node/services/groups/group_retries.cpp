@@ -1,0 +1,38 @@
+#include "node/services/groups/group_retries.hpp"
+
+#include "base/mutant.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration group_backoff_max = std::chrono::minutes{1};
+
+}  // namespace
+
+std::optional<Duration> count_failure(EventTries& tries, std::size_t batch,
+                                      const GroupOptions& options) {
+    if (STARLING_MUTANT(261, batch > 1, false)) {
+        tries.batch = static_cast<std::uint32_t>((batch + 1) / 2);
+        return Duration{};
+    }
+    tries.batch = 1;
+    ++tries.failures;
+    const std::uint32_t spent = STARLING_MUTANT(262, tries.failures, tries.attempts);
+    if (options.max_attempts > 0 && spent >= options.max_attempts) return std::nullopt;
+    Duration delay = options.backoff;
+    for (std::uint32_t i = 1; i < tries.failures && delay < group_backoff_max; ++i) {
+        if (delay == Duration{}) break;
+        delay = std::min(2 * delay, group_backoff_max);
+    }
+    return delay;
+}
+
+void count_crash(EventTries& tries, bool was_alone) {
+    if (!is_suspect(tries) || was_alone) ++tries.crashes;
+    if (is_suspect(tries)) tries.batch = 1;
+    tries.in_flight = tries.is_alone = false;
+}
+
+}  // namespace starling::node
