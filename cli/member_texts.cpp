@@ -80,14 +80,14 @@ std::string links_text(const Value& status) {
         return fmt::format("{} up, membership {}", count,
                            flag_at(status, "converged") ? "converged" : "spreading");
     }
-    return fmt::format("{} up, but nobody reaches this node", count);
+    return fmt::format("{} up, but no other node can reach this one", count);
 }
 
 // What to do about it.
 std::string advice_text(const Value& status) {
     return fmt::format(
-        "others have to dial {}: name another address with --advertise, publish the port, or open "
-        "the firewall",
+        "other nodes must connect to {}: pass another address with --advertise, publish the port, "
+        "or open the firewall",
         first_address(status));
 }
 
@@ -98,10 +98,10 @@ std::string kept_text(const Value& status) {
 }
 
 std::string replica_text(const Value& status) {
-    if (!flag_at(status, "ready")) return "still coming from the neighbours";
-    if (at(status, "as_of_ms").is_null()) return "as the neighbours had it when this node joined";
+    if (!flag_at(status, "ready")) return "still loading from other nodes";
+    if (at(status, "as_of_ms").is_null()) return "up to date as of joining";
     const std::string age = age_text(status, "as_of_ms");
-    return age == "now" ? "as the neighbours have it" : "as the neighbours had it " + age + " ago";
+    return age == "now" ? "up to date" : "up to date as of " + age + " ago";
 }
 
 std::string mesh_text(const Value& status) {
@@ -113,14 +113,14 @@ std::string mesh_text(const Value& status) {
 }  // namespace
 
 std::string rules_text(const std::string& version, const Value& policy) {
-    if (version.empty()) return "none yet; everybody may apply a policy";
+    if (version.empty()) return "none yet; any agent may apply a policy";
     const std::size_t count = policy_warnings(policy).size();
     const std::string head = count == 0
                                  ? "policy " + version
                                  : fmt::format("policy {} ({} warning{}: starling policy show)",
                                                version, count, count == 1 ? "" : "s");
     const Value& allowed = at(policy, "may_apply");
-    if (allowed.is_null()) return head + "; everybody may change it";
+    if (allowed.is_null()) return head + "; any agent may change it";
     std::string agents;
     if (const auto* name = allowed.as<std::string>()) agents = printable(*name) + ", ";
     for (const Value& agent : list_at(policy, "may_apply")) {
@@ -139,7 +139,7 @@ std::string status_text(const Value& status, const std::string& rules) {
          text_at(status, "mode") + (flag_at(status, "voter") ? ", votes in registers" : "")},
         {"members", fmt::format("{} alive{}{}", number_at(status, "alive"), trouble_text(status),
                                 counted(number_at(status, "vacant_seats"),
-                                        "voters away for long, their seats are vacant"))},
+                                        "voters offline for long, their seats are vacant"))},
         {"links", links_text(status)},
         {"state", replica_text(status)},
         {"rules", rules},

@@ -83,11 +83,10 @@ std::string provenance_text(const Value& entry) {
     const bool is_undecided =
         text_at(entry, "type") == "lww" && list_at(entry, "siblings").size() > 1;
     const char* others =
-        is_undecided ? ", written at the same time as others by clocks that are far "
-                       "apart: starling conflict ls shows them, the next write "
-                       "decides"
-        : flag_at(entry, "conflicted") ? ", a concurrent write lost or stands beside"
-        : flag_at(entry, "behind")     ? ", this node lacks state that its writer had seen"
+        is_undecided ? ", written concurrently by nodes whose clocks are far apart: starling "
+                       "conflict ls shows the values, and the next write resolves the conflict"
+        : flag_at(entry, "conflicted") ? ", conflicts with a concurrent write"
+        : flag_at(entry, "behind")     ? ", stale: this node lacks its causal dependencies"
                                        : "";
     return fmt::format("{} by {}, {} old{}{}", text_at(entry, "type"), agent_of(entry),
                        age_at(entry, "age_ms"), in_quotes(text_at(entry, "reason")), others);
@@ -133,7 +132,8 @@ std::string history_text(const Value& page) {
     std::string reach = "this is the whole history of the key\n";
     if (flag_at(page, "more")) reach = "there are older changes: see --max\n";
     if (!since.empty()) reach = "some changes before " + since + " are no longer stored here\n";
-    if (rows.size() == 1) return since.empty() ? "no change of this key is known here\n" : reach;
+    if (rows.size() == 1)
+        return since.empty() ? "this node knows of no changes to this key\n" : reach;
     return reach + table_text(rows);
 }
 
@@ -223,7 +223,7 @@ std::string task_text(const Value& task) {
     if (!payload.is_null()) text += "  payload " + cut(value_line(payload)) + "\n";
     for (const Value& attempt : list_at(task, "attempts")) text += attempt_text(attempt);
     if (number_at(task, "stale_refused") > 0) {
-        text += fmt::format("  {} late results refused\n", number_at(task, "stale_refused"));
+        text += fmt::format("  {} late results rejected\n", number_at(task, "stale_refused"));
     }
     if (flag_at(task, "partial")) text += "  some task replicas did not respond\n";
     const auto& bids = list_at(task, "bids");
@@ -263,10 +263,11 @@ std::string mailbox_text(const Value& page) {
 
 std::string message_text(const Value& mail) {
     const std::string answers = text_at(mail, "reply_to");
-    return fmt::format(
-        "{} to {}, {} ago, {}{}\n{}", printable(text_at(mail, "sender")),
-        printable(text_at(mail, "to")), age_at(mail, "age_ms"), text_at(mail, "state"),
-        answers.empty() ? "" : ", answers " + printable(answers), printable(text_at(mail, "text")));
+    return fmt::format("{} to {}, {} ago, {}{}\n{}", printable(text_at(mail, "sender")),
+                       printable(text_at(mail, "to")), age_at(mail, "age_ms"),
+                       text_at(mail, "state"),
+                       answers.empty() ? "" : ", in reply to " + printable(answers),
+                       printable(text_at(mail, "text")));
 }
 
 }  // namespace starling::cli

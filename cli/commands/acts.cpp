@@ -168,7 +168,7 @@ std::string contests_text(const Value& document) {
                  agent.empty() ? brief_at(rival, "node") : agent, text_at(rival, "version")});
         }
     }
-    return rows.size() == 1 ? "no key holds concurrent values\n" : table_text(rows);
+    return rows.size() == 1 ? "no key has concurrent values\n" : table_text(rows);
 }
 
 Result<Exit> conflict_ls(const Invocation& call, Terminal& terminal) {
@@ -206,7 +206,7 @@ Result<Exit> conflict_resolve(const Invocation& call, Terminal& terminal) {
         }
     }
     return failure(ErrorCode::not_found, "not_found",
-                   printable(key) + " holds no concurrent value of this version",
+                   printable(key) + " has no concurrent value with this version",
                    "starling conflict ls " + shell_word(printable(key)));
 }
 

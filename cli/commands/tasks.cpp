@@ -133,7 +133,7 @@ Result<std::string> task_named(const Invocation& call, const HttpClient& client,
     }
     return failure(ErrorCode::invalid, "task_malformed",
                    fmt::format("{} tasks have ids that begin with {}", ids.size(), word),
-                   "give more of it: " + ids.front());
+                   "pass a longer prefix: " + ids.front());
 }
 
 Result<Exit> task_ls(const Invocation& call, Terminal& terminal) {
@@ -189,14 +189,14 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
         const std::string group = "/v1/groups/" + percent_encoded(call.words[0]);
         return print(
             client->post(group + "/requeue", Value::Map{}), terminal, [](const Value& changed) {
-                return fmt::format("{} events are handled again", number_at(changed, "events"));
+                return fmt::format("{} events will be redelivered", number_at(changed, "events"));
             });
     }
     const auto id = task_named(call, *client, dead_path);
     if (!id) return tl::unexpected(id.error());
     const std::string target = fmt::format("{}/{}/requeue", dead_path, percent_encoded(*id));
     return print(client->post(target, Value::Map{}), terminal,
-                 [](const Value& task) { return text_at(task, "id") + "  is tried again"; });
+                 [](const Value& task) { return text_at(task, "id") + "  requeued"; });
 }
 
 Result<Exit> dead_drop(const Invocation& call, Terminal& terminal) {

@@ -53,7 +53,7 @@ std::string reason_with(const std::string& what, const ProgramEnd& end) {
 
 // No failure: the task waits as long as the program printed, such as 30s, else as its offer says.
 Report put_off(const ProgramEnd& end) {
-    Report report = failed(reason_with("the program asks to try again later", end), true);
+    Report report = failed(reason_with("the program asked to retry later", end), true);
     const auto wait = parse_duration(without_newline(end.output));
     report.body["retry_after_ms"] = std::int64_t{wait ? wait->count() : 0};
     return report;
@@ -65,7 +65,8 @@ Report report_of(ProgramEnd end) {
             break;
         case ProgramEnd::How::signalled:
             return failed(
-                reason_with(fmt::format("the program died of signal {}", end.number), end), true);
+                reason_with(fmt::format("the program was killed by signal {}", end.number), end),
+                true);
         case ProgramEnd::How::output_too_long:
             return too_long(fmt::format("over {}", output_max));
         case ProgramEnd::How::over_limit:

@@ -148,7 +148,7 @@ void Worker::perform(Run& run) {
 
 Report Worker::report_on(Run& run) {
     if (auto kept = results_.find(run.task)) {
-        return {"finish", {{"result", std::move(*kept)}}, "done before, reported now"};
+        return {"finish", {{"result", std::move(*kept)}}, "finished earlier, submitted now"};
     }
     if (run.is_unwanted) {  // a delay makes it cost no attempt
         Report report = stopped_report(worker_stopped);
@@ -253,7 +253,7 @@ bool Worker::was_accepted(const Run& run, const std::string& epoch) {
 void Worker::keep(const Run& run, const Report& report) {
     if (report.action != "finish" || results_.find(run.task)) return;
     if (!results_.keep(run.task, at(Value(report.body), "result"))) {
-        terminal_.note("the result of task " + run.id + " could not be kept in a file");
+        terminal_.note("the result of task " + run.id + " could not be saved to a file");
     }
 }
 
@@ -263,10 +263,10 @@ void Worker::tell(const Run& run, const Report& report, const Result<Value>& ans
     const bool kept = report.action == "finish" && !counts && results_.find(run.task).has_value();
     std::string said = report.said;
     if (!answer)
-        said += ", not reported: " + answer.error().message;
+        said += ", not submitted: " + answer.error().message;
     else if (!counts && !kept && !report.halted)
         said += ", too late: another attempt took over";
-    if (kept) said += "; the result is kept until the task is assigned here again";
+    if (kept) said += "; the result is saved until the task is assigned here again";
     terminal_.item({{"id", run.id},
                     {"skill", text_at(run.task, "skill")},
                     {"attempt", number_at(run.task, "attempt")},

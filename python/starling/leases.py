@@ -173,7 +173,7 @@ class Lease:
         if not self._reports_loss:
             return
         if not isinstance(cause, LeaseLost):
-            text = f"lease {self.name} is lost: {cause.message}"
+            text = f"lease {self.name} was lost: {cause.message}"
             cause = LeaseLost(text, f"starling lease show {self.name}", code="E413")
         self.why = cause
         if self._block is not None:

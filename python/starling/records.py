@@ -47,8 +47,8 @@ class Record:
     reason: str = ""
     at: datetime | None = None  # by the writer's clock
     age: float | None = None  # since it was written
-    as_of: float | None = None  # since this node was surely level with its neighbours
-    conflicted: bool = False  # a value that was written at the same time lost, or stands beside it
+    as_of: float | None = None  # since this node was last known to be up to date
+    conflicted: bool = False  # the key had a concurrent write, which lost or is also stored
     document: Document = field(default_factory=dict, compare=False)
 
     @classmethod

@@ -31,7 +31,7 @@ void TaskHandling::run(const std::function<void(Task&&)>& handler, Task task) {
         handling.drop(std::move(task), std::string("the handler threw: ") + exception.what());
         throw;
     } catch (...) {
-        handling.drop(std::move(task), "the handler threw something that is no std::exception");
+        handling.drop(std::move(task), "the handler threw an object that is not a std::exception");
         throw;
     }
 }

@@ -230,7 +230,7 @@ def history(place):
     assert "sold out" in text and "whole history" in text, text
     assert place.json("history", "past", "--max", "1")["more"] is True
     assert "older changes" in place.run("history", "past", "--max", "1").stdout
-    assert place.run("history", "nothing").stdout == "no change of this key is known here\n"
+    assert place.run("history", "nothing").stdout == "this node knows of no changes to this key\n"
     for _ in range(40):
         place.json("add", "often", "1")
     assert len(place.json("history", "often")["items"]) == 40

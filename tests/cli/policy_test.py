@@ -21,9 +21,9 @@ def rules_line(place):
 
 
 def everybody(place):
-    assert "none yet; everybody may" in rules_line(place)
+    assert "none yet; any agent may" in rules_line(place)
     place.json("apply", given=json.dumps(STRICT))
-    assert "everybody may change it" in rules_line(place)
+    assert "any agent may change it" in rules_line(place)
     said = place.run("set", "plan/a", "1").stdout
     assert said == f"plan/a  agreed, version {version_of(place, 'plan/a')}\n", said
     assert place.run("set", "note", "1").stdout == "note  durable on 1 node\n"

@@ -183,7 +183,7 @@ class Unreached(unittest.TestCase):
 
             def told():
                 code, text, _ = starling("status", "--node", f"unix:{node.socket}")
-                return text if code == 0 and "nobody reaches this node" in text else None
+                return text if code == 0 and "no other node can reach this one" in text else None
             text = await_true(told, "the node to say that nobody reaches it")
             say(check="unreached", text=text.splitlines()[-1])
             self.assertIn(f"{addresses[2]}:{PORT + 1}", text)

@@ -226,7 +226,7 @@ class Restart(unittest.TestCase):
             with open(self.dev.root + "/go", "w", encoding="utf-8"):
                 pass
             self.assertEqual(worker.await_end(), 130)
-            self.assertTrue(worker.said("the result is kept"), worker.out)
+            self.assertTrue(worker.said("the result is saved"), worker.out)
             os.kill(victim, signal.SIGCONT)
         kept = list(self.kept_results())
         self.assertEqual([stat.S_IMODE(os.stat(path).st_mode) for path in kept], [0o600])

@@ -91,7 +91,7 @@ std::vector<Claim> claims_in(const Value& record) {
 std::optional<Error> normalize_patterns(std::vector<std::string>& patterns) {
     if (patterns.empty()) {
         return Error{ErrorCode::invalid, "pattern_malformed", "a claim needs at least one pattern",
-                     "give patterns such as [\"src/db/**\"]", Changed::no};
+                     "pass patterns such as [\"src/db/**\"]", Changed::no};
     }
     for (std::string& text : patterns) {
         auto pattern = pattern_from(text);

@@ -58,8 +58,8 @@ std::vector<crdt::View> settled(std::vector<crdt::View> views, const Policy& pol
 Error version_needs_strict(const WriteStep& step) {
     return {ErrorCode::invalid, "version_needs_register",
             "'" + step.key +
-                "' is a shared key: two nodes can write it at the same time, and both "
-                "would be right",
+                "' is a shared key and does not support version checks, because nodes can write it "
+                "concurrently",
             "starling register cas " + step.key + " VALUE --if-version " + *step.if_version +
                 ", or make its prefix strict: starling help apply",
             Changed::no};
@@ -67,9 +67,9 @@ Error version_needs_strict(const WriteStep& step) {
 
 Failed not_enough_copies(std::uint64_t counter, std::uint64_t wanted) {
     return {Error{ErrorCode::unknown, "copies_missing",
-                  "the write is durable here, but not known to be on " + std::to_string(wanted) +
-                      " nodes in time",
-                  "it spreads by itself: read it on another node (version " +
+                  "the write is durable on this node, but was not acknowledged by " +
+                      std::to_string(wanted) + " nodes in time",
+                  "replication continues in the background: read it on another node (version " +
                       std::to_string(counter) + "), or write again",
                   Changed::yes}};
 }
@@ -245,11 +245,12 @@ void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
         bytes += size_of(view);
     }
     if (bytes > limits::page_bytes) {
-        turn.out.answer(
-            call, Failed{Error{ErrorCode::invalid, "entry_too_large",
-                               "the values of " + ask.key + " take " + std::to_string(bytes) +
-                                   " bytes, a page holds " + std::to_string(limits::page_bytes),
-                               "keep large sets as one key per element", Changed::no}});
+        turn.out.answer(call,
+                        Failed{Error{ErrorCode::invalid, "entry_too_large",
+                                     "the values of " + ask.key + " take " + std::to_string(bytes) +
+                                         " bytes, but a page holds at most " +
+                                         std::to_string(limits::page_bytes),
+                                     "store a large set as one key per element", Changed::no}});
         return;
     }
     turn.out.answer(call, Ok{std::move(answer)});
@@ -257,10 +258,12 @@ void StateService::on(CallId call, const GetAsk& ask, const Turn& turn) {
 
 void StateService::on(CallId call, const LatestAsk& ask, const Turn& turn) {
     if (policy(turn).is_strict(ask.key)) return strict_.read(call, ask, turn);
-    turn.out.answer(
-        call, Failed{Error{ErrorCode::invalid, "key_not_strict",
-                           "'" + ask.key + "' is a shared key: no majority knows its latest value",
-                           "make its prefix strict: starling help apply", Changed::no}});
+    turn.out.answer(call,
+                    Failed{Error{ErrorCode::invalid, "key_not_strict",
+                                 "'" + ask.key +
+                                     "' is a shared key, but reading the latest value from a "
+                                     "quorum requires a strict key",
+                                 "make its prefix strict: starling help apply", Changed::no}});
 }
 
 void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
