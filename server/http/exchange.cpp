@@ -57,6 +57,12 @@ bool Exchange::be_patient() const {
     return client->patient;
 }
 
+void Exchange::when_abandoned(std::function<void()> then) const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr) return then();
+    if (client->state == HttpServer::State::handling) client->ended = std::move(then);
+}
+
 void Exchange::begin_stream(std::function<void()> ended) const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::handling) return ended();

@@ -335,6 +335,7 @@ void HttpServer::refuse(Client& client, Reading why) {
 }
 
 void HttpServer::send(Client& client, const HttpResponse& response) {
+    client.ended = nullptr;  // see Exchange::when_abandoned
     const auto connection = client.keep_alive ? Connection::keep : Connection::close;
     client.output += http_text(response, connection, client.body);
     client.state = client.keep_alive ? State::reading : State::last_words;

@@ -71,6 +71,9 @@ public:
     // client was told so; do nothing for it.
     [[nodiscard]] bool be_patient() const;
 
+    // Calls this once if the client disconnects before it has been answered.
+    void when_abandoned(std::function<void()> then) const;
+
     // Begins a stream of events; `ended` is called once, when the client is gone or too slow, or at
     // once when there are as many streams as there may be.
     void begin_stream(std::function<void()> ended) const;

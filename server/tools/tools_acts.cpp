@@ -15,7 +15,6 @@ namespace starling::cli {
 namespace {
 
 constexpr std::uint64_t act_wait_seconds = 20;
-constexpr std::chrono::milliseconds caller_checked_every{100};
 
 // A model that waits for a lock.
 struct LockCaller {
@@ -84,14 +83,10 @@ void on_lock(const LockCaller& caller, const Result<State>& state) {
     locks->end(caller.handle);
 }
 
-void end_wait_when_left(const LockCaller& caller) {
-    caller.answer.exchange().later(caller_checked_every, [caller] {
-        const auto locks = caller.locks.lock();
-        const auto* held = locks ? locks->find(caller.handle) : nullptr;
-        if (held == nullptr || held->stage != HeldActs::Stage::waiting) return;
-        if (caller.answer.exchange().is_open()) return end_wait_when_left(caller);
-        locks->end(caller.handle);
-    });
+void end_abandoned_wait(const LockCaller& caller) {
+    const auto locks = caller.locks.lock();
+    const auto* held = locks ? locks->find(caller.handle) : nullptr;
+    if (held != nullptr && held->stage == HeldActs::Stage::waiting) locks->end(caller.handle);
 }
 
 // `key` is empty for a claim.
@@ -117,7 +112,7 @@ void hold_for_model(ToolCall& call, const std::string& handle, const std::string
         return call.answer.refuse(watch.error());
     }
     call.acts->find(handle)->watch = std::move(*watch);
-    end_wait_when_left(caller);
+    call.answer.exchange().when_abandoned([caller] { end_abandoned_wait(caller); });
 }
 
 void begin_act(ToolCall& call) {

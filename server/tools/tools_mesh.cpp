@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <functional>
 #include <utility>
 
 namespace starling::cli {
@@ -95,8 +96,10 @@ std::string holder_of(const Lease& lease) {
 
 // The end of a call about a lease: the answer says how long it stands, the refusal who has it.  The
 // fence of another holder stays untold: it would let this one end its lease.
-void answer_lease_call(const ToolAnswer& answer, const std::string& name, Pending<Lease> pending) {
-    pending.then([answer, name](const Result<Lease>& lease) {
+void answer_lease_call(const ToolAnswer& answer, const std::string& name, Pending<Lease> pending,
+                       std::function<void(const Lease&)> on_unheard = {}) {
+    pending.then([answer, name, on_unheard = std::move(on_unheard)](const Result<Lease>& lease) {
+        if (on_unheard && won(lease) && !answer.exchange().is_open()) return on_unheard(*lease);
         if (!lease) return answer.refuse(lease.error());
         if (lease->outcome == RegisterOutcome::unknown) {
             return answer.refuse({ErrorCode::unknown, "unknown",
@@ -131,7 +134,11 @@ void acquire(ToolCall& call) {
     options.term = seconds(in.number("seconds", term_seconds, {1, term_seconds_max}));
     options.wait = seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
     if (const auto error = in.error()) return call.answer.refuse(*error);
-    answer_lease_call(call.answer, name, call.node.lease_await(name, options));
+    answer_lease_call(
+        call.answer, name, call.node.lease_await(name, options),
+        [&node = call.node, name](const Lease& lease) {  // the caller left while it waited
+            static_cast<void>(node.lease_release(name, lease.fence));
+        });
 }
 
 void renew(ToolCall& call) {

@@ -15,7 +15,6 @@ namespace starling::cli {
 namespace {
 
 using namespace std::chrono_literals;
-using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t offer_wait_seconds = 10;  // unless told
 constexpr std::uint64_t take_wait_seconds = 20;
@@ -25,7 +24,6 @@ constexpr std::uint64_t hold_seconds_max = 86'400;
 constexpr std::uint64_t deadline_seconds_max = 30ULL * 86'400;
 constexpr std::uint64_t listed_tasks_max = 100;
 constexpr std::uint64_t listed_tasks = 20;
-constexpr std::chrono::milliseconds look_every = 250ms;  // whether the agent still waits
 
 Value::Map shown_task(const TaskInfo& task) {
     Value::Map shown{{"task", task.id}, {"state", std::string(name_of(task.state))}};
@@ -218,19 +216,18 @@ void hand_over(const Taker& taker, Task&& task) {
     exchange.later(taker.hold, [taken, worker = taker.worker] { taken->end(worker); });
 }
 
-// Ends the worker when nobody waits for its task any more.
+// Ends the worker when its wait is over, or as soon as its caller leaves.
 void end_when_left(const std::shared_ptr<TakenTasks>& taken, const Taker& taker,
-                   Clock::time_point until) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now());
-    taker.answer.exchange().later(std::clamp(left, 0ms, look_every), [taken, taker, until] {
+                   std::chrono::seconds wait) {
+    const auto end = [taken, taker] {
         if (taken->has_task(taker.worker)) return;
-        const bool waits = taker.answer.exchange().is_open();
-        if (waits && Clock::now() < until) return end_when_left(taken, taker, until);
         taken->end(taker.worker);
         taker.answer.give({{"task", Value()},
-                           {"why", "nobody offered work of the skill " + printable(taker.skill)},
+                           {"why", "no task was offered for the skill " + printable(taker.skill)},
                            {"next", "task_take again to wait longer"}});
-    });
+    };
+    taker.answer.exchange().when_abandoned(end);
+    taker.answer.exchange().later(wait, end);
 }
 
 void take_work(ToolCall& call) {
@@ -262,7 +259,7 @@ void take_work(ToolCall& call) {
         return call.answer.refuse(watch.error());
     }
     call.taken->keep(taker.worker, std::move(*watch));
-    end_when_left(call.taken, taker, Clock::now() + wait);
+    end_when_left(call.taken, taker, wait);
 }
 
 void answer_report(const ToolCall& call, const Award& award, Pending<TaskReport> report) {

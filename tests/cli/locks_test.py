@@ -80,7 +80,8 @@ class Locks(unittest.TestCase):
         for pattern, folder in spellings:
             with self.subTest(pattern=pattern, folder=folder):
                 holder, _ = self.start("claim", pattern, cwd=folder)
-                self.assertEqual(self.command("claim", "src/db/a,b.sql", "--", "true").returncode, 5)
+                rival = self.command("claim", "src/db/a,b.sql", "--", "true")
+                self.assertEqual(rival.returncode, 5)
                 self.assertTrue(self.is_denied(self.top / "link/a,b.sql"))
                 self.assertTrue(self.is_denied(self.other / "src/db/a,b.sql"))
                 self.stop(holder)
