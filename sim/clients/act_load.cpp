@@ -109,10 +109,14 @@ void ActLoad::finish(std::uint64_t number, Duration now) {
         ends_.emplace(now + act_wait, number);
         return;
     }
-    const bool resumes = !act.stream && !act.is_lost && fate.chance(1, 2);
-    if (resumes) hold(number, now);
     act.reliance.until = {};
     act.has_asked_to_end = true;
+    if (!act.has_lease) {
+        return write(host, WriteStep::end(act.key, act_name(number), act_changes(number)),
+                     {Deed::end, number, now});
+    }
+    const bool resumes = !act.stream && !act.is_lost && fate.chance(1, 2);
+    if (resumes) hold(number, now);
     ++counts_.edits;
     ask(host, node::ActEndAsk{act.key, act_name(number), {act_changes(number)}},
         {Deed::end, number, now});
@@ -161,6 +165,10 @@ void ActLoad::on_item(std::uint64_t number, const Result<node::ActAnswer>& item,
     if (overlaps && act.reliance.is_certain(now, *clients_)) {
         findings_.violated(acts_exclusive, {now, act.reliance.host, act_name(number)});
     }
+    begin_work(number, now);
+}
+
+void ActLoad::begin_work(std::uint64_t number, Duration now) {
     Rng choice(setup_.seed, act_choice_stream + number + (1ULL << 31U));
     const Duration work = choice.chance(1, 24) ? act_long_work : choice.between({}, act_work_max);
     ends_.emplace(std::max(now, std::min(now + work, setup_.until)), number);
@@ -173,12 +181,7 @@ void ActLoad::on_looked(const Asked& asked, const EntryPage& page, Duration now)
         return learn(entry.key, entry.acts, {});
     }
     learn(entry.key, entry.acts, act_name(asked.number));
-    if (Rng(setup_.seed, act_fate_stream + asked.number).chance(1, 4)) return;  // it dies
-    Act& act = acts_.at(asked.number);
-    act.has_asked_to_end = true;
-    write(act.reliance.host,
-          WriteStep::end(act.key, act_name(asked.number), act_changes(asked.number)),
-          {Deed::end, asked.number, now});
+    begin_work(asked.number, now);
 }
 
 void ActLoad::on_ended(const Asked& asked, const Result<Written>& answer, Duration now) {

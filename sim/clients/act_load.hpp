@@ -71,6 +71,7 @@ private:
     std::optional<CallId> ask(std::uint32_t host, const Ask& request, Asked asked);
     void hold(std::uint64_t number, Duration now);
     void write(std::uint32_t host, WriteStep step, Asked asked);
+    void begin_work(std::uint64_t number, Duration now);
     void finish(std::uint64_t number, Duration now);
     void leave(Act& act);
     void on_item(std::uint64_t number, const Result<node::ActAnswer>& item, Duration now);
