@@ -363,6 +363,7 @@ class SyncMesh:
     register_settle = _blocking(Mesh.register_settle)
     registers = _blocking(Mesh.registers)
     leases = _blocking(Mesh.leases)
+    claims = _blocking(Mesh.claims)
     propose = _blocking(Mesh.propose)
     vote = _blocking(Mesh.vote)
     decision = _blocking(Mesh.decision)

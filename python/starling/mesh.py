@@ -28,6 +28,7 @@ from .skills import Skill
 from .state import State
 from .tools import Tools
 from .tracing import Trace
+from .wire import query_of
 from .work import Work
 
 
@@ -194,6 +195,14 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
         within the same `project`. `under` is the id of a parent claim.
         """
         return Claim(self, patterns, reason, project, under)
+
+    async def claims(self, project: str = "") -> list[dict[str, Any]]:
+        """Lists the claims that are held, each with its `id`, `agent`, `patterns` and `reason`.
+
+        With `project`, it lists only the claims of that project.
+        """
+        listing = await self._node.call("GET", "/v1/claims" + query_of({"in": project}))
+        return list(listing["items"])
 
     def trace(self, reason: str = "") -> Trace:
         """Groups the operations of a block into a trace: `with mesh.trace("customer

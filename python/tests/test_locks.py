@@ -85,6 +85,7 @@ async def test_a_claim_from_a_subfolder_conflicts_with_one_from_the_top(
     async with starling.connect("ann") as ann, starling.connect("bob", node=2) as bob:
         monkeypatch.chdir(tmp_path / "lib")
         async with ann.claim("db/"):
+            assert [each["patterns"] for each in await ann.claims()] == [["db/**", "lib/db/**"]]
             monkeypatch.chdir(tmp_path)
             with pytest.raises(starling.Claimed):
                 async with bob.claim("lib/db/schema.sql"):
