@@ -19,6 +19,7 @@ target_sources(starling_cli PRIVATE
   commands/claims.cpp
   commands/contracts.cpp
   commands/events.cpp
+  commands/dead_events.cpp
   commands/groups.cpp
   commands/identify.cpp
   commands/invite.cpp

@@ -4,6 +4,7 @@
 #include "cli/client/asking.hpp"
 #include "cli/client/node_names.hpp"
 #include "cli/commands.hpp"
+#include "cli/commands/dead_events.hpp"
 #include "cli/texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/moments.hpp"
@@ -42,12 +43,6 @@ Result<Value::List> all_tasks(const Invocation& call, const HttpClient& client,
 std::uint64_t now_ms() {
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     return static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
-}
-
-Result<Value::List> all_dead_events(const HttpClient& client) {
-    return all_pages(client, [](const std::string& after) {
-        return "/v1/dead-events" + query_of({{"after", after}});
-    });
 }
 
 // Tasks, and below them the events that groups rejected.
@@ -89,7 +84,6 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
         if (!events && events.error().code != ErrorCode::not_found)
             return tl::unexpected(events.error());
         if (events && !events->empty() && call.format == Format::name) {
-            // The names are input for dead show, requeue and drop, which take only tasks.
             terminal.note(
                 fmt::format("-o name lists only tasks; see the dead events ({}) with -o "
                             "jsonl, and retry them with dead requeue GROUP --all",
@@ -113,10 +107,10 @@ Result<std::string> task_named(const Invocation& call, const HttpClient& client,
     const auto keyed = client.get(fmt::format("{}/{}", task_path, percent_encoded(word)));
     if (keyed && !word.empty()) return text_at(*keyed, "id");
     if (slash != std::string::npos) {
-        return failure(ErrorCode::invalid, "task_malformed",
-                       printable(word) + " names a dead event, and this command takes a task id",
-                       "requeue the dead events of the group: starling dead requeue --all " +
-                           shell_word(printable(word.substr(0, slash))));
+        return failure(ErrorCode::not_found, "task_not_found",
+                       "no task has the key " + printable(word) + ", and there is no group " +
+                           printable(word.substr(0, slash)),
+                       "list the dead letters with starling dead ls");
     }
     bool partial = false;
     const auto tasks = all_tasks(call, client, path, partial);
@@ -179,6 +173,7 @@ Result<Exit> task_bids(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> dead_show(const Invocation& call, Terminal& terminal) {
+    if (auto exit = run_on_dead_event(DeadEventAction::show, call, terminal)) return *exit;
     return show(call, terminal, dead_path);
 }
 
@@ -192,6 +187,7 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
                 return fmt::format("{} events will be redelivered", number_at(changed, "events"));
             });
     }
+    if (auto exit = run_on_dead_event(DeadEventAction::requeue, call, terminal)) return *exit;
     const auto id = task_named(call, *client, dead_path);
     if (!id) return tl::unexpected(id.error());
     const std::string target = fmt::format("{}/{}/requeue", dead_path, percent_encoded(*id));
@@ -200,6 +196,7 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> dead_drop(const Invocation& call, Terminal& terminal) {
+    if (auto exit = run_on_dead_event(DeadEventAction::drop, call, terminal)) return *exit;
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     const auto id = task_named(call, *client, dead_path);
@@ -264,25 +261,28 @@ const std::vector<Command> task_table{
      .run = dead_ls},
     {.name = "dead show",
      .group = "work",
-     .summary = "show a dead-lettered task with its payload and history",
+     .summary = "show a dead-lettered task with its history, or a dead event",
      .usage = "ID",
-     .examples = {"starling dead show 0f3a..."},
+     .examples = {"starling dead show 0f3a...", "starling dead show parse/line-17"},
+     .notes = "A dead event is named GROUP/EVENT_ID.",
      .run = dead_show},
     {.name = "dead requeue",
      .group = "work",
-     .summary = "retry a dead-lettered task with a full set of attempts",
+     .summary = "retry a dead-lettered task or event with a full set of attempts",
      .usage = "ID",
      .options = {{"all", "", "treat ID as a consumer group and retry all events that it rejected"}},
-     .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse --all"},
+     .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse/line-17",
+                  "starling dead requeue parse --all"},
      .notes = "To requeue all tasks: starling dead ls -o name | xargs -n1 starling dead requeue. "
-              "Dead events are requeued by group, with --all.",
+              "A dead event is named GROUP/EVENT_ID.",
      .run = dead_requeue},
     {.name = "dead drop",
      .group = "work",
-     .summary = "discard a dead-lettered task",
+     .summary = "discard a dead-lettered task or event",
      .usage = "ID",
-     .examples = {"starling dead drop 0f3a..."},
-     .notes = "The task's key is retained. Offering it again retries the task.",
+     .examples = {"starling dead drop 0f3a...", "starling dead drop parse/line-17"},
+     .notes = "The task's key is retained. Offering it again retries the task. A dead event is "
+              "named GROUP/EVENT_ID.",
      .run = dead_drop},
     {.name = "dlq ls",
      .group = "work",

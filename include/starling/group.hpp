@@ -24,8 +24,8 @@
 namespace starling {
 
 struct GroupOptions {
-    std::string group;    // its name: 1 to 200 bytes without slashes
-    std::string type;     // an event type, or a pattern such as log.*
+    std::string group{};  // its name: 1 to 200 bytes without slashes
+    std::string type{};   // an event type, or a pattern such as log.*
     std::string agent{};  // the consuming agent
     std::string out{};    // the type of the events that handlers emit; `type` must not match it
 
@@ -72,7 +72,7 @@ struct GroupWork {
 };
 
 // A batch of several events that is rejected, fails or times out is split and redelivered, so that
-// only the event that causes the failure is blamed.
+// only the event that causes the failure is blamed. A batch that is retried is split by subject.
 enum class WorkEnd : std::uint8_t {
     done,
     retry,     // redeliver later; this costs no attempt, and other subjects go on
@@ -160,7 +160,9 @@ namespace calls {
 
 // Begins a clean stop of GroupWork::consumer: it gets no new deliveries, its reports are still
 // accepted, and the end of its stream costs no attempt. An unknown consumer has stopped already.
-[[nodiscard]] STARLING_EXPORT Request<GroupChanged> drain_consumer(const std::string& consumer);
+// If `group` is given, a consumer of another group is the error group_differs.
+[[nodiscard]] STARLING_EXPORT Request<GroupChanged> drain_consumer(const std::string& consumer,
+                                                                   const std::string& group = {});
 
 [[nodiscard]] STARLING_EXPORT Request<GroupList> groups();
 

@@ -58,8 +58,9 @@ struct GroupDrainAsk {
     using Answer = GroupChanged;
 
     std::string consumer;
+    std::string group{};  // empty: any
 
-    STARLING_FIELDS(consumer)
+    STARLING_FIELDS(consumer, group)
 };
 
 struct GroupRemoveAsk {

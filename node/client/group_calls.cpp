@@ -12,8 +12,8 @@ Request<WorkReported> report(const WorkReport& report) {
     return detail::request_of(node::GroupReportAsk{report});
 }
 
-Request<GroupChanged> drain_consumer(const std::string& consumer) {
-    return detail::request_of(node::GroupDrainAsk{consumer});
+Request<GroupChanged> drain_consumer(const std::string& consumer, const std::string& group) {
+    return detail::request_of(node::GroupDrainAsk{consumer, group});
 }
 
 Request<GroupList> groups() {

@@ -68,7 +68,8 @@ void drain_consumer(Node& node, const HttpRequest& request, const Exchange& exch
     Fields in = Fields::of_body(request);
     const std::string consumer = in.required("consumer");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::drain_consumer(consumer)), exchange, shown_document);
+    const std::string group = path_rest(request, group_path, "/drain");
+    answer_with(node.ask(calls::drain_consumer(consumer, group)), exchange, shown_document);
 }
 
 void list_groups(Node& node, const HttpRequest& /*request*/, const Exchange& exchange) {

@@ -178,7 +178,8 @@ void GroupLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
     if (mourning_.erase({host, call}) > 0) {
         const auto page = node::answer_from<RejectedPage>(decoder_, body).value_or(RejectedPage());
         for (const RejectedEvent& each : page.events) {
-            if (each.reason.ends_with("died")) dead_.insert(number_of(each.event));
+            if (each.group == "sim" && each.reason.ends_with("died"))
+                dead_.insert(number_of(each.event));
         }
         return;
     }

@@ -175,7 +175,7 @@ def state(ask):
 
 def events(ask):
     member = ask.stream("GET /v1/groups/{group}/serve", "parse", type="log")
-    member("member")
+    consumer = member("member")["consumer"]
     tail = ask.stream("GET /v1/events/stream", type="log")
     tail("caught_up")
     ask("POST /v1/events", type="log", data=TEXT)
@@ -184,8 +184,14 @@ def events(ask):
     ask("POST /v1/groups/{group}/report", "parse", id=member("work")["id"], end="reject")
     until(lambda: ask("GET /v1/dead-events")["items"])
     assert ask("POST /v1/groups/{group}/requeue", "parse")["events"] == 1
+    ask("POST /v1/groups/{group}/report", "parse", id=member("work")["id"], end="reject")
+    until(lambda: ask("GET /v1/dead-events")["items"])
+    place = ask("GET /v1/dead-events")["items"][0]["event"]["place"]
+    assert ask("POST /v1/groups/{group}/drop", "parse", place=place)["events"] == 1
+    ask("POST /v1/groups/{group}/drain", "parse", consumer=consumer)
     ask("POST /v1/groups/{group}/reset", "parse", **{"from": "start"})
     assert ask("GET /v1/groups")["items"][0]["group"] == "parse"
+    ask("DELETE /v1/groups/{group}", "unknown", status=404)
 
 
 def mail(ask):

@@ -135,8 +135,8 @@ class Formats(OnOneNode):
         self.assertEqual(names.stdout.splitlines(), [dead["items"][0]["id"]])
         self.assertIn("dead events (1)", names.stderr)
         self.assertIn(event, self.lines("dead", "ls")[-1])
-        refusal = self.place.refused(2, "task_malformed", "dead", "requeue", "books/" + event)
-        self.assertIn("starling dead requeue --all books", refusal["hint"])
+        self.assertEqual(self.place.json("dead", "show", "books/" + event)["items"], dead["events"])
+        self.place.refused(1, "event_gone", "dead", "requeue", "books/other")
         self.assertEqual(self.lines("group", "ls", "-o", "name"), ["books"])
         self.assertEqual(self.lines("contract", "ls", "-o", "name"), ["invoice/1"])
         self.assertIn("clerk", self.lines("agents", "-o", "name"))
@@ -182,6 +182,15 @@ class NamesAndOrder(OnOneNode):
         await_true(lambda: len(self.lines("dead", "ls", "-o", "jsonl")) == 3, "the dead events")
         self.assertEqual(re.findall(r"\be\d\b", self.place.run("dead", "ls").stdout),
                          ["e2", "e1", "e0"])
+
+        self.assertEqual(self.place.json("dead", "drop", "bad/e0")["events"], 1)
+        self.place.refused(5, "group_in_use", "group", "rm", "bad")
+        runner.terminate()
+        await_true(lambda: self.place.json("group", "ls")["items"][0]["members"] == 0, "its end")
+        self.assertEqual(self.place.json("dead", "requeue", "bad/e1")["events"], 1)
+        self.assertEqual(re.findall(r"\be\d\b", self.place.run("dead", "ls").stdout), ["e2"])
+        self.place.json("group", "rm", "bad")
+        self.assertEqual(self.place.json("group", "ls")["items"], [])
 
 
 if __name__ == "__main__":

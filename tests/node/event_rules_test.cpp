@@ -103,7 +103,7 @@ TEST_CASE("a publisher waits for the groups that the policy names", "[node][even
 TEST_CASE("dead letters are listed in pages, with their reasons", "[node][events]") {
     Mesh mesh(1);
     Program ann = mesh.join(0);
-    constexpr std::size_t rejected = 131;
+    constexpr std::size_t rejected = 130;
     for (std::size_t number = 0; number < rejected; ++number) {
         const Publication event{.type = "raw", .data = std::string(2000, 'x')};
         REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::publish(event)}}));

@@ -22,6 +22,8 @@ struct Program {
     std::size_t heard = 0;  // of its answers
     bool is_member = false;
     std::vector<GroupWork> works{};  // not reported yet
+    std::string id{};
+    std::vector<std::string> stopped{};  // deliveries
 };
 
 struct Mesh : Village {
@@ -57,10 +59,10 @@ struct Mesh : Village {
         for (; program.heard < all.size(); ++program.heard) {
             const auto work = answer_from<GroupWork>(decoder, all[program.heard]);
             REQUIRE(work);
-            if (work->id.empty())
-                program.is_member = true;
-            else
-                program.works.push_back(*work);
+            if (!work->consumer.empty()) program.id = work->consumer;
+            if (!work->stop.empty()) program.stopped.push_back(work->stop);
+            if (!work->id.empty()) program.works.push_back(*work);
+            program.is_member = !program.id.empty();
         }
     }
 

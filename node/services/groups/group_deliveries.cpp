@@ -406,6 +406,8 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
         partition.repeated += work.keys.size();
         put_back(work, {});
     } else if (report.end == WorkEnd::retry) {
+        // In a mixed batch, one blocked subject would keep the others waiting.
+        for (const QueueKey& key : work.keys) partition.queue.set_apart(key);
         put_back(work, time_after(report.after, turn));
     } else {
         const std::size_t settled = partition.done.size();

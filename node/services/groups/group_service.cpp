@@ -32,6 +32,12 @@ Error malformed_group(std::string message, std::string hint) {
             Changed::no};
 }
 
+Failed of_other_group(const std::string& what, const std::string& own, const std::string& named) {
+    return {Error{ErrorCode::conflict, "group_differs",
+                  what + " belongs to the group " + own + ", not to " + named,
+                  "name the group " + own, Changed::no}};
+}
+
 std::optional<Error> fault_in_types(const GroupOptions& options) {
     const std::string& type = options.type;
     const std::string& out = options.out;
@@ -130,17 +136,21 @@ void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) 
         if (report.group.empty() || report.group == name) {
             return share.deliveries().report(work, report, call, turn);
         }
-        const std::string message =
-            "the delivery " + report.id + " belongs to the group " + name + ", not " + report.group;
-        return turn.out.answer(call, Failed{Error{ErrorCode::conflict, "group_differs", message,
-                                                  "report it to " + name, Changed::no}});
+        return turn.out.answer(call,
+                               of_other_group("the delivery " + report.id, name, report.group));
     }
     turn.out.answer(call, Ok{WorkReported{false}});
 }
 
 void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
-    if (const auto consumer = work_in(ask.consumer, context_.boot)) {
-        for (auto& [name, share] : shares_) share.drain(CallId{*consumer});
+    const CallId consumer{work_in(ask.consumer, context_.boot).value_or(0)};
+    for (auto& [name, share] : shares_) {
+        if (!share.deliveries().consumers().contains(consumer)) continue;
+        if (!ask.group.empty() && ask.group != name) {
+            return turn.out.answer(call,
+                                   of_other_group("the consumer " + ask.consumer, name, ask.group));
+        }
+        share.drain(consumer);
     }
     turn.out.answer(call, Ok{GroupChanged{}});
 }

@@ -205,6 +205,11 @@ void SlotQueue::hold_subject(const QueueKey& key) {
     list(found->second);
 }
 
+void SlotQueue::set_apart(const QueueKey& key) {
+    const auto found = events_.find(key);
+    if (found != events_.end()) found->second.is_apart = true;
+}
+
 void SlotQueue::put_back(const QueueKey& key, BootTime not_before) {
     const auto found = events_.find(key);
     if (found == events_.end()) return;
@@ -247,7 +252,11 @@ std::vector<QueueKey> SlotQueue::next_batch(std::size_t most, BootTime now,
     std::vector<QueueKey> taken;
     std::set<QueueKey> followers;  // the next event of each subject in the batch
     const auto fits = [&](const QueueKey& key) {
-        return taken.empty() || batch_of(key) == batch_of(taken.front());
+        if (taken.empty()) return true;
+        const QueuedEvent& first = events_.at(taken.front());
+        const QueuedEvent& event = events_.at(key);
+        const bool may_mix = first.subject == event.subject || !(first.is_apart || event.is_apart);
+        return may_mix && batch_of(key) == batch_of(first.key);
     };
     auto head = heads_.begin();
     const auto is_due = [&] { return head != heads_.end() && head->first == BootTime{}; };

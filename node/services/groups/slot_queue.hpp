@@ -54,6 +54,7 @@ struct QueuedEvent {
     BootTime not_before{};
     bool late = false;
     bool holds_subject = false;
+    bool is_apart = false;  // it is batched only with events of its subject
 };
 
 class SlotQueue {
@@ -95,6 +96,7 @@ public:
     void mark(const QueueKey& key, QueuedEvent::State state);  // reported or finished
     void hold_subject(const QueueKey& key);  // later events wait until this one is gone
     void put_back(const QueueKey& key, BootTime not_before);
+    void set_apart(const QueueKey& key);
 
     // Only events that came back have an entry. It goes when the event is finished.
     [[nodiscard]] std::map<Floor, EventTries>& tries() { return tries_; }
