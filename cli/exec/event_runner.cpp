@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace starling::cli {
@@ -300,6 +301,15 @@ void EventRunner::handle(Slot& slot, KeptProgram& kept) {
     }
     const bool counts = answer && flag_at(*answer, "counts");
     held.lock();
+    if (counts && setup_.is_mail && !mail_report(report).contains("again_ms")) {
+        // A node that restarted during the run has delivered the message again.
+        std::erase_if(waiting_, [&](const Delivery& each) {
+            return std::ranges::all_of(
+                std::array{"id", "sender", "sent_at"}, [&](const char* name) {
+                    return at(each.event, name) == at(slot.delivery->event, name);
+                });
+        });
+    }
     terminal_.item({{"id", id}, {"end", report["end"]}, {"counts", counts}}, [&] {
         const std::string why = text_at(Value(report), "reason");
         std::string said = printable(id) + "  " + text_at(Value(report), "end");

@@ -2,7 +2,9 @@
 
 import asyncio
 import json
+import subprocess
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -108,6 +110,32 @@ async def test_a_message_is_acknowledged_after_its_stream_has_ended(dev: DevMesh
         await mail.aclose()
         await message.done()
         assert (await lea.message(note.id))["state"] == "read"
+
+
+async def test_a_program_handles_a_message_once_if_its_node_restarts(
+    dev: DevMesh, tmp_path: Path
+) -> None:
+    runs, go = tmp_path / "runs", tmp_path / "go"
+    script = f"cat >> {runs}; until [ -e {go} ]; do sleep 0.05; done"
+    words = [dev.program, "run", "--on-mail", "--as", "oli", "--node", "dev-3", "--"]
+    with subprocess.Popen([*words, "sh", "-c", script], env=dev.environment) as program:
+        try:
+            async with starling.connect("pam", node=1) as pam:
+                await pam.send("oli", "first")
+                await until(runs.exists, "the first run")
+                deliveries = pam.events("starling/receipt/oli", since="start")
+                await anext(deliveries)
+                await asyncio.to_thread(dev.kill, 3)
+                await asyncio.wait_for(anext(deliveries), 60)  # the node has delivered it again
+                await deliveries.aclose()
+                go.touch()
+                note = await pam.send("oli", "second")
+                await until(lambda: note.state in ("read", "answered"), note)
+        finally:
+            go.touch()
+            program.terminate()
+    texts = [json.loads(line)["text"] for line in runs.read_text().splitlines()]
+    assert texts == ["first", "second"]
 
 
 async def test_a_model_sends_lists_and_answers_messages(dev: DevMesh) -> None:
