@@ -11,6 +11,7 @@ target_sources(starling_sim PRIVATE
   checks/custody_check.cpp
   clients/act_load.cpp
   clients/claim_load.cpp
+  clients/bid_load.cpp
   clients/decision_load.cpp
   disk/disk.cpp
   clients/edit_load.cpp
@@ -52,6 +53,7 @@ target_sources(starling_sim PRIVATE
   clients/register_load.cpp
   report/page.cpp
   report/text.cpp
+  checks/quote_check.cpp
   checks/rumour_check.cpp
   run.cpp
   disk/shelf.cpp

@@ -308,6 +308,16 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "a floor that passes a blocked subject covers its events", "events_are_handled"},
     {264, "node/services/groups/group_deliveries.cpp",
      "a subject goes to a consumer whose handler has not stopped", "runs_do_not_overlap"},
+    {270, "auction/announcer_quotes.cpp", "every task takes a round of quotes",
+     "plain_tasks_skip_quotes"},
+    {271, "auction/bid_values.cpp", "a bid that is NaN or out of range counts as zero",
+     "only_valid_bids_win"},
+    {272, "auction/roster.cpp", "a node does not test require against a bid, nor at the award",
+     "workers_meet_require"},
+    {273, "auction/quote_round.cpp", "a worker that runs the task already does not rank first",
+     "running_tasks_stay"},
+    {274, "auction/quote_round.cpp", "concurrent rounds do not count the free slots down",
+     "quotes_are_counted_down"},
 });
 
 }  // namespace starling::sim

@@ -10,11 +10,13 @@
 #include "sim/checks/lost_writes.hpp"
 #include "sim/checks/membership_check.hpp"
 #include "sim/checks/overlay_check.hpp"
+#include "sim/checks/quote_check.hpp"
 #include "sim/checks/rumour_check.hpp"
 #include "sim/checks/spin_check.hpp"
 #include "sim/checks/survey.hpp"
 #include "sim/checks/task_check.hpp"
 #include "sim/clients/act_load.hpp"
+#include "sim/clients/bid_load.hpp"
 #include "sim/clients/claim_load.hpp"
 #include "sim/clients/decision_load.hpp"
 #include "sim/clients/edit_load.hpp"
@@ -114,7 +116,7 @@ bool has_room(std::uint32_t rate, const Options& options) {
 // The clients of a plan.
 struct Programs {
     Programs(const Plan& plan, const LostWrites& lost, const EventRetention& retention,
-             Findings& findings)
+             const TaskCheck& moves, Findings& findings)
         : survey(survey_time(plan), findings),
           state(writer_setup(plan, plan.load.puts, lost), findings),
           registers(load_setup(plan, plan.load.swaps, writes_settle), findings),
@@ -127,6 +129,7 @@ struct Programs {
           decisions(load_setup(plan, plan.load.decisions, tasks_settle), findings),
           edits(writer_setup(plan, plan.load.edits, lost), findings),
           facts(load_setup(plan, plan.load.facts, tasks_settle), findings),
+          bids(load_setup(plan, plan.load.bids, tasks_settle), moves, findings),
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
@@ -137,10 +140,10 @@ struct Programs {
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
-    [[nodiscard]] std::array<Workload*, 17> all() {
+    [[nodiscard]] std::array<Workload*, 18> all() {
         return {&survey,    &state, &registers, &tasks,   &listings, &leases,
                 &decisions, &edits, &facts,     &records, &acts,     &claims,
-                &groups,    &mail,  &watches,   &members, &names};
+                &groups,    &mail,  &watches,   &members, &names,    &bids};
     }
 
     Survey survey;
@@ -153,6 +156,7 @@ struct Programs {
     DecisionLoad decisions;
     EditLoad edits;
     FactLoad facts;
+    BidLoad bids;
     RecordLoad records;
     ActLoad acts;
     ClaimLoad claims;
@@ -267,14 +271,15 @@ struct Onlookers {
           ballots(world.identities(), findings),
           custody(ids, findings),
           awards(ids, findings),
+          quotes(BidLoad::skill, findings),
           rumours(ids, findings),
           heads(ids, findings),
           lost(world.plan(), ids),
           retention(world.plan()),
           timings(ids) {
         for (Check* each : std::initializer_list<Check*>{&membership, &tasks, &admission, &ballots,
-                                                         &custody, &awards, &rumours, &heads, &lost,
-                                                         &retention, &timings}) {
+                                                         &custody, &awards, &quotes, &rumours,
+                                                         &heads, &lost, &retention, &timings}) {
             world.watch(*each);
         }
     }
@@ -286,6 +291,7 @@ struct Onlookers {
     BallotCheck ballots;
     CustodyCheck custody;
     AwardCheck awards;
+    QuoteCheck quotes;
     RumourCheck rumours;
     HeadCheck heads;
     LostWrites lost;
@@ -300,7 +306,7 @@ struct Scene {
     Scene(const Plan& plan, std::span<Check* const> others)
         : world(plan),
           onlookers(world, findings),
-          programs(plan, onlookers.lost, onlookers.retention, findings),
+          programs(plan, onlookers.lost, onlookers.retention, onlookers.tasks, findings),
           spins(plan.nodes, findings) {
         programs.tasks.compare_with(onlookers.tasks);
         programs.leases.compare_with(onlookers.ballots);

@@ -42,6 +42,7 @@ enum class SwarmDraw : std::uint64_t {
     records,
     history,
     events,
+    bids,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -321,6 +322,11 @@ void choose_facts(Plan& plan) {
     plan.load.facts = rate(rng, 3000);
 }
 
+void choose_bids(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::bids);
+    plan.load.bids = rate(rng, 3000);
+}
+
 void choose_records(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::records);
     plan.load.records = rate(rng, 8000);
@@ -350,7 +356,7 @@ void leave_out_clients(Plan& plan) {
     if (quiet != Quiet::but_state) load.puts = load.edits = 0;
     if (quiet != Quiet::but_agreements)
         load.swaps = load.leases = load.decisions = load.records = 0;
-    if (quiet != Quiet::but_tasks) load.tasks = 0;
+    if (quiet != Quiet::but_tasks) load.tasks = load.bids = 0;
 }
 
 }  // namespace
@@ -375,6 +381,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_load(plan);
     choose_agreements_and_edits(plan);
     choose_facts(plan);
+    choose_bids(plan);
     choose_records(plan);
     leave_out_clients(plan);
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
