@@ -71,6 +71,7 @@ nav:
           - internals/design/state.md
           - internals/design/agreement.md
           - internals/design/tasks.md
+          - internals/design/bids.md
           - internals/design/events.md
           - internals/design/contracts.md
           - internals/design/disks.md
