@@ -8,6 +8,7 @@ target_sources(starling_auction PRIVATE
   auctions.cpp
   auctions_answers.cpp
   auctions_bids.cpp
+  bid_archive.cpp
   bid_values.cpp
   bids.cpp
   custodian.cpp

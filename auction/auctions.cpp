@@ -172,8 +172,11 @@ Verdict Auctions::on_progress(const NodeId& from, const Progress& message, Momen
 Verdict Auctions::on_query(const NodeId& from, const Query& message, Moment now, Effects& out) {
     return step(now, out, [&] {
         if (const auto awaited = custodian_.await_contents(from, message, out)) return *awaited;
-        out.send(from, message.task ? answer_of(message, now.boot_time)
-                                    : page_of(message, now.boot_time));
+        if (message.task) {
+            archive_.send(from, answer_of(message, now.boot_time), out);
+        } else {
+            out.send(from, page_of(message, now.boot_time));
+        }
         announcer_.watch(from, message);
         return Verdict::done;
     });
@@ -220,6 +223,7 @@ Verdict Auctions::on_digest(const NodeId&, const DigestNews& message, Moment now
 
 bool Auctions::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now,
                           Effects& out) {
+    if (archive_.on_fetched(tag, stored, out)) return true;
     if (LongResults::is_own(tag)) {
         step(now, out, [&] { long_results_.on_fetched(tag, stored, out); });
         use_collected(now, out);

@@ -19,6 +19,7 @@
 #pragma once
 
 #include "auction/announcer.hpp"
+#include "auction/bid_archive.hpp"
 #include "auction/counters.hpp"
 #include "auction/custodian.hpp"
 #include "auction/digests.hpp"
@@ -223,6 +224,7 @@ private:
     Participant participant_;
     Ledger ledger_;
     Pickups pickups_;
+    BidArchive archive_;
 };
 
 }  // namespace starling::auction

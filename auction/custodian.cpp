@@ -1,5 +1,6 @@
 #include "auction/custodian.hpp"
 
+#include "auction/bid_archive.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
@@ -154,6 +155,7 @@ GrantVerdict Custodian::revive(const NodeId& from, const RecordTask& message, Mo
 void Custodian::begin_life(Custody& entry, Effects& out) {
     forget_contents(entry, out);
     const TaskId task = entry.record.id;
+    BidArchive::erase(task, entry.attempts, out);
     std::erase(dead_, task);
     std::erase_if(finished_, [&](const Finished& each) { return each.task == task; });
     rehomed_.erase(task);

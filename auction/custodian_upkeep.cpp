@@ -1,3 +1,4 @@
+#include "auction/bid_archive.hpp"
 #include "auction/custodian.hpp"
 #include "auction/encoding.hpp"
 #include "base/assert.hpp"
@@ -94,6 +95,7 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     if (is_piece_list(outcome.result)) accepted = ContentsKey::of(task, outcome.result).hash;
     long_results_.release(task, Need::custody, out, accepted);  // what others made of it
     put_away(entry, out);
+    BidArchive::put_away(task, entry.attempts, out);
     keep_record(entry, out);
     keep_state(entry, now.boot_time, out);
     prune(now.boot_time, out);
@@ -119,6 +121,7 @@ void Custodian::erase(const TaskId& task, Effects& out) {
     const auto known = entries_.find(task);
     if (known != entries_.end()) {
         forget_contents(known->second, out);
+        BidArchive::erase(task, known->second.attempts, out);
         entries_.erase(known);
     }
     unfinished_.erase(task);

@@ -9,6 +9,7 @@ namespace starling::auction {
 namespace {
 
 constexpr std::size_t rounds_per_lane = 64;
+constexpr Duration parked_probe = std::chrono::seconds{5};
 
 }  // namespace
 
@@ -152,6 +153,8 @@ void Market::start_rounds(Moment now, Effects& out) {
     for (const LaneId id : std::exchange(startable_, {})) {
         const Lane& lane = lanes_.at(id);
         if (!lane.queue.empty()) lanes.emplace_back(*lane.queue.begin(), id);
+        if (!lane.parked_for.empty())
+            probes_.bring_forward(id, now.boot_time + parked_probe);  // I3
     }
     std::sort(lanes.begin(), lanes.end());
     for (const auto& [place, id] : lanes) start_lane(id, now, out);
@@ -162,7 +165,11 @@ void Market::on_tick(Moment now, Effects& out) {
     while (const auto request = round_ends_.take_due(now.boot_time)) close(*request, now, out);
     while (const auto task = pauses_.take_due(now.boot_time)) unpark(tasks_.at(*task));
     while (const auto id = probes_.take_due(now.boot_time)) {
-        lanes_.at(*id).may_probe = true;
+        Lane& lane = lanes_.at(*id);
+        if (lane.queue.empty() && !lane.parked_for.empty()) {
+            unpark(tasks_.at(lane.parked_for.begin()->second.begin()->second));
+        }
+        lane.may_probe = true;
         startable_.insert(*id);
     }
 }

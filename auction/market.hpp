@@ -11,7 +11,7 @@
 //   I1  A task that waits delays no task of another lane, and a parked task delays none at all.
 //   I2  A parked task is queued again when the skill's workers change, when a worker that was busy
 //       has a free slot, or after a pause of 5 s that doubles to 1 min.
-//   I3  A lane with queued tasks asks again without news, because a notice can be lost.
+//   I3  A lane that waits for a busy worker asks again without news, because a notice can be lost.
 //   I4  A round serves one task.
 //
 // Not thread safe.

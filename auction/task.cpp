@@ -365,7 +365,8 @@ void merge(Attempts& into, const Attempts& news) {
         known.failures_before = std::max(known.failures_before, other.failures_before);
         known.lost_before = std::max(known.lost_before, other.lost_before);
         if (known.worker == WorkerName{}) known.worker = std::move(other.worker);
-        if (known.bids.empty()) known.bids = std::move(other.bids);
+        // A whole table replaces the marker of an archived one.
+        if (known.bids.size() < other.bids.size()) known.bids = std::move(other.bids);
     }
     drop_earlier_tables(into);
 }

@@ -1,6 +1,8 @@
 // Messages survive the wire; hostile bytes do not survive the decoder.
 #include "auction/messages.hpp"
 
+#include "auction/quote_messages.hpp"
+#include "auction/retry.hpp"
 #include "base/limits.hpp"
 #include "base/rng.hpp"
 
@@ -70,7 +72,21 @@ std::map<std::string, Bytes> samples() {
     QueryAnswer answer;
     answer.views = {view()};
     answer.record = record();
+    const Price price{1, 2, 3, "near"};
+    const WorkerName worker{AgentId{4}, "eve"};
+    TaskSpec spec = record().spec;
+    spec.require = ".gpu";
+    spec.prefer = cheapest;
     return {
+        {"quote_wanted", encoded(QuoteWanted{1, task, epoch, spec, Duration{5}})},
+        {"quotes",
+         encoded(
+             Quotes{1, "quote", Boot{3}, Standing::able, {{.worker = worker, .price = price}}, 2})},
+        {"chosen",
+         encoded(AcceptProposal{
+             record(), epoch, Boot{3}, Duration{9}, task, {}, 0, Chosen{worker.id, price, true}})},
+        {"unwanted",
+         encoded(Failure{task, epoch, FailureReason::unwanted, true, "why", free, {}, worker})},
         {"record", encoded(RecordTask{record(), epoch, true, Duration{5}, Held{epoch, outcome()},
                                       attempts()})},
         {"grant", encoded(Grant{task, record().home, epoch, attempts()})},
@@ -122,7 +138,9 @@ const std::map<std::string, Again>& decoders() {
         {"renewed", again<Renewed>},       {"progress", again<Progress>},
         {"query", again<Query>},           {"answer", again<QueryAnswer>},
         {"digest", again<DigestNews>},     {"wanted", again<PieceWanted>},
-        {"piece", again<Piece>},
+        {"piece", again<Piece>},           {"quote_wanted", again<QuoteWanted>},
+        {"quotes", again<Quotes>},         {"chosen", again<AcceptProposal>},
+        {"unwanted", again<Failure>},
     };
     return table;
 }
@@ -227,12 +245,22 @@ TEST_CASE("the largest answers fit into a frame", "[auction][wire]") {
     answer.record->spec.position.resize(limits::position_bytes);
     answer.held->outcome.result.resize(limits::result_bytes);
     answer.attempts.assign(limits::attempts_kept, attempts().front());
-    for (Attempt& attempt : answer.attempts) attempt.reason.assign(limits::name_bytes, 'x');
+    const std::string name(limits::name_bytes, 'x');
+    for (Attempt& attempt : answer.attempts) {
+        attempt.reason = name;
+        attempt.worker = {AgentId{~0ULL}, name};
+    }
+    answer.attempts.back().bids.resize(limits::bid_table_bytes);
+    TaskSpec& spec = answer.record->spec;
+    spec.skill = spec.key = spec.agent = spec.trace = spec.within = name;
+    spec.require.resize(limits::require_bytes);
+    answer.held->outcome.worker = name;
     CHECK(encoded(answer).size() < limits::body_bytes);
 
     TaskView shown = view();
     shown.result.resize(limits::result_bytes);
     shown.attempts = answer.attempts;
+    shown.skill = shown.key = shown.agent = shown.trace = shown.text = shown.worker = name;
     QueryAnswer query;
     query.views = {shown};
     query.record = answer.record;
@@ -248,6 +276,44 @@ TEST_CASE("later attempts replace the running state, a refusal stays", "[auction
     REQUIRE(known.size() == 1);
     CHECK(known[0].end == AttemptEnd::crashed);
     CHECK(known[0].refused);
+}
+
+TEST_CASE("attempts and results of older releases are read, and still count", "[auction]") {
+    Bytes stored;
+    Writer out(stored);
+    out.list(10);
+    epoch.encode(out);
+    out.id(bob);
+    for (const unsigned number : {5U, 6U, static_cast<unsigned>(AttemptEnd::failed)})
+        out.uint(number);
+    out.boolean(true);
+    out.boolean(false);
+    out.text("broken");
+    out.duration(Duration{7});
+    out.uint(1);
+    Decoder decoder;
+    const auto old = decoded<Attempt>(decoder, stored);
+    REQUIRE(old);
+    CHECK(encoded(*old) == stored);
+    CHECK(failures_in({*old, *old}) == 2);
+    Attempt later = *old;
+    later.failures_before = 2;
+    CHECK(failures_in({*old, later}) == 3);
+
+    // A list header of 0x90 + n has n elements: the shapes of earlier releases are unchanged.
+    CHECK(encoded(outcome()).front() == 0x95);
+    CHECK(encoded(record().spec).front() == 0x98);
+}
+
+TEST_CASE("only the latest attempt keeps its table of bids", "[auction]") {
+    Attempts known = attempts();
+    known.front().bids = Bytes(9, 1);
+    Attempts news = attempts();
+    ++news.front().epoch.round;
+    news.front().bids = Bytes(9, 2);
+    merge(known, news);
+    CHECK(known.at(0).bids.empty());
+    CHECK(known.at(1).bids == Bytes(9, 2));
 }
 
 TEST_CASE("the newest attempts are kept", "[auction]") {

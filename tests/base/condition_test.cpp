@@ -29,6 +29,19 @@ bool holds(const std::string& text) {
     return condition->holds(plan());
 }
 
+TEST_CASE("unmet_term names the first term that is false or has no field", "[condition]") {
+    const auto condition = Condition::parse(R"(.a in [1, "x"]  and .b != 2 and .bid.cost < 5)");
+    REQUIRE(condition);
+    CHECK(condition->unmet_term(Value::Map{{"a", 2}}) == R"(.a in [1, "x"])");
+    CHECK(condition->unmet_term(Value::Map{{"a", 1.0}}) == ".b != 2");
+    const Value labels = Value::Map{{"a", "x"}, {"b", 3}};
+    CHECK(condition->unmet_term(labels) == ".bid.cost < 5");
+    CHECK_FALSE(condition->unmet_term(labels, "bid"));
+    for (const char* text : {".a in []", ".a in [1", ".a in 1", ".a in [1,]"}) {
+        CHECK_FALSE(Condition::parse(text));
+    }
+}
+
 TEST_CASE("a path alone asks whether there is something that is not false", "[condition]") {
     for (const char* text :
          {".left", ".ticket", ".order", ".order.qty", ".", ".order.\"by hand\""}) {

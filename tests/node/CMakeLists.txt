@@ -3,6 +3,8 @@ starling_test(node_test
     ../crdt/world.cpp
     acts_test.cpp
     agents_test.cpp
+    attempts_test.cpp
+    bids_test.cpp
     conflicts_test.cpp
     contract_calls_test.cpp
     contracts_test.cpp

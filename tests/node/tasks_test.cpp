@@ -56,7 +56,10 @@ TaskOffer full_offer() {
                           .trace = "4bf92f3577b34da6a3ce929d0e0e4736",
                           .backoff_min = 1s,
                           .backoff_max = 1min,
-                          .within = "another task"};
+                          .within = "another task",
+                          .require = ".agent != \"bob\"",
+                          .prefer = "reliable",
+                          .bid_within = 2s};
     const auto given = fields_of(offer);
     const auto defaults = fields_of(TaskOffer{});
     for (std::size_t i = 0; i < given.size(); ++i) {

@@ -27,6 +27,34 @@ Failed too_long() {
 
 }  // namespace
 
+void AgentsTold::encode(Writer& out) const {
+    const bool has_workers = std::ranges::any_of(
+        agents, [](const AttachedAgent& each) { return !each.workers.empty(); });
+    out.list(has_workers ? 4 : 3);
+    out.uint(survey);
+    out.list(agents.size());
+    for (const AttachedAgent& each : agents)
+        write_fields(out, each.agent, each.node, each.skills, each.session);
+    out.boolean(partial);
+    if (!has_workers) return;
+    out.list(agents.size());
+    for (const AttachedAgent& each : agents) write_field(out, each.workers);
+}
+
+bool AgentsTold::decode(Reader& in, AgentsTold& told) {
+    told.survey = in.uint();
+    for (Reader agents = in.list(limits::page_items); agents.remaining() > 0;) {
+        AttachedAgent& each = told.agents.emplace_back();
+        Reader fields = agents.list();
+        read_fields(fields, each.agent, each.node, each.skills, each.session);
+    }
+    told.partial = in.boolean();
+    if (in.remaining() == 0) return in.ok();
+    Reader workers = in.list(limits::page_items);
+    for (AttachedAgent& each : told.agents) read_field(workers, each.workers);
+    return in.ok();
+}
+
 void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) {
     if (ask.agent.size() > limits::name_bytes || ask.session.size() > limits::name_bytes) {
         turn.out.answer(call, too_long());

@@ -50,7 +50,9 @@ struct AgentsTold {
     std::vector<AttachedAgent> agents;
     bool partial = false;  // there are more
 
-    STARLING_FIELDS(survey, agents, partial)
+    // The workers of the agents are a trailing list, which is left out if there are none.
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, AgentsTold& told);
 };
 
 class AgentService : public Service {
