@@ -23,6 +23,7 @@ add_executable(consumer
   calls/bids.cpp
   calls/connect.cpp
   calls/groups.cpp
+  calls/locks.cpp
   calls/mail.cpp
   main.cpp)
 target_link_libraries(consumer PRIVATE starling::starling)
