@@ -31,6 +31,8 @@ std::int64_t fake_price(const starling::Value&);
 void alert(const std::string&);
 void run_report();
 void follow();
+void send_offer(const std::optional<starling::Value>&);
+void report(const starling::Result<starling::Written>&);
 namespace spdlog { void warn(const char*, const std::string&); }
 """
 

@@ -16,7 +16,7 @@ PROGRAM = os.environ.get("STARLING_PROGRAM")
 
 # A pattern, and what to write instead.
 PRIVATE_PHRASES = {
-    r"(is|are|was|were|be) told|hears? of|heard of": "is notified, receives",
+    r"(is|are|was|were|be) told(?! apart)|hears? of|heard of": "is notified, receives",
     r"whoever|nobody|somebody|everybody|anybody": "name the actor: node, client, worker",
     r"(result|report) counts|counts no more": "is accepted",
     r"stands (twice|behind|beside|under|still)|stood still": "appears, is stored, is paused",

@@ -62,7 +62,8 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
         case ProgramEnd::How::exited:
             break;
         case ProgramEnd::How::signalled:
-            return unsuccessful("failed", fmt::format("the program died of signal {}", end.number));
+            return unsuccessful("failed",
+                                fmt::format("the program was killed by signal {}", end.number));
         case ProgramEnd::How::output_too_long:
             return unsuccessful("reject",
                                 fmt::format("the program printed more than {} bytes", printed_max));

@@ -149,7 +149,7 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
         if not 1 <= slots <= SLOTS_MAX:
-            raise Invalid(f"skill {name!r}: slots={slots}", f"slots are 1 to {SLOTS_MAX}")
+            raise Invalid(f"skill {name!r}: slots={slots}", f"slots must be 1 to {SLOTS_MAX}")
 
         def serve(handler: Handler) -> Handler:
             check_handler(handler)

@@ -102,20 +102,21 @@ void answer_lease_call(const ToolAnswer& answer, const std::string& name, Pendin
         if (on_unheard && won(lease) && !answer.exchange().is_open()) return on_unheard(*lease);
         if (!lease) return answer.refuse(lease.error());
         if (lease->outcome == RegisterOutcome::unknown) {
-            return answer.refuse({ErrorCode::unknown, "unknown",
-                                  "too few nodes answered: it may have happened, or may yet",
-                                  "wait until the term is over, then ask again", Changed::unknown});
+            return answer.refuse(
+                {ErrorCode::unknown, "unknown",
+                 "too few nodes responded: the request may have taken effect, or may do so later",
+                 "wait for the lease duration, then retry", Changed::unknown});
         }
         const Value::Map now{{"held", lease->held},
                              {"holder", lease->held ? Value(holder_of(*lease)) : Value()}};
         if (lease->outcome == RegisterOutcome::not_applied) {
             return answer.refuse(
                 {ErrorCode::conflict, "not_applied",
-                 fmt::format("{} is not yours: {}", printable(name),
-                             lease->held ? printable(holder_of(*lease)) + " holds it"
-                                         : "nobody holds it now"),
+                 fmt::format(
+                     "you do not hold {}: {}", printable(name),
+                     lease->held ? printable(holder_of(*lease)) + " holds it" : "it is free"),
                  lease->held ? "do something else, or lease_acquire with wait_seconds"
-                             : "lease_acquire takes it",
+                             : "acquire it with lease_acquire",
                  Changed::no},
                 now);
         }

@@ -69,7 +69,7 @@ Value::Map shown_attempts(const TaskInfo& task) {
 
 Value::Map still_under_way(const TaskInfo& task) {
     Value::Map shown = shown_task(task);
-    shown["next"] = "it goes on by itself: task_show tells how it ends";
+    shown["next"] = "the task continues; check it with task_show";
     return shown;
 }
 
@@ -197,7 +197,7 @@ Value::Map shown_assignment(const Task& task, std::chrono::seconds hold) {
                      {"skill", task.skill()},
                      {"data", task.payload()},
                      {"yours_for", duration_text(hold)},
-                     {"next", "do it, then task_finish or task_fail with this handle"}};
+                     {"next", "do the work, then call task_finish or task_fail with this handle"}};
     if (!task.key().empty()) shown["key"] = task.key();
     if (!task.agent().empty()) shown["offered_by"] = task.agent();
     if (task.attempt() > 1) shown["attempt"] = std::int64_t{task.attempt()};
@@ -224,7 +224,7 @@ void end_when_left(const std::shared_ptr<TakenTasks>& taken, const Taker& taker,
         taken->end(taker.worker);
         taker.answer.give({{"task", Value()},
                            {"why", "no task was offered for the skill " + printable(taker.skill)},
-                           {"next", "task_take again to wait longer"}});
+                           {"next", "call task_take again to wait longer"}});
     };
     taker.answer.exchange().when_abandoned(end);
     taker.answer.exchange().later(wait, end);
@@ -240,9 +240,10 @@ void take_work(ToolCall& call) {
     read_worker_fields(in, options);
     if (const auto error = in.error()) return call.answer.refuse(*error);
     if (call.taken->is_full()) {
-        return call.answer.refuse({ErrorCode::overloaded, "overloaded",
-                                   "256 agents of this node wait for tasks or hold them", "",
-                                   Changed::no});
+        return call.answer.refuse(
+            {ErrorCode::overloaded, "overloaded",
+             "256 agents on this node are already waiting for tasks or running them", "",
+             Changed::no});
     }
     const Taker taker{call.taken, call.taken->add(), call.answer, skill, hold};
     auto watch = call.node.serve(
@@ -271,8 +272,9 @@ void answer_report(const ToolCall& call, const Award& award, Pending<TaskReport>
             taken->end(award);
             if (!accepted) return answer.refuse(accepted.error());
             if (accepted->counts) return answer.give({{"accepted", true}});
-            answer.give({{"accepted", false},
-                         {"why", "it was cancelled, or another worker took it over; leave it"}});
+            answer.give(
+                {{"accepted", false},
+                 {"why", "it was cancelled or reassigned to another worker; stop working on it"}});
         });
 }
 

@@ -43,7 +43,7 @@ TEST_CASE("a line of a trace that cannot be read is named with file, line and ca
           "trace_malformed trace.csv:3: 2 fields instead of 3");
     CHECK(error_of(good + "2023-11-16 18:17:03.97,x,1\n") ==
           "trace_malformed trace.csv:3: expected a number of tokens, found x");
-    CHECK(error_of("2023-13-16 18:17:03.97,1,1\n").find("trace.csv:2: no time") !=
+    CHECK(error_of("2023-13-16 18:17:03.97,1,1\n").find("trace.csv:2: expected a time") !=
           std::string::npos);
     CHECK(error_of("") == "trace_malformed trace.csv:1: there are no requests");
 }

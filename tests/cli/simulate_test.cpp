@@ -69,8 +69,7 @@ TEST_CASE("a plan that would be too long for a file is refused before it is writ
     const Run refused = run(
         {"sim", "run", "--nodes", "1024", "--duration", "24h", "--plan-out", place / "long.plan"});
     CHECK(refused.exit == Exit::usage);
-    CHECK_THAT(refused.err,
-               Catch::Contains("this scenario has") && Catch::Contains("at most 1048576"));
+    CHECK_THAT(refused.err, Catch::Contains("this scenario has") && Catch::Contains("is 1048576"));
     CHECK(fs::is_empty(place.path()));
 }
 

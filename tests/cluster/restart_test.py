@@ -295,7 +295,7 @@ class FewDescriptors(unittest.TestCase):
                     client.sendall(b"GET /v1/status HTTP/1.1\r\n")
                 asking.append(client)
             _, _, err = starling("status", "--node", f"unix:{node.socket}")
-            self.assertIn("no descriptors left", err)
+            self.assertIn("no file descriptors left", err)
             before = ticks_of(node.process)
             time.sleep(1)                # in which a loop that only tries to accept takes a lot
             self.assertLess(ticks_of(node.process) - before, 10)

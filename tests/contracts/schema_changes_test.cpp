@@ -68,11 +68,11 @@ TEST_CASE("a breach says in words what each schema takes", "[contracts]") {
         return breach ? breach->what : "";
     };
     CHECK(what(R"({"type": "integer"})", R"({"type": "string"})", "FULL") ==
-          "the old schema takes an integer, the new one takes a string");
+          "the old schema accepts an integer, the new one accepts a string");
     CHECK(what("{}", R"({"maxLength": 3})", "FULL") ==
           "the old schema has no maxLength, the new one has maxLength 3");
     CHECK(what(R"({"enum": ["a"]})", R"({"enum": ["a", "b"]})", "FULL") ==
-          "the new schema takes \"b\", the old one does not");
+          "the new schema accepts \"b\", the old one does not");
     CHECK(what("{}", R"({"required": ["a"]})", "BACKWARD") ==
           "the old schema allows objects without a, the new one requires it");
 }

@@ -94,8 +94,9 @@ TEST_CASE("a version of a contract follows the last one at its level, from any n
     CHECK(broken.error().name == "breaking_change");
     CHECK(broken.error().rule == "/properties/percent/type");
     CHECK(broken.error().message ==
-          "discount breaks discount/1 at /properties/percent/type: the old schema takes an "
-          "integer, the new one takes a string");
+          "discount is incompatible with discount/1 at /properties/percent/type: the old schema "
+          "accepts an "
+          "integer, the new one accepts a string");
     CHECK(name_of(mesh.push(1, "discount/2", percent_of("number"))) == "breaking_change");
     REQUIRE(mesh.push(1, "discount/2", percent_of("number"), "BACKWARD"));
     REQUIRE(mesh.push(2, "discount/3", Map{}));  // the level stays

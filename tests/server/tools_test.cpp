@@ -107,7 +107,7 @@ TEST_CASE("a tool takes the fields of its row and no others", "[cli][tools]") {
             more.try_emplace(word);
             INFO(tool.name << ' ' << word);
             CHECK(has(refused(served, std::string(tool.name), more), "message",
-                      "called " + (listed ? "~" : word)));
+                      "unknown field " + (listed ? "~" : word)));
         }
     }
 }
