@@ -4,6 +4,7 @@ target_sources(starling_runtime PRIVATE
   api/cassette_file.cpp
   api/claim_paths.cpp
   api/claiming.cpp
+  api/group_consumer.cpp
   api/inbox.cpp
   api/node.cpp
   api/node_agreement.cpp

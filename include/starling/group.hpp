@@ -149,6 +149,10 @@ struct STARLING_EXPORT GroupChanged {
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(WorkEnd end);
 
+// Inside a handler of Node::on: whether its delivery has timed out or was reassigned. The handler
+// should return then; its report is not accepted. False anywhere else.
+[[nodiscard]] STARLING_EXPORT bool is_delivery_stopped();
+
 namespace calls {
 
 // Joins a group until the stream ends. Ending it with deliveries in flight counts as a crash,

@@ -245,9 +245,10 @@ public:
     [[nodiscard]] Result<Watch> serve_group(const GroupOptions& options, WorkHandler handler);
     [[nodiscard]] Pending<WorkReported> report(const WorkReport& report);
 
-    // Both in one: the handler returns its report, without an id.  If it throws, the events come
-    // again a little later, and are dead letters after eight attempts.  `refused` hears why the
-    // node refused this program or a report.
+    // Both in one: the handler returns its report, without an id. An exception is a failed attempt,
+    // and leaves poll(). A slow handler checks is_delivery_stopped(). Handlers run one at a time,
+    // so with a `limit` the consumer takes one delivery at a time. Ending the Watch is a clean
+    // stop. `refused` receives the errors of the consumer and of its reports.
     [[nodiscard]] Result<Watch> on(const GroupOptions& options, GroupHandler handler,
                                    ErrorHandler refused = {});
 

@@ -23,6 +23,7 @@ add_executable(consumer
   calls/bids.cpp
   calls/connect.cpp
   calls/groups.cpp
+  calls/handlers.cpp
   calls/locks.cpp
   calls/mail.cpp
   main.cpp)

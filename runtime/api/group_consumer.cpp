@@ -1,0 +1,187 @@
+// Node::on: runs the handler of a consumer group, and reports every way in which it ends.
+//
+// The handler blocks poll(), so the node's stop notices are read on the backend's thread.
+#include "runtime/api/node_inside.hpp"
+
+#include <mutex>
+#include <set>
+#include <utility>
+
+namespace starling {
+namespace {
+
+constexpr std::chrono::seconds consumer_grace{30};
+
+// Thread safe, except for take(), which runs inside poll().
+class GroupConsumer : public std::enable_shared_from_this<GroupConsumer> {
+public:
+    using Report = std::function<std::optional<Pending<WorkReported>>(const WorkReport&)>;
+
+    GroupConsumer(bool has_output, Node::GroupHandler handler, Node::ErrorHandler refused,
+                  Report report)
+        : has_output_(has_output),
+          handler_(std::move(handler)),
+          refused_(std::move(refused)),
+          report_(std::move(report)) {}
+
+    void hear(const GroupWork& notice) {
+        const std::scoped_lock held(lock_);
+        if (!notice.consumer.empty()) id_ = notice.consumer;
+        if (!notice.stop.empty()) stopped_.insert(notice.stop);
+    }
+
+    void take(const Result<GroupWork>& work);
+
+    [[nodiscard]] bool is_stopped(const std::string& delivery) const {
+        const std::scoped_lock held(lock_);
+        return stopped_.contains(delivery);
+    }
+
+    [[nodiscard]] std::string id() const {
+        const std::scoped_lock held(lock_);
+        return id_;
+    }
+
+private:
+    void run(const GroupWork& work);
+    void send(WorkReport report);
+
+    const bool has_output_;
+    const Node::GroupHandler handler_;
+    const Node::ErrorHandler refused_;
+    const Report report_;
+
+    mutable std::mutex lock_;
+    std::string id_;
+    std::set<std::string> stopped_;  // until poll() reaches the notice
+};
+
+// The delivery whose handler runs on this thread.
+class CurrentDelivery {
+public:
+    CurrentDelivery(const GroupConsumer& consumer, const std::string& id)
+        : consumer_(consumer), id_(id) {
+        current = this;
+    }
+
+    CurrentDelivery(const CurrentDelivery&) = delete;
+    CurrentDelivery& operator=(const CurrentDelivery&) = delete;
+
+    ~CurrentDelivery() { current = nullptr; }
+
+    [[nodiscard]] bool is_stopped() const { return consumer_.is_stopped(id_); }
+
+    static inline thread_local const CurrentDelivery* current = nullptr;
+
+private:
+    const GroupConsumer& consumer_;
+    const std::string& id_;
+};
+
+void GroupConsumer::take(const Result<GroupWork>& work) {
+    if (!work) {
+        if (refused_) refused_(work.error());
+    } else if (work->id.empty()) {
+        const std::scoped_lock held(lock_);
+        stopped_.erase(work->stop);
+    } else if (is_stopped(work->id)) {
+        send({.id = work->id, .end = WorkEnd::released});
+    } else {
+        run(*work);
+    }
+}
+
+void GroupConsumer::run(const GroupWork& work) {
+    WorkReport report;
+    try {
+        const CurrentDelivery delivery(*this, work.id);
+        report = handler_(work);
+    } catch (const std::exception& error) {
+        send({.id = work.id, .end = WorkEnd::failed, .reason = error.what()});
+        throw;
+    } catch (...) {
+        send({.id = work.id, .end = WorkEnd::failed, .reason = "the handler threw"});
+        throw;
+    }
+    report.id = work.id;
+    if (!has_output_) report.output.reset();
+    send(std::move(report));
+}
+
+// A delivery has no timeout by default, so one that is never reported would block its subject.
+void GroupConsumer::send(WorkReport report) {
+    auto sent = report_(report);
+    if (!sent) return;
+    sent->then([self = shared_from_this(),
+                report = std::move(report)](const Result<WorkReported>& answer) {
+        if (answer) return;
+        const Error& error = answer.error();
+        if (error.name == "calls_waiting") return self->send(report);
+        const bool is_unfit = error.code == ErrorCode::invalid && error.changed == Changed::no;
+        if (is_unfit && (report.output || !report.set.is_null() || !report.group.empty())) {
+            self->send({.id = report.id, .end = WorkEnd::reject, .reason = error.message});
+        }
+        if (self->refused_) self->refused_(error);
+    });
+}
+
+// A Watch that calls `before_end`, and then ends `watch`.
+Watch ending_with(Watch watch, const std::shared_ptr<detail::Inbox>& inbox,
+                  std::function<void()> before_end) {
+    const std::uint64_t number = watch.id();
+    const auto inner = std::make_shared<std::optional<Watch>>(std::move(watch));
+    detail::Line line{.open = [](const detail::Line::Sink&) { return CallId{1}; },
+                      .end =
+                          [inner, before_end = std::move(before_end)](CallId) {
+                              before_end();
+                              inner->reset();
+                          }};
+    auto outer =
+        std::make_shared<detail::Subscription>(number, inbox, std::move(line), nullptr, nullptr);
+    static_cast<void>(outer->open());
+    return Watch(std::move(outer));
+}
+
+}  // namespace
+
+bool is_delivery_stopped() {
+    return CurrentDelivery::current != nullptr && CurrentDelivery::current->is_stopped();
+}
+
+Result<Watch> Node::on(const GroupOptions& options, GroupHandler handler, ErrorHandler refused) {
+    GroupOptions own = options;
+    if (own.grace.count() == 0) own.grace = consumer_grace;
+    // A delivery that waited behind a slow handler would time out without having run.
+    if (own.limit.count() > 0 && own.slots > 1) own.slots = 1;
+    auto stream = calls::serve_group(own);
+    if (!stream.call) return tl::unexpected<Error>(stream.call.error());
+    const std::weak_ptr<Inside> weak = inside_;
+    const auto consumer = std::make_shared<GroupConsumer>(
+        !own.out.empty(), std::move(handler), std::move(refused),
+        [weak](const WorkReport& report) -> std::optional<Pending<WorkReported>> {
+            const auto inside = weak.lock();
+            if (!inside) return std::nullopt;
+            return inside->ask(calls::report(report));
+        });
+    auto watch = inside_->subscribe(
+        std::move(stream.call->bytes),
+        [consumer, read = stream.read](ByteView body) {
+            consumer->take(read(body, detail::since_boot()));
+            return std::optional<NodeEvent>{};
+        },
+        [](const NodeEvent&) {},
+        [weak_consumer = std::weak_ptr(consumer), read = stream.read](ByteView body) {
+            constexpr std::size_t notice_bytes = 128;  // larger items are not decoded twice
+            if (body.size() > notice_bytes) return;
+            const auto notice = read(body, Duration{});
+            if (const auto alive = weak_consumer.lock(); alive && notice) alive->hear(*notice);
+        });
+    if (!watch) return watch;
+    return ending_with(std::move(*watch), inside_->shared_inbox(), [weak, consumer] {
+        const auto inside = weak.lock();
+        const std::string id = consumer->id();
+        if (inside && !id.empty()) static_cast<void>(inside->ask(calls::drain_consumer(id)));
+    });
+}
+
+}  // namespace starling
