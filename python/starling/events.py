@@ -216,10 +216,6 @@ class Subscriber(Serving):
                 job.cancel()
                 await asyncio.wait([job])
 
-    async def close(self, patience: float) -> bool:
-        self._jobs |= {run.job for run in self._runs if run.job is not None}
-        return await super().close(patience)
-
     async def _handle_all(self) -> None:
         try:
             while not self._is_draining and not self._is_closing:

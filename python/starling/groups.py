@@ -299,5 +299,5 @@ class Groups(Supervisor):
 
     async def drop_dead_event(self, event: DeadEvent) -> None:
         """Discards a dead letter that dead_events() returned."""
-        place = event.event.document["place"]
-        await self._node.call("DELETE", path_of("groups", event.group, "dead-events", place))
+        fields = {"place": event.event.document["place"]}
+        await self._node.call("POST", path_of("groups", event.group, "drop"), fields)

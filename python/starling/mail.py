@@ -186,6 +186,7 @@ class Mail(Session):
         self._needs_name()
         note = Note(id or secrets.token_hex(5), to, "kept", KEEP if keep is None else keep)
         node = self._node  # first: in a forked child, this drops the parent's receipts
+        self._node.check_caller()
         receipts = self._receipts
         if receipts is None:
             receipts = self._receipts = _Receipts(self)

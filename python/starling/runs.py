@@ -29,6 +29,8 @@ REASON_BYTES = 256
 AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
 CLOSED = "closed"  # why a run is stopped when its own client stops
 
+_GENERATORS = (GeneratorType, AsyncGeneratorType)
+
 current_run: ContextVar[Run | None] = ContextVar("starling_run", default=None)
 
 
@@ -81,7 +83,7 @@ class Run:
             _end_forked_child(generation, error)
             raise
         _end_forked_child(generation, None)
-        if isinstance(value, GeneratorType | AsyncGeneratorType):
+        if isinstance(value, _GENERATORS):
             raise TypeError("the handler returned a generator, which never ran; use return")
         return value
 

@@ -48,7 +48,6 @@ class Serving:
         self._slots = slots
         self._runs: set[Run] = set()
         self._unknown: set[Run] = set()  # runs that the node does not count
-        self._jobs: set[asyncio.Task[None]] = set()
         self._is_draining = False
         self._is_closed = False
 
@@ -87,7 +86,7 @@ class Serving:
         """The node has accepted the stream. It knows nothing of earlier runs, or of a drain."""
         self._unknown = set(self._runs)
         if self._is_draining:
-            self._spawn(self._say_farewell())
+            self._farewell = self._loop.create_task(self._say_farewell())
         if not self.ready.done():
             self.ready.set_result(None)
 
@@ -122,12 +121,11 @@ class Serving:
         """
         self._is_closed = True
         own = current_run.get()  # a handler may close its own mesh
-        spared = {run.job for run in self._runs if run is own or run.is_stuck}
         for run in self._runs - {own}:
             run.stop(CLOSED)
         try:
             await self.drain()
-            if jobs := self._jobs - spared:
+            if jobs := {run.job for run in self._runs - {own} if run.job and not run.is_stuck}:
                 await asyncio.wait(jobs, timeout=patience)
         finally:
             self._reader.cancel()
@@ -136,16 +134,10 @@ class Serving:
 
     # ---- runs
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        job = self._loop.create_task(work)
-        self._jobs.add(job)
-        job.add_done_callback(self._jobs.discard)
-        return job
-
     def _begin(self, run: Run, work: Coroutine[Any, Any, None]) -> None:
         """`work` must remove the run from `_runs` when it ends."""
         self._runs.add(run)
-        run.job = self._spawn(work)
+        run.job = self._loop.create_task(work)
 
     async def _execute(self, run: Run, arguments: tuple[Any, ...]) -> Outcome:
         """Calls the handler as soon as the run has a slot (I1, I2)."""
@@ -190,7 +182,8 @@ class Serving:
         The node limits the runs that it knows of, and lends the slots of waiting ones. The client
         counts only while it has runs that the node has forgotten.
         """
-        self._unknown &= self._runs
+        if self._unknown:
+            self._unknown &= self._runs
         if self._unknown:
             busy = [each for each in self._runs if each.has_slot and not each.waits]
             if len(busy) >= self._slots:
