@@ -33,8 +33,8 @@ namespace starling::cli {
 
 class KeptProgram {
 public:
-    // `halt` interrupts ask() from another thread. The program then gets SIGTERM and a grace period,
-    // unless `is_killed`. Both must outlive this object.
+    // `halt` interrupts ask() from another thread. The program then gets SIGTERM and a grace
+    // period, unless `is_killed`. Both must outlive this object.
     KeptProgram(std::vector<std::string> words, std::vector<std::string> variables,
                 std::size_t line_max, const Halt& halt, const std::atomic<bool>& is_killed)
         : words_(std::move(words)),

@@ -19,6 +19,8 @@ from everyday_test import PROGRAM, Place  # noqa: E402
 HANDLER = r"""
 import json, os, sys, time
 log = sys.argv[1]
+if log.endswith("banner"):
+    print("ready", flush=True)
 for line in sys.stdin:
     data = json.loads(line)["data"]
     is_first = data not in open(log).read().split()
@@ -28,6 +30,9 @@ for line in sys.stdin:
         time.sleep(0.02)
     if data == "hang" and is_first:
         time.sleep(3600)
+    if data == "noisy":
+        print("debug", flush=True)
+        time.sleep(0.3)
     sizes = {"large": 40_000, "huge": 200_000}
     sys.stdout.write("x" * sizes.get(data, 0) + data + "\n" + ("extra\n" if data == "two" else ""))
     sys.stdout.flush()
@@ -141,6 +146,20 @@ def output_before_the_event_is_read_is_not_its_answer(place):
         assert consumer.has_warned("restarting it")
 
 
+def stray_line_does_not_shift_later_results(place):
+    with Consumer(place, "shift", "--keep") as consumer:
+        consumer.publish("block", "noisy", "next", "after")
+        open(consumer.log + ".go", "w", encoding="utf-8").close()
+        assert consumer.outputs("after") == ["block", "debug", "next", "after"]
+        assert consumer.has_warned("restarting it")
+
+
+def lines_before_the_first_read_are_ignored(place):
+    with Consumer(place, "banner", "--keep") as consumer:
+        consumer.publish("first", "after")
+        assert consumer.outputs("after") == ["first", "after"]
+
+
 def oversized_output_is_dead_lettered(place):
     for name, options in (("kept-size", ["--keep"]), ("spawned-size", [])):
         with Consumer(place, name, *options) as consumer:
@@ -150,7 +169,7 @@ def oversized_output_is_dead_lettered(place):
 
 
 def node_is_not_asked_to_time_out_a_slow_program(place):
-    """Reads the request from a mock node instead of waiting for the node's default of a minute."""
+    """Reads the request from a mock node instead of waiting for a timeout that never comes."""
     queries = []
 
     class Mock(http.server.BaseHTTPRequestHandler):
@@ -164,13 +183,14 @@ def node_is_not_asked_to_time_out_a_slow_program(place):
         subprocess.run([PROGRAM, "run", "--node", f"unix:{place.path}/mock", "--on", "a", "--group",
                         "g", "--once", "--", "true"], env=place.env, capture_output=True,
                        timeout=PATIENCE, check=False)
-    assert queries[0].get("limit_ms") == [str(365 * 24 * 3600 * 1000)], queries
+    assert "limit_ms" not in queries[0], queries
 
 
 PARTS = (redelivery_waits_for_a_busy_program, program_over_its_limit_is_killed_and_retried,
          kept_program_that_exits_between_events_fails_none, extra_line_is_not_the_next_answer,
          output_without_an_event_restarts_the_program,
          output_before_the_event_is_read_is_not_its_answer,
+         stray_line_does_not_shift_later_results, lines_before_the_first_read_are_ignored,
          oversized_output_is_dead_lettered, node_is_not_asked_to_time_out_a_slow_program)
 
 if __name__ == "__main__":
