@@ -1,11 +1,11 @@
 // Simulated agents that exchange messages while nodes crash and the network splits.
+#include "base/mutant.hpp"
 #include "tests/sim/agents_fixture.hpp"
 #include <starling/mail.hpp>
 
 #include <catch2/catch.hpp>
 
-#include <algorithm>
-#include <map>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -46,10 +46,10 @@ struct Answerer : Agent {
     }
 };
 
-TEST_CASE("each question gets one reply, in order, while its readers crash and are partitioned",
-          "[sim][agents][mail]") {
+// The ids of the questions that got a reply, in the order of the replies.
+std::vector<std::string> replies_under_faults(std::uint64_t seed) {
     sim::Scenario scenario = calm(3, 30s);
-    scenario.seed = GENERATE(1U, 2U);
+    scenario.seed = seed;
     scenario.plan =
         "[at 3s] crash node 2 for 1s\n"
         "[at 5s] crash node 3 for 1s\n"
@@ -63,12 +63,26 @@ TEST_CASE("each question gets one reply, in order, while its readers crash and a
     REQUIRE(report);
     CHECK(report->ok());
     CHECK(report->faults >= 3);
+    return texts(*report, "reply");
+}
+
+TEST_CASE("each question gets one reply, in order, while its readers crash and are partitioned",
+          "[sim][agents][mail]") {
     std::vector<std::string> expected;
     for (int number = 0; number < questions; ++number) {
         expected.push_back("q" + std::to_string(number));
     }
-    CHECK(texts(*report, "reply") == expected);
+    CHECK(replies_under_faults(GENERATE(1U, 2U)) == expected);
 }
+
+#ifdef STARLING_MUTANTS
+TEST_CASE("the agents find a node that commits a repeated reply", "[sim][agents][mail]") {
+    choose_mutant(256);
+    const std::size_t replies = replies_under_faults(1).size();
+    choose_mutant(0);
+    CHECK(replies > std::size_t{questions});
+}
+#endif
 
 }  // namespace
 }  // namespace starling::tests::agents_mail_test
