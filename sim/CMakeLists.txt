@@ -62,6 +62,7 @@ target_sources(starling_sim PRIVATE
   shrink/odds.cpp
   shrink/smaller_plan.cpp
   checks/spin_check.cpp
+  clients/retry_load.cpp
   clients/state_load.cpp
   checks/survey.cpp
   report/svg.cpp

@@ -28,6 +28,7 @@
 #include "sim/clients/name_survey.hpp"
 #include "sim/clients/record_load.hpp"
 #include "sim/clients/register_load.hpp"
+#include "sim/clients/retry_load.hpp"
 #include "sim/clients/state_load.hpp"
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
@@ -135,15 +136,18 @@ struct Programs {
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
+          retries(
+              publisher_setup(plan, plan.load.records / 2 + plan.load.events / 4, lost, retention),
+              findings),
           mail(publisher_setup(plan, plan.load.records / 2 + plan.load.mail, lost, retention),
                findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
-    [[nodiscard]] std::array<Workload*, 18> all() {
-        return {&survey,    &state, &registers, &tasks,   &listings, &leases,
-                &decisions, &edits, &facts,     &records, &acts,     &claims,
-                &groups,    &mail,  &watches,   &members, &names,    &bids};
+    [[nodiscard]] std::array<Workload*, 19> all() {
+        return {&survey,  &state,   &registers, &tasks, &listings, &leases, &decisions,
+                &edits,   &facts,   &records,   &acts,  &claims,   &groups, &mail,
+                &watches, &members, &names,     &bids,  &retries};
     }
 
     Survey survey;
@@ -161,6 +165,7 @@ struct Programs {
     ActLoad acts;
     ClaimLoad claims;
     GroupLoad groups;
+    RetryLoad retries;
     MailLoad mail;
     WatchLoad watches;
     MemberWatch members;

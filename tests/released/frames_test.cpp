@@ -9,6 +9,7 @@
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
 #include "node/services/events/event_exchange.hpp"
+#include "node/services/groups/consumer_liveness.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
 #include "tests/node/village.hpp"
@@ -74,7 +75,7 @@ constexpr auto known = messages<
     auction::DigestNews, auction::Renewed, auction::Informed, auction::Progress, AgentsAsked,
     AgentsTold, auction::PieceWanted, auction::Piece, auction::QuoteWanted, auction::Quotes,
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
-    crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven>();
+    crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

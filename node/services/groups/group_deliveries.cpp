@@ -412,6 +412,7 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
     } else {
         const std::size_t settled = partition.done.size();
         fail(work, report.reason, report.end == WorkEnd::reject, turn);
+        if (partition.done.size() > settled) count_acks(work, turn.now.wall);
         if (report.agreed && partition.done.size() > settled) {
             partition.done.back().awaited_by = call;
             erase(found);
@@ -420,6 +421,11 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
     }
     turn.out.answer(call, Ok{WorkReported{true}});
     erase(found);
+}
+
+void GroupDeliveries::count_acks(const Work& work, WallTime now) {
+    if (partitions_[work.slot].is_mailbox) return;
+    for (const QueueKey& key : work.keys) count_latency(acks_, age_of(key.time, now));
 }
 
 // Returns whether the delivery has ended.
@@ -440,11 +446,8 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
                                            Changed::no}});
         return false;
     }
-    const bool is_mailbox = is_mail(options.type);
-    for (std::size_t i = 0; !is_mailbox && i < work.keys.size(); ++i) {
-        count_latency(acks_, age_of(work.keys[i].time, turn.now.wall));
-    }
-    if (report.output && options.out.empty() && !is_mailbox) {
+    count_acks(work, turn.now.wall);
+    if (report.output && options.out.empty() && !is_mail(options.type)) {
         // Released clients send whatever a handler returns, and do not report a second time.
         turn.out.answer(
             call, Failed{Error{ErrorCode::invalid, "group_malformed",

@@ -153,6 +153,7 @@ private:
     void dead_letter(std::uint32_t slot, std::vector<QueueKey> keys, const std::string& reason,
                      const Turn& turn);
 
+    void count_acks(const Work& work, WallTime now);
     [[nodiscard]] bool acknowledge(Work& work, const WorkReport& report, CallId call,
                                    const Turn& turn);
     [[nodiscard]] Settled settled_by(const Work& work, const WorkReport& report,
