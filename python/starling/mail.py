@@ -76,7 +76,7 @@ class Message:
     async def reply(self, data: Any) -> None:
         """Atomically replies to the sender and acknowledges this message."""
         if self.is_confirmed:
-            raise Invalid(f"message {self.id} is already acknowledged", "mesh.send() sends another")
+            raise Invalid(f"message {self.id} is already acknowledged", "use mesh.send() instead")
         await self._inbox.confirm(self, {"reply": data})
 
 

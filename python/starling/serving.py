@@ -202,7 +202,7 @@ class Serving:
             return
         run.is_stuck = True
         log.error(
-            "%s: the handler of %s has not stopped %g s after it was told to (%s)",
+            "%s: the handler of %s has not stopped %g s after it was asked to (%s)",
             *(self.name, run.id, self._grace, run.stopped),
         )
         if sum(each.is_stuck and each.has_slot for each in self._runs) >= self._slots:
