@@ -11,6 +11,7 @@
 #include <starling/decision.hpp>
 #include <starling/event.hpp>
 #include <starling/export.hpp>
+#include <starling/group.hpp>
 #include <starling/member.hpp>
 #include <starling/register.hpp>
 #include <starling/request.hpp>
@@ -80,6 +81,7 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
 [[nodiscard]] STARLING_EXPORT Request<Published> publish(const Publication& event,
                                                          const WriteOptions& options = {});
 [[nodiscard]] STARLING_EXPORT Request<EventPage> events(const EventQuery& query);
+[[nodiscard]] STARLING_EXPORT Request<GroupsUnseen> seen_by(const SeenQuery& query);
 
 // ---- registers, leases and decisions
 

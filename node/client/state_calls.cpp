@@ -1,5 +1,6 @@
 // The requests for state, policy and events.
 #include "node/calls/events.hpp"
+#include "node/calls/groups.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/client/questions.hpp"
@@ -62,6 +63,11 @@ Stream<StateChange> watch(const std::string& prefix, WatchFrom from) {
 
 Request<EventPage> events(const EventQuery& query) {
     return detail::request_of(node::EventsAsk{query});
+}
+
+Request<GroupsUnseen> seen_by(const SeenQuery& query) {
+    return detail::request_of(node::GroupSeenAsk{
+        query.groups, WriteStep::publish(query.event).value, query.version, query.within});
 }
 
 }  // namespace starling::calls

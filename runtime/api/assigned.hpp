@@ -19,7 +19,6 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <variant>
 
 namespace starling::detail {
 
@@ -46,13 +45,10 @@ private:
     std::map<std::string, Entry> entries_;  // by task and epoch
 };
 
-using ReportAsk = std::variant<node::TaskFinishAsk, node::TaskFailAsk, node::TaskProgressAsk,
-                               node::TaskDeclineAsk, node::TaskHandBackAsk, node::BidAnswerAsk>;
-
 struct Assigned {
     Assignment assignment;
     std::shared_ptr<Inbox> inbox;
-    std::function<Pending<TaskReport>(const ReportAsk& ask)> report;
+    std::function<Pending<TaskReport>(calls::Request<TaskReport> ask)> report;
     StopMarks::Mark stop;
     bool ended = false;
 };

@@ -1,5 +1,4 @@
 // Messages for the program that embeds a node.
-#include "node/calls/groups.hpp"
 #include "runtime/api/node_inside.hpp"
 #include <starling/mail.hpp>
 
@@ -11,7 +10,7 @@ Pending<Published> Node::send(const Letter& letter, const WriteOptions& options)
 
 Pending<GroupChanged> Node::finish_event(const std::string& group, const std::string& type,
                                          const std::string& place) {
-    return inside_->ask(node::GroupFinishAsk{group, type, place});
+    return ask(calls::finish_event(group, type, place));
 }
 
 }  // namespace starling

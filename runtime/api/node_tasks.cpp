@@ -37,10 +37,10 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
     const auto request = detail::serve_request(options);
     if (!request) return tl::unexpected<Error>(request.error());
     const auto report = [self = std::weak_ptr(inside_),
-                         inbox = inside_->shared_inbox()](const detail::ReportAsk& ask) {
+                         inbox = inside_->shared_inbox()](calls::Request<TaskReport> call) {
         const auto inside = self.lock();
         if (!inside) return detail::failed_call<TaskReport>(inbox, detail::node_closed());
-        return std::visit([&](const auto& each) { return inside->ask(each); }, ask);
+        return inside->ask(std::move(call));
     };
     const auto marks = std::make_shared<detail::StopMarks>();
     auto read = [handler = std::move(handler), refused = std::move(refused),
@@ -55,7 +55,7 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
         }
         if (told->bid_request) {
             const auto answer = detail::run_bidder(options, *told->bid_request);
-            if (answer) static_cast<void>(report(*answer));
+            if (answer) static_cast<void>(report(detail::request_of(*answer)));
             return std::nullopt;
         }
         if (told->stop != TaskStop::none) {

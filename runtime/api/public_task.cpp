@@ -1,4 +1,3 @@
-#include "node/kit/public_values.hpp"
 #include "runtime/api/assigned.hpp"
 #include "runtime/api/node_inside.hpp"
 #include "runtime/api/task_handling.hpp"
@@ -9,7 +8,7 @@ namespace starling {
 namespace {
 
 // The last report about a task; task_ended when there was one before.
-Pending<TaskReport> end(detail::Assigned& assigned, const detail::ReportAsk& ask) {
+Pending<TaskReport> end(detail::Assigned& assigned, calls::Request<TaskReport> call) {
     if (assigned.ended) {
         return detail::failed_call<TaskReport>(
             assigned.inbox,
@@ -17,7 +16,7 @@ Pending<TaskReport> end(detail::Assigned& assigned, const detail::ReportAsk& ask
              "finish each task only once", Changed::no});
     }
     assigned.ended = true;
-    return assigned.report(ask);
+    return assigned.report(std::move(call));
 }
 
 }  // namespace
@@ -95,26 +94,25 @@ TaskStop Task::stopped() const {
 }
 
 Pending<TaskReport> Task::finish(const Value& result) {
-    if (auto fault = detail::fault_in(result, node::TaskFinishAsk::value_max)) {
-        return detail::failed_call<TaskReport>(assigned_->inbox, std::move(*fault));
-    }
-    return end(*assigned_, node::TaskFinishAsk{award(), result});
+    auto call = calls::finish(award(), result);
+    if (!call.call) return detail::failed_call<TaskReport>(assigned_->inbox, call.call.error());
+    return end(*assigned_, std::move(call));
 }
 
 Pending<TaskReport> Task::fail(const std::string& reason, bool retry) {
-    return end(*assigned_, node::TaskFailAsk{award(), reason, retry});
+    return end(*assigned_, calls::fail(award(), reason, retry));
 }
 
 Pending<TaskReport> Task::fail(const std::string& reason, std::chrono::nanoseconds retry_after) {
-    return end(*assigned_, node::TaskFailAsk{award(), reason, true, retry_after});
+    return end(*assigned_, calls::fail(award(), reason, retry_after));
 }
 
 Pending<TaskReport> Task::decline(const std::string& reason) {
-    return end(*assigned_, node::TaskDeclineAsk{award(), reason});
+    return end(*assigned_, calls::decline_task(award(), reason));
 }
 
 Pending<TaskReport> Task::hand_back() {
-    return end(*assigned_, node::TaskHandBackAsk{award()});
+    return end(*assigned_, calls::hand_back(award()));
 }
 
 Award Task::release() {
@@ -123,7 +121,7 @@ Award Task::release() {
 }
 
 Pending<TaskReport> Task::progress(const std::string& note) {
-    return assigned_->report(node::TaskProgressAsk{award(), note});
+    return assigned_->report(calls::progress(award(), note));
 }
 
 }  // namespace starling
