@@ -15,6 +15,7 @@ target_sources(starling_cli PRIVATE
   commands/acts.cpp
   commands/admission.cpp
   commands/agreement.cpp
+  commands/agreement_watches.cpp
   commands/backup.cpp
   commands/claims.cpp
   commands/contracts.cpp

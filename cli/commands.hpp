@@ -31,6 +31,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> load_commands();        // load/load.cpp
 [[nodiscard]] std::span<const Command> lease_commands();       // cli/commands/leases.cpp
 [[nodiscard]] std::span<const Command> agreement_commands();   // cli/commands/agreement.cpp
+[[nodiscard]] std::span<const Command> watch_commands();       // cli/commands/agreement_watches.cpp
 [[nodiscard]] std::span<const Command> mcp_commands();         // mcp/mcp.cpp
 [[nodiscard]] std::span<const Command> bench_commands();       // load/bench.cpp
 [[nodiscard]] std::span<const Command> identity_commands();    // cli/commands/identify.cpp

@@ -41,11 +41,14 @@ target_sources(starling_server PRIVATE
   routes/routes_policy.cpp
   routes/routes_state.cpp
   routes/routes_tasks.cpp
+  routes/routes_watches.cpp
   tools/routes_tools.cpp
   tools/tools.cpp
   tools/tools_acts.cpp
+  tools/tools_events.cpp
   tools/tools_mail.cpp
   tools/tools_mesh.cpp
+  tools/tools_results.cpp
   tools/tools_state.cpp
   tools/tools_tasks.cpp
 )

@@ -82,17 +82,26 @@ void Memory::remember(const Value& event) {
 Result<Exit> follow(const Invocation& call, const HttpClient& client, const std::string& target,
                     const Followed& followed, Terminal& terminal) {
     Memory memory(followed);
-    std::optional<Error> end;
     const auto show = [&](const std::vector<Value>& events) {
         for (const Value& event : events)
             terminal.item(map_of(event), [&] { return followed.text_of(event); });
     };
+    return follow_items(call, client, target,
+                        {.item = [&](const Value& event) { show(memory.take(event)); },
+                         .away = [&] { show(memory.begin_again()); }},
+                        terminal);
+}
+
+Result<Exit> follow_items(const Invocation& call, const HttpClient& client,
+                          const std::string& target, const ItemFollower& follower,
+                          Terminal& terminal) {
+    std::optional<Error> end;
     const auto take = [&](std::string_view name, const Value& event) {
         if (name == "error") {
             const Error error = error_of_problem(json_text(event));
             if (!passes(error)) end = error;
         } else if (name != "lagged") {  // that is the end of a slow reader's stream
-            show(memory.take(event));
+            follower.item(event);
         }
     };
     LastingStream stream(
@@ -103,7 +112,7 @@ Result<Exit> follow(const Invocation& call, const HttpClient& client, const std:
          .away =
              [&] {
                  terminal.note("lost the node at unix:" + client.path() + "; waiting for it");
-                 show(memory.begin_again());
+                 follower.away();
              },
          .back = [&] { terminal.note("the node is back"); }});
     bool has_reader = true;

@@ -63,7 +63,17 @@ private:
 inline constexpr Option once_option{"once", "",
                                     "end when the node ends, instead of waiting for it"};
 
-// Shows a stream of the node until it cannot go on.
+struct ItemFollower {
+    std::function<void(const Value& item)> item;
+    std::function<void()> away = [] {};  // the node is gone; the next item starts a new stream
+};
+
+// Hands over the items of a stream, across restarts of the node, until it cannot go on.
+[[nodiscard]] Result<Exit> follow_items(const Invocation& call, const HttpClient& client,
+                                        const std::string& target, const ItemFollower& follower,
+                                        Terminal& terminal);
+
+// The same for a listing that is followed by its changes.
 [[nodiscard]] Result<Exit> follow(const Invocation& call, const HttpClient& client,
                                   const std::string& target, const Followed& followed,
                                   Terminal& terminal);

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "server/http/server.hpp"
+#include "server/routes/cut_results.hpp"
 #include "server/routes/held_acts.hpp"
 #include "server/routes/taken_tasks.hpp"
 #include <starling/node.hpp>
@@ -56,6 +57,7 @@ struct Served {
     Node* node = nullptr;          // none behind the control socket of `starling dev`
     std::function<void()> left{};  // called when a client had it leave its mesh, after the answer
     bool trials = false;           // clients may disturb its links
+    std::shared_ptr<CutResults> cut = std::make_shared<CutResults>();    // results of tools
     std::shared_ptr<TakenTasks> taken = std::make_shared<TakenTasks>();  // by models
     std::shared_ptr<HeldActs> acts = std::make_shared<HeldActs>();       // of models
 
@@ -82,6 +84,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp
 [[nodiscard]] std::span<const Route> contract_routes();   // routes_contracts.cpp
 [[nodiscard]] std::span<const Route> agreement_routes();  // routes_agreement.cpp
+[[nodiscard]] std::span<const Route> watch_routes();      // routes_watches.cpp
 [[nodiscard]] std::span<const Route> hold_routes();       // routes_holds.cpp
 [[nodiscard]] std::span<const Route> claim_routes();      // routes_claims.cpp
 [[nodiscard]] std::span<const Route> event_routes();      // routes_events.cpp

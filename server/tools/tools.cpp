@@ -24,6 +24,7 @@ struct Step {
 constexpr auto next_steps = std::to_array<Step>({
     {"key_missing", "list the keys with state_list"},
     {"conflict", "read the current value and decide again; pass its version as if_version"},
+    {"condition_false", "state_get shows the value as it is now; decide again"},
     {"type_mismatch", "read the key with state_get; use another key, or the tool for its type"},
     {"counter_not_deletable", "reset it to 0 with state_add and a negative amount"},
     {"not_ready", "the node is starting: call again in a few seconds"},
@@ -179,6 +180,7 @@ Value::Map text_document(Value::Map document, bool is_error) {
 }  // namespace
 
 void ToolAnswer::give(Value::Map document) const {
+    cut_long_fields(document, *cut_);
     if (!note_.empty()) document["note"] = note_;
     exchange_.reply(Value(text_document(std::move(document), false)));
 }
@@ -190,8 +192,8 @@ void ToolAnswer::refuse(const Error& error, Value::Map now) const {
 std::span<const Tool> tools() {
     static const std::vector<Tool> all = [] {
         std::vector<Tool> joined;
-        for (const auto table :
-             {state_tools(), act_tools(), task_tools(), mail_tools(), mesh_tools()}) {
+        for (const auto table : {state_tools(), act_tools(), task_tools(), mail_tools(),
+                                 mesh_tools(), event_tools(), result_tools()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;
@@ -216,7 +218,7 @@ void call_tool(const Served& served, const ToolRequest& request, const Exchange&
     if (const auto error = reserved_target(*tool, request)) {
         return exchange.reply(Value(refusal_document(*error, error->hint)));
     }
-    ToolAnswer answer(*tool, exchange);
+    ToolAnswer answer(*tool, exchange, served.cut);
     auto arguments = arguments_for(*tool, request.arguments);
     if (!arguments) return answer.refuse(arguments.error());
     answer.set_note(note_on_strings(*tool, *arguments));

@@ -9,9 +9,10 @@
 //   I1  Every call is answered once, with the JSON text of what a model needs and no more.
 //   I2  A failure is an answer, too: the error's name, what is there now, and the next step in
 //       terms of these tools.
-//   I3  All rows together have at most 12 kB as JSON: each conversation of a model carries them.
+//   I3  All rows together have at most 20 KiB as JSON: each conversation of a model carries them.
 //   I4  No tool changes a key or lease under starling/. ToolRequest::allow_policy makes an
 //       exception for the keys of the policy and of contracts.
+//   I5  A field of a result that is too long for a model is truncated; result_read has the rest.
 //
 // Not thread safe, as server/routes/routes.hpp.
 #pragma once
@@ -36,7 +37,7 @@
 
 namespace starling::cli {
 
-inline constexpr std::size_t tool_rows_bytes = 12 * 1024;
+inline constexpr std::size_t tool_rows_bytes = 20 * 1024;
 inline constexpr std::uint64_t tool_wait_seconds_max = 50;  // many clients give up after 60
 
 struct Tool;
@@ -44,7 +45,8 @@ struct Tool;
 // Where the answer of one call goes.  Copyable; all but the first answer is dropped.
 class ToolAnswer {
 public:
-    ToolAnswer(const Tool& tool, const Exchange& exchange) : tool_(&tool), exchange_(exchange) {}
+    ToolAnswer(const Tool& tool, const Exchange& exchange, std::shared_ptr<CutResults> cut)
+        : tool_(&tool), exchange_(exchange), cut_(std::move(cut)) {}
 
     // Adds a `note` to a successful result.
     void set_note(std::string note) { note_ = std::move(note); }
@@ -66,9 +68,12 @@ public:
 
     [[nodiscard]] const Exchange& exchange() const { return exchange_; }
 
+    [[nodiscard]] const CutResults& cut_results() const { return *cut_; }
+
 private:
     const Tool* tool_;
     Exchange exchange_;
+    std::shared_ptr<CutResults> cut_;
     std::string note_;
 };
 
@@ -97,11 +102,13 @@ struct Tool {
 };
 
 // The tables, one a file.
-[[nodiscard]] std::span<const Tool> state_tools();  // tools_state.cpp
-[[nodiscard]] std::span<const Tool> act_tools();    // tools_acts.cpp
-[[nodiscard]] std::span<const Tool> task_tools();   // tools_tasks.cpp
-[[nodiscard]] std::span<const Tool> mail_tools();   // tools_mail.cpp
-[[nodiscard]] std::span<const Tool> mesh_tools();   // tools_mesh.cpp
+[[nodiscard]] std::span<const Tool> state_tools();   // tools_state.cpp
+[[nodiscard]] std::span<const Tool> event_tools();   // tools_events.cpp
+[[nodiscard]] std::span<const Tool> result_tools();  // tools_results.cpp
+[[nodiscard]] std::span<const Tool> act_tools();     // tools_acts.cpp
+[[nodiscard]] std::span<const Tool> task_tools();    // tools_tasks.cpp
+[[nodiscard]] std::span<const Tool> mail_tools();    // tools_mail.cpp
+[[nodiscard]] std::span<const Tool> mesh_tools();    // tools_mesh.cpp
 
 // All of them, in the order in which a model reads them.
 [[nodiscard]] std::span<const Tool> tools();
@@ -130,6 +137,9 @@ void call_tool(const Served& served, const ToolRequest& request, const Exchange&
 // The object or array that a string holds as JSON; nothing for any other value. Some clients send
 // structured arguments this way.
 [[nodiscard]] std::optional<Value> json_in_string(const Value& value);
+
+// Replaces each overlong field by its beginning, and says under `truncated` how to read on.
+void cut_long_fields(Value::Map& document, CutResults& results);
 
 // Puts a value into an item of a list.  Of a long one only the beginning, with its size in `bytes`.
 void put_cut(Value::Map& item, const Value& value);

@@ -158,6 +158,15 @@ void set_value(ToolCall& call) {
         });
 }
 
+void patch_value(ToolCall& call) {
+    Fields& in = call.arguments;
+    WriteStep step = WriteStep::patch(in.required("key"), in.required_value("changes"));
+    if (in.has("if")) step.condition = in.text("if");
+    const WriteOptions options = signed_by(call);
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    store_value(call.node, call.answer, step, options);
+}
+
 void delete_value(ToolCall& call) {
     const std::string key = call.arguments.required("key");
     const bool has_element = call.arguments.has("element");
@@ -257,6 +266,16 @@ const std::vector<Tool> state_tool_table{
       {"if_version", "write only if the key still has this version from state_get"},
       reason_field},
      "key"},
+    {"state_patch",
+     "Changes some fields of a shared object and keeps the others.",
+     Tool::changes,
+     patch_value,
+     {{"key", "the key", Field::text, Field::required},
+      {"changes", "the new fields; null removes a field", Field::value, Field::required},
+      {"if", "write only if the value meets this condition, such as .left > 3"},
+      reason_field},
+     "key",
+     "changes"},
     {"state_add",
      "Increments a shared counter or adds an element to a shared set, and returns the new value. "
      "Concurrent additions are never lost.",

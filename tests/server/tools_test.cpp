@@ -69,7 +69,7 @@ TEST_CASE("every tool and each of its fields is described", "[cli][tools]") {
     }
 }
 
-TEST_CASE("all descriptions and schemas fit into 12 kB", "[cli][tools]") {
+TEST_CASE("all descriptions and schemas fit into 20 KiB", "[cli][tools]") {
     CHECK(json_text(tools_document()).size() <= tool_rows_bytes);
 }
 
@@ -98,6 +98,8 @@ TEST_CASE("a tool takes the fields of its row and no others", "[cli][tools]") {
         for (const Field& field : tool.fields) {
             if (field.need == Field::optional) continue;
             arguments.emplace(field.name, field.kind == Field::text ? Value("x") : Value(1));
+            if (field.kind == Field::texts) arguments[std::string(field.name)] = Value::List{"x"};
+            if (field.name == tool.object_field) arguments[std::string(field.name)] = Value::Map{};
         }
         if (tool.name == "state_add") arguments.emplace("amount", 1);
         for (const std::string& word : words) {

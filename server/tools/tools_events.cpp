@@ -1,0 +1,83 @@
+// Tools of a model: publishing and reading events.
+#include "server/common/words.hpp"
+#include "server/routes/handlers.hpp"
+#include "server/tools/tools.hpp"
+
+#include <chrono>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::uint64_t tool_events_max = 200;
+constexpr std::uint64_t tool_events_by_default = 20;
+
+void publish_tool_event(ToolCall& call) {
+    Fields& in = call.arguments;
+    const Publication event{.type = in.required("type"),
+                            .data = in.value("data"),
+                            .subject = in.text("subject"),
+                            .id = in.text("id")};
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.publish(event, {.agent = call.agent, .trace = call.trace}),
+                     [](const Published& published) {
+                         return Value::Map{{"id", published.id}};
+                     });
+}
+
+Value::Map events_for_model(const EventPage& page) {
+    Value::List items;
+    for (const CloudEvent& event : page.events) {
+        Value::Map shown{{"type", event.type},
+                         {"id", event.id},
+                         {"data", event.data},
+                         {"age", duration_text(event.age)}};
+        if (!event.subject.empty()) shown["subject"] = event.subject;
+        if (!event.agent.empty()) shown["agent"] = event.agent;
+        items.emplace_back(std::move(shown));
+    }
+    return {{"items", std::move(items)}, {"after", page.last}, {"more", page.more}};
+}
+
+void list_tool_events(ToolCall& call) {
+    Fields& in = call.arguments;
+    EventQuery query;
+    if (in.has("type")) query.type = in.text("type");
+    query.after = in.text("after");
+    if (in.has("from") && !query.after.empty()) in.fault("give either from or after");
+    if (query.after.empty()) query.since_ms = in.has("from") ? moment_in(in, "from") : 0;
+    query.max =
+        static_cast<std::uint32_t>(in.number("max", tool_events_by_default, {1, tool_events_max}));
+    query.wait = std::chrono::seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    call.answer.give(call.node.events(query), events_for_model);
+}
+
+const std::vector<Tool> event_tool_table{
+    {"event_publish",
+     "Publishes an event: a fact that any agent can read or subscribe to.",
+     Tool::changes,
+     publish_tool_event,
+     {{"type", "such as order.paid", Field::text, Field::required},
+      {"data", "any JSON up to 64 KiB", Field::value},
+      {"subject", "what it is about; events with one subject are handled in order"},
+      {"id", "idempotency key: publishing the same type and id again has no effect"}},
+     "type"},
+    {"event_list",
+     "Lists events, oldest first. Pass the returned after to get only newer ones.",
+     Tool::reads,
+     list_tool_events,
+     {{"type", "a type, or a pattern such as order.*; default all"},
+      {"from", "start (default), now, or a time such as 10:00"},
+      {"after", "cursor from the previous call"},
+      {"max", "page size, 1 to 200; default 20", Field::number},
+      {"wait_seconds", "how long to wait if there is none, 0 to 50; default 0", Field::number}}},
+};
+
+}  // namespace
+
+std::span<const Tool> event_tools() {
+    return event_tool_table;
+}
+
+}  // namespace starling::cli
