@@ -55,5 +55,6 @@ from .skills import BlockingTask as BlockingTask
 from .skills import Task as Task
 from .tracing import Trace as Trace
 from .tracing import current_trace as current_trace
+from .watches import LeaseInfo as LeaseInfo
 
 __version__ = "0.1.0"

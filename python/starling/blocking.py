@@ -8,23 +8,19 @@ ends with close(), with the `with` block, or with the program.
 
 from __future__ import annotations
 
-import asyncio
 import atexit
 import functools
-import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator
-from concurrent.futures import Future, wait
-from contextlib import suppress
-from contextvars import copy_context
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
 
 from . import forks
 from .acts import Act
 from .claims import Claim
-from .errors import Failed, Invalid
+from .errors import Failed
 from .handlers import Handler
 from .leases import Lease
+from .loop_thread import LoopThread
 from .mail import Message
 from .mesh import Mesh
 from .named_errors import LeaseLost
@@ -35,89 +31,6 @@ from .tracing import Trace
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-CLOSE_WITHIN = 5.0  # seconds; a coroutine that ignores its cancellation keeps the thread alive
-
-
-class _Loop:
-    """An event loop in a thread of its own."""
-
-    def __init__(self) -> None:
-        self._generation = forks.count
-        self._is_ending = False
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._live, daemon=True, name="starling")
-        self._thread.start()
-
-    def _live(self) -> None:
-        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
-            while not self._is_ending:
-                # asyncio lets these escape from any task, such as one that a handler started.
-                with suppress(SystemExit, KeyboardInterrupt):
-                    runner.get_loop().run_forever()
-
-    def _end(self) -> None:
-        self._is_ending = True
-        self._loop.stop()
-
-    @property
-    def is_inherited(self) -> bool:
-        """Whether this process is a forked child, in which the thread does not exist."""
-        return self._generation != forks.count
-
-    @property
-    def is_open(self) -> bool:
-        return not self.is_inherited and not self._is_ending and self._thread.is_alive()
-
-    def post(self, call: Callable[..., None], *arguments: Any) -> None:
-        with suppress(RuntimeError):  # the loop was closed
-            self._loop.call_soon_threadsafe(call, *arguments)
-
-    def run(self, call: Coroutine[Any, Any, T]) -> T:
-        """The result of the call, which sees the caller's context; Ctrl-C cancels it."""
-        if threading.current_thread() is self._thread:
-            call.close()
-            raise RuntimeError(
-                "a coroutine runs here: use the mesh of `async with starling.connect()`"
-            )
-        if not self.is_open:
-            call.close()
-            if self.is_inherited:
-                raise Invalid(
-                    "this lock, message or stream belongs to the process before the fork",
-                    "use the mesh in the child to get one of its own",
-                )
-            raise Failed("this mesh was closed", "connect again")
-        answer: Future[T] = Future()
-        jobs: list[asyncio.Task[T]] = []
-
-        def start() -> None:
-            jobs.append(self._loop.create_task(call))
-            jobs[0].add_done_callback(lambda job: _hand_over(job, answer))
-
-        self._loop.call_soon_threadsafe(start, context=copy_context())
-        try:
-            return answer.result()
-        except BaseException:
-            if not answer.done():
-                self._loop.call_soon_threadsafe(lambda: jobs[0].cancel())
-                wait([answer])
-            raise
-
-    def close(self) -> None:
-        if self.is_open:
-            self.post(self._end)
-            self._thread.join(CLOSE_WITHIN)
-
-
-def _hand_over(job: asyncio.Task[T], answer: Future[T]) -> None:
-    if job.cancelled():
-        answer.cancel()
-        answer.set_running_or_notify_cancel()  # wakes who waits
-    elif (error := job.exception()) is not None:
-        answer.set_exception(error)
-    else:
-        answer.set_result(job.result())
 
 
 def _blocking(
@@ -164,7 +77,7 @@ class SyncTurn:
     It has what the asynchronous one has. If it is lost the block goes on, and ends with LeaseLost.
     """
 
-    def __init__(self, turn: Act | Claim, loop: _Loop) -> None:
+    def __init__(self, turn: Act | Claim, loop: LoopThread) -> None:
         self._turn = turn
         self._loop = loop
 
@@ -200,7 +113,7 @@ class SyncLease:
     twice. If the lease was lost, the block always raises LeaseLost when it exits.
     """
 
-    def __init__(self, lease: Lease, loop: _Loop) -> None:
+    def __init__(self, lease: Lease, loop: LoopThread) -> None:
         self._lease = lease
         self._loop = loop
 
@@ -248,7 +161,7 @@ class SyncLease:
 class SyncMessage:
     """A message that came; it has what the asynchronous one has."""
 
-    def __init__(self, message: Message, loop: _Loop) -> None:
+    def __init__(self, message: Message, loop: LoopThread) -> None:
         self._message = message
         self._loop = loop
 
@@ -272,7 +185,7 @@ class SyncMesh:
 
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
-        self._loops = {forks.count: _Loop()}  # a forked child starts its own
+        self._loops = {forks.count: LoopThread()}  # a forked child starts its own
         try:
             self._loop.run(mesh.__aenter__())
         except BaseException:
@@ -281,11 +194,11 @@ class SyncMesh:
         atexit.register(self.close)
 
     @property
-    def _loop(self) -> _Loop:
+    def _loop(self) -> LoopThread:
         if forks.count not in self._loops:
             if self._mesh._node.is_closed:
                 raise Failed("this mesh was closed", "connect again")
-            loop = _Loop()
+            loop = LoopThread()
             if self._loops.setdefault(forks.count, loop) is not loop:  # another thread was faster
                 loop.close()
         return self._loops[forks.count]
@@ -329,6 +242,11 @@ class SyncMesh:
     ls = _blocking(Mesh.ls)
     history = _blocking(Mesh.history)
     watch = _iterating(Mesh.watch)
+    conflicts = _blocking(Mesh.conflicts)
+
+    policy = _blocking(Mesh.policy)
+    check_policy = _blocking(Mesh.check_policy)
+    apply_policy = _blocking(Mesh.apply_policy)
 
     push_contract = _blocking(Mesh.push_contract)
     contract = _blocking(Mesh.contract)
@@ -362,8 +280,11 @@ class SyncMesh:
     register_delete = _blocking(Mesh.register_delete)
     register_settle = _blocking(Mesh.register_settle)
     registers = _blocking(Mesh.registers)
+    watch_register = _iterating(Mesh.watch_register)
     leases = _blocking(Mesh.leases)
     claims = _blocking(Mesh.claims)
+    lease_info = _blocking(Mesh.lease_info)
+    watch_lease = _iterating(Mesh.watch_lease)
     propose = _blocking(Mesh.propose)
     vote = _blocking(Mesh.vote)
     decision = _blocking(Mesh.decision)
@@ -377,8 +298,11 @@ class SyncMesh:
     cancel = _blocking(Mesh.cancel)
     dead_letters = _blocking(Mesh.dead_letters)
     dead_letter = _blocking(Mesh.dead_letter)
+    requeue_dead_letter = _blocking(Mesh.requeue_dead_letter)
+    drop_dead_letter = _blocking(Mesh.drop_dead_letter)
 
     status = _blocking(Mesh.status)
+    metrics = _blocking(Mesh.metrics)
     members = _blocking(Mesh.members)
     agents = _blocking(Mesh.agents)
     watch_members = _iterating(Mesh.watch_members)

@@ -23,7 +23,6 @@ from .named_errors import (
     ConnectionLost,
     NodeUnreachable,
     NotReady,
-    QueryMalformed,
     TooManyConnections,
 )
 from .wire import (
@@ -58,7 +57,6 @@ class LocalNode:
         self._parent = parent  # kept, so that the child never finalizes the parent's transports
         self._bind(parent._loop if parent else asyncio.get_running_loop())
         self._is_bound = parent is None
-        self._unknown: set[str] = set()  # fields that this node has refused
         self.is_closed: bool = parent is not None and parent.is_closed
 
     def _bind(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -155,20 +153,6 @@ class LocalNode:
                 raise error
             await asyncio.sleep(pause)
             pause = min(2 * pause, LAST_PAUSE)
-
-    async def post_newer(
-        self, path: str, fields: dict[str, Any], newer: dict[str, Any], **how: Any
-    ) -> Any:
-        """Posts `fields` and `newer` ones, without those that an older node does not know."""
-        while True:
-            known = {name: value for name, value in newer.items() if name not in self._unknown}
-            try:
-                return await self.call("POST", path, {**fields, **known}, safe=True, **how)
-            except QueryMalformed as refusal:
-                named = {name for name in known if name in refusal.message}
-                if not named:
-                    raise
-                self._unknown |= named
 
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])

@@ -22,17 +22,18 @@ from .leases import Lease
 from .local_node import LocalNode
 from .mail import Mail
 from .places import node_place
+from .policy import Policy
 from .records import Agent, Member, Status
 from .session import GRACE
 from .skills import Skill
-from .state import State
 from .tools import Tools
 from .tracing import Trace
+from .watches import Watches
 from .wire import query_of
 from .work import Work
 
 
-class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
+class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
     """An agent's asyncio connection to the mesh. Durations are in seconds.
 
     The agent is connected through one node. If that node restarts, streams and skills resume
@@ -218,6 +219,10 @@ class Mesh(State, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
     async def status(self) -> Status:
         """Returns the status of this node."""
         return Status.of(await self._node.call("GET", "/v1/status"))
+
+    async def metrics(self) -> str:
+        """Returns the metrics of this node in the Prometheus text format."""
+        return str(await self._node.call("GET", "/metrics"))
 
     async def members(self) -> list[Member]:
         """Returns the members of the mesh, as this node sees them."""

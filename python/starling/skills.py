@@ -21,8 +21,8 @@ from .bidding import Bidding
 from .bids import Bid
 from .errors import Decline, Error, error_of
 from .handlers import arguments_of
-from .local_node import LAST_PAUSE, LocalNode, log
-from .named_errors import FinishUnknown, QueryMalformed
+from .local_node import LocalNode, log
+from .named_errors import FinishUnknown
 from .records import Document, seconds
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
-RETRY_AFTER = "retry_after_ms"
 
 Report: TypeAlias = tuple[str, Document]  # finish, fail or decline, and the fields of the request
 
@@ -192,9 +191,6 @@ class Skill(Serving):
             except PASSING:
                 raise
             except Exception as error:
-                if isinstance(error, QueryMalformed) and RETRY_AFTER in fields:
-                    await self._wait_here(run, fields.pop(RETRY_AFTER) / 1000)  # an older node
-                    continue
                 if action != "finish" or getattr(error, "changed", "no") == "yes":
                     raise  # with "yes", the node has failed the attempt itself
                 log.error("%s: the result of %s cannot be stored: %s", self.name, run.id, error)
@@ -207,11 +203,6 @@ class Skill(Serving):
             if len(self._late) > REMEMBERED_MAX:
                 self._late.popitem(last=False)
 
-    async def _wait_here(self, run: Run, after: float) -> None:
-        end = self._loop.time() + after
-        while not run.stopped and (left := end - self._loop.time()) > 0:
-            await asyncio.sleep(min(left, LAST_PAUSE))
-
 
 def _report_of(outcome: Outcome) -> Report:
     if outcome.end == "done":
@@ -220,7 +211,7 @@ def _report_of(outcome: Outcome) -> Report:
             return _unfit(f"it has {size} bytes, at most {RESULT_MAX} are allowed")
         return "finish", {"result": outcome.value}
     if outcome.end == "retry":
-        return "fail", {"reason": outcome.reason, "retry": True, RETRY_AFTER: outcome.after_ms}
+        return "fail", {"reason": outcome.reason, "retry": True, "retry_after_ms": outcome.after_ms}
     if outcome.end == "stopped":  # the attempt is over already; this frees the slot
         return "fail", {"reason": f"stopped: {outcome.reason}", "retry": True}
     if isinstance(outcome.error, Decline):

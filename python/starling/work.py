@@ -137,18 +137,20 @@ class Work(Session):
         """Offers the task and waits for its end."""
         node, outer = self._node, handled.get()
         # The slot of a handler that waits here can do the task that it offers.
-        newer = {"within": outer[0]} if outer and outer[1] is node else {}
+        if outer and outer[1] is node:
+            fields = {**fields, "within": outer[0]}
         if self._waiting < WAITING_MAX:
             self._waiting += 1
             try:
                 waits = within + node.timeout
                 waiting = {**fields, "wait": True}
-                return TaskInfo.of(await node.post_newer("/v1/tasks", waiting, newer, waits=waits))
+                ended = await node.call("POST", "/v1/tasks", waiting, safe=True, waits=waits)
+                return TaskInfo.of(ended)
             except TooManyConnections:
                 pass
             finally:
                 self._waiting -= 1
-        task = TaskInfo.of(await node.post_newer("/v1/tasks", fields, newer))
+        task = TaskInfo.of(await node.call("POST", "/v1/tasks", fields, safe=True))
         pause = LOOK_FIRST
         while task.state not in ENDED:
             await asyncio.sleep(pause)
@@ -231,6 +233,14 @@ class Work(Session):
     async def dead_letter(self, id: str) -> TaskInfo:
         """Returns one dead-lettered task, with its history in `document`."""
         return TaskInfo.of(await self._node.call("GET", path_of("dead-letters", id)))
+
+    async def requeue_dead_letter(self, id: str) -> TaskInfo:
+        """Retries a dead-lettered task with all its attempts. It keeps its id and history."""
+        return TaskInfo.of(await self._node.call("POST", path_of("dead-letters", id, "requeue")))
+
+    async def drop_dead_letter(self, id: str) -> TaskInfo:
+        """Discards a dead-lettered task, so that it is not listed again."""
+        return TaskInfo.of(await self._node.call("DELETE", path_of("dead-letters", id)))
 
     async def _listed(self, path: str, **query: Any) -> list[TaskInfo]:
         tasks: list[TaskInfo] = []

@@ -117,7 +117,7 @@ async def test_what_a_handler_does_belongs_to_the_trace_of_its_task() -> None:
     assert writes == [{"value": "field", "agent": "ann", "trace": trace}]
 
 
-async def test_retry_tells_the_node_when_or_waits_itself() -> None:
+async def test_retry_tells_the_node_when() -> None:
     reported: list[Any] = []
     ended = asyncio.Event()
 
@@ -125,8 +125,6 @@ async def test_retry_tells_the_node_when_or_waits_itself() -> None:
         if path.startswith("/v1/serve"):
             return [("task", {"id": "0a", "epoch": "1", "payload": 1})]
         reported.append(fields)
-        if "retry_after_ms" in fields:
-            return 400, {"name": "query_malformed", "message": "nothing is called retry_after_ms"}
         ended.set()
         return {"counts": True}
 
@@ -137,7 +135,7 @@ async def test_retry_tells_the_node_when_or_waits_itself() -> None:
             raise starling.Retry("busy", after=0.01)
 
         await ended.wait()
-    assert reported[0] == {**reported[1], "retry_after_ms": 10}
+    assert reported == [{"epoch": "1", "reason": "busy", "retry": True, "retry_after_ms": 10}]
 
 
 async def test_errors_say_how_to_find_a_node(
@@ -146,8 +144,8 @@ async def test_errors_say_how_to_find_a_node(
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
     monkeypatch.delenv("STARLING_NODE", raising=False)
     for node, error, words in (
-        (None, starling.NoNode, "no node of yours runs .*\n  try: starling dev"),
-        ("dev-2", starling.DevNotRunning, "none runs\n  try: starling dev"),
+        (None, starling.NoNode, "none of your nodes is running .*\n  try: run starling dev"),
+        ("dev-2", starling.DevNotRunning, "none is running\n  try: run starling dev"),
         ("10.0.0.1:7847", starling.AddressUnsupported, "Unix socket"),
         (f"{tmp_path}/none", starling.NodeUnreachable, "No such file"),
     ):
@@ -157,9 +155,8 @@ async def test_errors_say_how_to_find_a_node(
         await starling.connect().get("a")
 
 
-async def test_an_older_node_gets_requests_without_newer_fields() -> None:
+async def test_an_offer_from_a_handler_names_its_task() -> None:
     task = {"id": "0a", "epoch": "1", "payload": 1}
-    offers: list[Any] = []
     reported: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
 
     def answer(method: str, path: str, fields: Any) -> Any:
@@ -167,10 +164,6 @@ async def test_an_older_node_gets_requests_without_newer_fields() -> None:
             return [("task", task)]
         if path.endswith("/finish"):
             reported.set_result(fields["result"])
-        elif "within" in fields:
-            return 400, {"name": "query_malformed", "message": "nothing here is called within"}
-        else:
-            offers.append(fields)
         return {"counts": True, "id": "0b", "state": "done", "result": 7}
 
     async with fake_node(answer) as (node, where), starling.connect(node=where) as mesh:
@@ -181,7 +174,7 @@ async def test_an_older_node_gets_requests_without_newer_fields() -> None:
 
         assert await reported == [7, 7]
     tried = [fields.get("within") for _, path, fields in node.asked if path == "/v1/tasks"]
-    assert tried == ["0a", None, None]
+    assert tried == ["0a", "0a"]
 
 
 async def test_a_history_begins_with_the_oldest_change() -> None:

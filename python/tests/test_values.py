@@ -176,7 +176,9 @@ async def test_a_result_that_would_change_fails_the_task_with_the_cause(dev: Dev
         for number in range(len(REFUSED)):
             with pytest.raises(starling.DeadLettered) as dead:
                 await mesh.offer(name, number)
-            assert "the result cannot be stored" in str((await mesh.dead_letter(dead.value.id)).document)
+            assert "the result cannot be stored" in str(
+                (await mesh.dead_letter(dead.value.id)).document
+            )
 
 
 async def test_an_output_that_would_change_is_dead_lettered(dev: DevMesh) -> None:
