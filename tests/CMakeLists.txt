@@ -31,6 +31,8 @@ starling_script_test(cpp_snippets LABELS consumer
 if(TARGET starling_program)
   starling_script_test(manual LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/docs --check)
+  starling_script_test(parity LABELS cluster
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/parity_test.py)
 endif()
 
 # A stranger's project builds against the installed tree.

@@ -5,6 +5,7 @@
 """
 
 import json
+import os
 import subprocess
 import sys
 import time
@@ -63,6 +64,13 @@ class ConnectTest(unittest.TestCase):
         self.await_skills([], "--node", "ann")
         worker.kill()
         self.await_skills([], "--node", "bob")
+
+    def test_a_node_in_a_directory_that_others_may_enter_is_not_found(self):
+        self.home.start("ann")
+        os.chmod(f"{self.home.path}/starling", 0o755)
+        self.assertIn("dev_not_running", self.start_worker(STARLING_NODE="ann").stderr.readline())
+        refused = self.home.run("node", "--dir", f"{self.home.path}/bob", "--json")
+        self.assertIn("runtime_dir_unsafe", refused.stdout + refused.stderr)
 
 
 if __name__ == "__main__":

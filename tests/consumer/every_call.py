@@ -24,6 +24,7 @@ def declared():
     for path in sorted(HEADERS.glob("*.hpp")):
         text = re.sub(r"//[^\n]*", "", path.read_text())
         text = re.sub(r"namespace detail \{.*?\}  ?\n", "", text, flags=re.S)
+        text = re.sub(r"^private:.*?^\};", "", text, flags=re.S | re.M)
         for line in re.split(r"[;{}]", text):
             if "#define" in line or "friend" in line or "private:" in line:
                 continue
