@@ -8,19 +8,23 @@
 //   central  knows every position and order, has no latency and never fails. Whenever an order
 //            arrives or a robot becomes idle, it pairs the nearest idle robot and waiting order.
 //   load     Starling without bids.
-//   bids     Starling; each robot bids its distance. With `crash`, a tenth of the nodes are down
-//            for the middle third of the orders, and the orders of their robots start again.
+//   bids     Starling; each robot bids its distance.
 //
-// Each line is one run. `steps` is the total travel. `extra_steps` is the part beyond the length
-// of the orders, which is all that a dispatcher can influence. `load` is the percentage of the
-// fleet that the orders keep loaded. The figures are the same on every machine. The exit code is 1
-// if an order is lost, or if 40 bidding robots at half load drive 5 % more than the central ones.
+// With `crash`, a tenth of the nodes are down for the middle third of the orders. Their robots
+// stand still, and other robots start their orders again. The central dispatcher loses the same
+// robots; `to_central_without_crash` compares with one that loses none.
+//
+// Each line is one run. `steps` is the total travel, and `order_steps` is the length of the orders,
+// which no dispatcher can shorten. `load` is the percentage of the fleet that the orders keep
+// loaded. The figures are the same on every machine. The exit code is 1 if an order is lost, or if
+// 40 bidding robots at half load drive over 5 % more than with the central dispatcher.
 #include "examples/warehouse/robots.hpp"
 
 #include <iomanip>
 #include <iostream>
 #include <list>
-#include <numeric>
+#include <map>
+#include <vector>
 
 namespace {
 
@@ -31,30 +35,50 @@ constexpr std::size_t half_load = 50;
 
 class Central {
 public:
-    explicit Central(const Floor& floor)
-        : floor_(floor), positions_(floor.starts), idle_(floor.starts.size()) {
-        std::iota(idle_.begin(), idle_.end(), 0);
+    Central(const Floor& floor, const Shift& shift)
+        : floor_(floor),
+          nodes_(shift.nodes),
+          outage_(outage_of(floor, shift)),
+          positions_(floor.starts) {
+        for (std::size_t robot = 0; robot < positions_.size(); ++robot) idle_.push_back(robot);
+        const Time interval = interval_of(floor, shift.load);
+        Time due = opening_time;
+        for (const Order& order : floor.orders) {
+            arriving_.emplace(due, order);
+            due += interval;
+        }
     }
 
-    std::size_t steps(Time interval) {
-        Time arrival{};
-        for (auto next = floor_.orders.begin(); next != floor_.orders.end() || !waiting_.empty();) {
-            const bool arrives =
-                next != floor_.orders.end() && (busy_.empty() || arrival < busy_.begin()->first);
-            const Time now = arrives ? arrival : busy_.begin()->first;
-            if (arrives) {
-                waiting_.push_back(*next++);
-                arrival += interval;
-            }
-            for (; !busy_.empty() && busy_.begin()->first <= now; busy_.erase(busy_.begin())) {
-                idle_.push_back(busy_.begin()->second);
-            }
+    std::size_t steps() {
+        while (!arriving_.empty() || !waiting_.empty()) {
+            const Time now = std::min(first_of(arriving_), first_of(busy_));
+            take_due(arriving_, now, waiting_);
+            take_due(busy_, now, idle_);
+            idle_.remove_if([&](std::size_t robot) {
+                const bool is_down = crashes(robot) && now >= outage_.from && now < outage_.until;
+                if (is_down) busy_.emplace(outage_.until, robot);
+                return is_down;
+            });
             while (!idle_.empty() && !waiting_.empty()) assign_nearest(now);
         }
         return steps_;
     }
 
 private:
+    template <class T>
+    static Time first_of(const std::multimap<Time, T>& due) {
+        return due.empty() ? Time::max() : due.begin()->first;
+    }
+
+    template <class T>
+    static void take_due(std::multimap<Time, T>& due, Time now, std::list<T>& into) {
+        for (; first_of(due) <= now; due.erase(due.begin())) into.push_back(due.begin()->second);
+    }
+
+    [[nodiscard]] bool crashes(std::size_t robot) const {
+        return outage_.nodes.contains(robot % nodes_);
+    }
+
     void assign_nearest(Time now) {
         auto robot = idle_.begin();
         auto order = waiting_.begin();
@@ -68,43 +92,61 @@ private:
                 order = to;
             }
         }
-        const std::size_t trip = gap(robot, order) + floor_.length(*order);
-        steps_ += trip;
-        positions_[*robot] = order->back();
-        busy_.emplace(now + step_time * static_cast<std::int64_t>(trip), *robot);
+        drive(*robot, *order, now);
         idle_.erase(robot);
         waiting_.erase(order);
     }
 
+    void drive(std::size_t robot, const Order& order, Time now) {
+        const Time stops_at = crashes(robot) && now < outage_.from ? outage_.from : Time::max();
+        for (const Cell stop : order) {
+            for (; positions_[robot] != stop; now += step_time, ++steps_) {
+                if (now + step_time > stops_at) {
+                    arriving_.emplace(outage_.from, order);
+                    busy_.emplace(outage_.until, robot);
+                    return;
+                }
+                positions_[robot] = floor_.step(positions_[robot], stop);
+            }
+        }
+        busy_.emplace(now, robot);
+    }
+
     const Floor& floor_;
+    std::size_t nodes_;
+    Outage outage_;
     std::vector<Cell> positions_;  // of a busy robot: where it will be idle
     std::list<std::size_t> idle_;
     std::multimap<Time, std::size_t> busy_;
+    std::multimap<Time, Order> arriving_;
     std::list<Order> waiting_;
     std::size_t steps_ = 0;
 };
 
-void print(const Floor& floor, const char* dispatcher, const Shift& shift, std::size_t steps,
-           std::size_t central) {
-    std::size_t loaded = 0;
-    for (const Order& order : floor.orders) loaded += floor.length(order);
-    std::cout << std::boolalpha << std::fixed << std::setprecision(3) << R"({"map": ")"
-              << floor.name << R"(", "robots": )" << floor.starts.size() << R"(, "load": )"
-              << shift.load << R"(, "dispatcher": ")" << dispatcher << R"(", "crash": )"
-              << shift.crash << R"(, "seed": )" << shift.seed << R"(, "steps": )" << steps
-              << R"(, "extra_steps": )" << steps - loaded << R"(, "to_central": )"
-              << static_cast<double>(steps) / static_cast<double>(central) << "}\n"
-              << std::flush;
+double ratio(std::size_t steps, std::size_t to) {
+    return static_cast<double>(steps) / static_cast<double>(to);
 }
 
 // Whether every order was delivered, and the goal was met where it applies.
-bool measure(const Floor& floor, const Shift& shift, std::size_t central) {
+bool measure(const Floor& floor, const Shift& shift) {
     const auto fleet = simulate(floor, shift);
     if (!fleet || fleet->delivered.size() != floor.orders.size()) {
         std::cerr << (fleet ? "some orders were not delivered" : fleet.error().message) << '\n';
         return false;
     }
-    print(floor, shift.bids ? "bids" : "load", shift, fleet->steps, central);
+    const std::size_t central = Central(floor, shift).steps();
+    const std::size_t unharmed = Central(floor, {.load = shift.load}).steps();
+    std::size_t loaded = 0;
+    for (const Order& order : floor.orders) loaded += floor.length(order);
+    std::cout << std::boolalpha << std::fixed << std::setprecision(3) << R"({"map": ")"
+              << floor.name << R"(", "robots": )" << floor.starts.size() << R"(, "load": )"
+              << shift.load << R"(, "dispatcher": ")" << (shift.bids ? "bids" : "load")
+              << R"(", "crash": )" << shift.crash << R"(, "seed": )" << shift.seed
+              << R"(, "order_steps": )" << loaded << R"(, "steps": )" << fleet->steps
+              << R"(, "central_steps": )" << central << R"(, "to_central": )"
+              << ratio(fleet->steps, central) << R"(, "to_central_without_crash": )"
+              << ratio(fleet->steps, unharmed) << "}\n"
+              << std::flush;
     const bool has_goal = shift.bids && shift.load == half_load && floor.starts.size() == 40;
     return !has_goal || fleet->steps * 100 <= central * 105;
 }
@@ -124,14 +166,12 @@ int main(int count, char** words) {
     for (const std::size_t load : is_small ? std::vector<std::size_t>{half_load, 75, 100}
                                            : std::vector<std::size_t>{half_load}) {
         const Shift shift{.nodes = is_small ? 10U : 20U, .load = load};
-        const std::size_t central = Central(*floor).steps(interval_of(*floor, load));
-        print(*floor, "central", shift, central, central);
         std::vector<Shift> runs{{false, shift.nodes, load}, shift};
         const std::uint64_t crashes = is_small && load == half_load ? shift.nodes - 1 : 1;
         for (std::uint64_t seed = 1; seed <= crashes; ++seed) {  // each seed crashes other nodes
             runs.push_back({true, shift.nodes, load, true, seed});
         }
-        for (const Shift& run : runs) is_good = measure(*floor, run, central) && is_good;
+        for (const Shift& run : runs) is_good = measure(*floor, run) && is_good;
     }
     return is_good ? 0 : 1;
 }

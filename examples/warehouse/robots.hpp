@@ -132,11 +132,29 @@ inline std::chrono::nanoseconds interval_of(const Floor& floor, std::size_t load
            static_cast<std::int64_t>(floor.orders.size() * floor.starts.size() * load);
 }
 
+// The nodes that are down, and when. Robot R runs on node R modulo the number of nodes.
+struct Outage {
+    std::chrono::nanoseconds from;
+    std::chrono::nanoseconds until;
+    std::set<std::size_t> nodes{};
+};
+
+// Each seed picks other nodes, but never the first one, which has the desk.
+inline Outage outage_of(const Floor& floor, const Shift& shift) {
+    const auto orders = static_cast<std::int64_t>(floor.orders.size());
+    const auto third =
+        std::chrono::floor<std::chrono::milliseconds>(interval_of(floor, shift.load) * orders / 3);
+    Outage outage{opening_time + third, opening_time + 2 * third};
+    for (std::size_t each = 0; shift.crash && each < shift.nodes / 10; ++each) {
+        outage.nodes.insert(1 + (shift.seed - 1 + each * 10) % (shift.nodes - 1));
+    }
+    return outage;
+}
+
 // Runs the robots on a simulated mesh. Equal arguments give equal results.
 inline starling::Result<Fleet> simulate(const Floor& floor, const Shift& shift) {
     const auto interval = interval_of(floor, shift.load);
     const auto orders = static_cast<std::int64_t>(floor.orders.size());
-    const auto third = interval * orders / 3;
     // Robots that are assigned by load drive more than twice the length of the orders.
     const auto longest = interval_of(floor, std::min<std::size_t>(shift.load, 40)) * orders;
     starling::sim::Scenario scenario{
@@ -144,11 +162,11 @@ inline starling::Result<Fleet> simulate(const Floor& floor, const Shift& shift) 
         .seed = shift.seed,
         .duration = std::chrono::ceil<std::chrono::seconds>(longest + 45s),
         .faults = starling::sim::Faults::none};
-    for (std::uint32_t each = 0; shift.crash && each < shift.nodes / 10; ++each) {
-        // A scenario file counts from 1, and the desk is on the first node.
-        const std::uint64_t node = 2 + (shift.seed - 1 + each * 10) % (shift.nodes - 1);
-        scenario.plan += "[at " + std::to_string((opening_time + third) / 1ms) + "ms] crash node " +
-                         std::to_string(node) + " for " + std::to_string(third / 1ms) + "ms\n";
+    const Outage outage = outage_of(floor, shift);
+    for (const std::size_t node : outage.nodes) {  // a scenario file counts them from 1
+        scenario.plan += "[at " + std::to_string(outage.from / 1ms) + "ms] crash node " +
+                         std::to_string(node + 1) + " for " +
+                         std::to_string((outage.until - outage.from) / 1ms) + "ms\n";
     }
     Fleet fleet{floor.starts};
     starling::sim::World world(scenario);
@@ -160,7 +178,7 @@ inline starling::Result<Fleet> simulate(const Floor& floor, const Shift& shift) 
         [&](const starling::sim::Report& report) -> starling::Result<Fleet> {
             if (report.ok() && (report.faults > 0) == shift.crash) return fleet;
             return tl::unexpected(
-                starling::Error{starling::ErrorCode::failed, "failed", report.text()});
+                starling::Error{starling::ErrorCode::failed, "failed", report.text(), ""});
         });
 }
 
