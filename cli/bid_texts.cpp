@@ -67,14 +67,13 @@ std::string labels_text(const Value& worker) {
 // Empty if the skill has no description and no contract.
 std::string skill_text(const Value& worker) {
     std::vector<std::string> parts;
-    for (const auto& [field, lead] :
-         {std::pair{"description", ""}, std::pair{"contract", "payload contract "},
-          std::pair{"result_contract", "result contract "}}) {
-        if (!text_at(worker, field).empty()) parts.push_back(lead + text_at(worker, field));
+    if (!text_at(worker, "description").empty()) parts.push_back(text_at(worker, "description"));
+    for (const auto& [field, lead] : {std::pair{"contract", "(payload contract "},
+                                      std::pair{"result_contract", "(result contract "}}) {
+        if (!text_at(worker, field).empty()) parts.push_back(lead + text_at(worker, field) + ')');
     }
     if (parts.empty()) return {};
-    return printable(fmt::format("{}: {}", text_at(worker, "skill"), fmt::join(parts, "; "))) +
-           '\n';
+    return printable(fmt::format("{}: {}", text_at(worker, "skill"), fmt::join(parts, " "))) + '\n';
 }
 
 }  // namespace

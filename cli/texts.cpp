@@ -207,13 +207,14 @@ std::string decisions_text(const Value::List& decisions) {
 }
 
 std::string task_text(const Value& task) {
-    const std::string why = printable(text_at(task, "why"));
+    // The `why` of a running task repeats its progress note.
+    const std::string note = printable(text_at(task, "note"));
+    const std::string why = note.empty() ? printable(text_at(task, "why")) : "";
     std::string text =
         fmt::format("{}  {}  {}{}\n", text_at(task, "id"), printable(text_at(task, "skill")),
                     text_at(task, "state"), why.empty() ? "" : " (" + why + ")");
     text += offered_text(task);
     if (!text_at(task, "worker").empty()) text += "  worker " + worker_text(task, "winner") + "\n";
-    const std::string note = printable(text_at(task, "note"));
     if (!note.empty()) text += "  progress " + note + "\n";
     const auto* map = task.as<Value::Map>();
     if (map != nullptr && map->contains("result")) {

@@ -207,10 +207,9 @@ Result<Exit> task_result(const Invocation& call, Terminal& terminal) {
 std::string task_change_text(const Value& task) {
     std::string text = text_at(task, "state");
     if (!text_at(task, "winner").empty()) text += "  " + worker_text(task, "winner");
-    for (const char* field : {"why", "note"}) {
-        if (!text_at(task, field).empty()) text += "  " + printable(text_at(task, field));
-    }
-    return text;
+    const std::string detail = text_at(task, text_at(task, "note").empty() ? "why" : "note");
+    return detail.empty() || detail == text_at(task, "state") ? text
+                                                              : text + "  " + printable(detail);
 }
 
 Result<Exit> task_watch(const Invocation& call, Terminal& terminal) {
