@@ -23,6 +23,7 @@ void use_contract_calls(starling::Node& node) {
     use(node.ask(calls::find_contract("customer")));
     use(node.ask(calls::check_contract("customer", 1)));
     use(node.ask(calls::list_contracts()));
+    static_cast<void>(starling::ContractVersion{}.label());
 }
 
 }  // namespace consumer
