@@ -354,6 +354,9 @@ class SyncMesh:
     def on(self, type: str, **how: Any) -> Callable[[Handler], Handler]:
         return self._registering(self._mesh.on(type, **how))
 
+    def on_mail(self, handler: Handler) -> Handler:
+        return self._registering(self._mesh.on_mail)(handler)
+
     def _registering(self, decorator: Callable[[Handler], Handler]) -> Callable[[Handler], Handler]:
         def serve(handler: Handler) -> Handler:
             async def register() -> Handler:
@@ -402,7 +405,7 @@ class SyncMesh:
         return self._mesh.trace(reason)
 
 
-for _name in ("offer", "on", "run", "skill", "tools", "trace"):
+for _name in ("offer", "on", "on_mail", "run", "skill", "tools", "trace"):
     functools.update_wrapper(getattr(SyncMesh, _name), getattr(Mesh, _name))  # for help()
 
 

@@ -21,6 +21,7 @@ from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
 from .leases import Lease
 from .local_node import LocalNode
 from .mail import Mail
+from .mail_handler import MailHandlers
 from .places import node_place
 from .policy import Policy
 from .records import Agent, Member, Status
@@ -33,7 +34,7 @@ from .wire import query_of
 from .work import Work
 
 
-class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Groups):
+class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Groups, MailHandlers):
     """An agent's asyncio connection to the mesh. Durations are in seconds.
 
     The agent is connected through one node. If that node restarts, streams and skills resume

@@ -1,0 +1,110 @@
+"""A function as the handler of an agent's messages: `@mesh.on_mail`.
+
+A mailbox has no dead letters, so a message whose handler fails is redelivered until it succeeds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import aclosing
+from typing import Any, NoReturn
+
+from .errors import Error, Invalid, error_of
+from .handlers import Handler, check_handler
+from .local_node import log
+from .mail import Message
+from .records import Document
+from .runs import CLOSED, Run
+from .serving import PASSING, Serving
+from .session import Session
+from .supervisor import Supervisor
+from .tracing import follow
+from .wire import query_of
+
+AGAIN_MS = 5000  # after a failure, as in `starling run --on-mail`
+
+
+class _HandledMessage(Message):
+    """The end of the handler acknowledges it."""
+
+    stopped = ""
+
+    def __init__(self, document: Document) -> None:
+        super().__init__(None, document)  # type: ignore[arg-type]
+
+    def done(self) -> NoReturn:
+        raise Invalid("done() is for the loop of mesh.mail()", "return from the handler instead")
+
+    def reply(self, data: Any) -> NoReturn:
+        raise Invalid("reply() is for the loop of mesh.mail()", "return the reply instead")
+
+
+class _Reader(Serving):
+    def __init__(self, session: Session, handler: Callable[..., Any]) -> None:
+        super().__init__(session, f"mail of {session.agent}", handler, slots=1)
+        self._path = "/v1/inbox" + query_of({"agent": session.agent})
+
+    async def _read(self) -> None:
+        async with aclosing(self._node.events(self._path)) as stream:
+            async for name, document in stream:
+                if name == "mail" and not self._is_draining:  # else the stream's end releases it
+                    self._take(_HandledMessage(document))
+                elif name == "member":
+                    self._on_opened()
+                elif name == "error":
+                    raise error_of(400, document)
+
+    def _take(self, message: _HandledMessage) -> None:
+        name = message.sender, message.id
+        for run in self._unknown:  # the node has restarted, and may deliver one of these again
+            if run.has_slot and (run.item.sender, run.item.id) == name:
+                run.item._work = message._work
+                return
+        run = Run(f"message {message.id}", message, (self,))
+        self._begin(run, self._do(run, message))
+
+    async def _do(self, run: Run, message: _HandledMessage) -> None:
+        follow(message.document.get("trace") or "")
+        try:
+            outcome = await self._execute(run, (message,))
+            if run.stopped == CLOSED:
+                return
+            if outcome.end == "reject":
+                log.warning("%s: %s was rejected: %s", self.name, run.id, outcome.reason)
+            said: Document = {} if outcome.value is None else {"reply": outcome.value}
+            if outcome.end in ("retry", "failed"):
+                said = {"again_ms": outcome.after_ms if outcome.end == "retry" else AGAIN_MS}
+            await self._report(message, said)
+        except Error as error:
+            log.error("%s: %s was not acknowledged: %s", self.name, run.id, error)
+        finally:
+            self._runs.discard(run)
+
+    async def _report(self, message: _HandledMessage, said: Document) -> None:
+        try:
+            await self._post("/v1/inbox/done", {"work": message._work, **said})
+        except PASSING:
+            raise
+        except Exception as error:
+            if "again_ms" in said:
+                raise
+            log.error("%s: message %s will be redelivered: %s", self.name, message.id, error)
+            await self._report(message, {"again_ms": AGAIN_MS})
+
+
+class MailHandlers(Supervisor):
+    """Registers the handler of an agent's messages."""
+
+    def on_mail(self, handler: Handler) -> Handler:
+        """Registers a function as the handler of this agent's messages: `@mesh.on_mail`.
+
+        It receives one Message at a time. Returning acknowledges the message, and a return value
+        other than None is the reply. Reject("why") acknowledges it without a reply, and
+        Retry(after=20) has it redelivered then. After any other exception it is redelivered in 5
+        seconds. A function that is not a coroutine runs in a thread.
+        """
+        check_handler(handler)
+        if not self.agent:
+            raise Invalid("the client has no agent name", 'connect with a name: connect("ann")')
+        self._begin(lambda: _Reader(self, handler))
+        return handler
