@@ -26,7 +26,7 @@
 namespace starling {
 
 struct TaskOffer {
-    std::string skill;  // 1 to 256 bytes
+    std::string skill{};  // 1 to 256 bytes
     Value payload{};
     // The same key is the same task, for 24 h: it is done once.  If it failed for good, the next
     // offer tries it again.  Empty: a task of its own.
@@ -122,8 +122,8 @@ struct AwaitedTask {
 };
 
 struct ServeOptions {
-    std::vector<std::string> skills;  // 1 to 64 of 1 to 256 bytes
-    std::uint32_t slots = 1;          // tasks at a time, 1 to 256
+    std::vector<std::string> skills{};  // 1 to 64 of 1 to 256 bytes
+    std::uint32_t slots = 1;            // tasks at a time, 1 to 256
     std::string agent{};
     std::string session{};      // of the agent, if it is attached: see Node::attach
     std::string description{};  // what the skills do, for people and models; at most 1,024 bytes

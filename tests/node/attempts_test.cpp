@@ -1,4 +1,5 @@
 // Which ends of an attempt count, who gets the retry, and how programs follow a task.
+#include "node/services/tasks/task_values.hpp"
 #include "tests/node/bidding_mesh.hpp"
 
 namespace starling::node::bidding {
@@ -171,6 +172,14 @@ TEST_CASE("a watch shows the worker, its note and the end", "[node][attempts]") 
     CHECK(mesh.answer<TaskInfo>(watch, 3)->state == TaskState::done);
     CHECK(mesh.answer<TaskInfo>(result)->result == Value("worker"));
     CHECK(mesh.ask<TaskInfo>(1, TaskWatchAsk{"b"}).error().name == "task_not_found");
+}
+
+TEST_CASE("a finished task without its result is an error that says why", "[node][attempts]") {
+    TaskInfo task = info_of(TaskId{}, TaskState::done);
+    CHECK(missing_result(task, "").value().error.name == "result_gone");
+    CHECK(missing_result(task, "its pieces are unreachable").value().error.name == "no_quorum");
+    task.result = Value();
+    CHECK_FALSE(missing_result(task, ""));
 }
 
 TEST_CASE("a task is found by a key that looks like an id", "[node][attempts]") {
