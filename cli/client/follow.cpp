@@ -111,10 +111,11 @@ Result<Exit> follow_items(const Invocation& call, const HttpClient& client,
          .ended = [&](const Error& why) { end = end.value_or(why); },
          .away =
              [&] {
-                 terminal.note("lost the node at unix:" + client.path() + "; waiting for it");
+                 terminal.note("lost the connection to the node at unix:" + client.path() +
+                               "; reconnecting");
                  follower.away();
              },
-         .back = [&] { terminal.note("the node is back"); }});
+         .back = [&] { terminal.note("reconnected to the node"); }});
     bool has_reader = true;
     Polled output(STDOUT_FILENO, 0, [&] { has_reader = false; });
     stream.open();

@@ -61,7 +61,7 @@ private:
 };
 
 inline constexpr Option once_option{"once", "",
-                                    "end when the node ends, instead of waiting for it"};
+                                    "exit when the node stops, instead of reconnecting"};
 
 struct ItemFollower {
     std::function<void(const Value& item)> item;

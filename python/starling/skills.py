@@ -49,7 +49,7 @@ class Task:
     agent: str  # who offered it; empty: the node does not say
     attempt: int  # 1 for the first
     run_limit: float | None  # seconds that this attempt has
-    behind: bool  # the offer rests on state that this node does not have yet
+    behind: bool  # the task depends on state that this node lacks
     document: Document = field(repr=False)
     _epoch: str = field(repr=False)  # names the attempt to the node
     _node: LocalNode = field(repr=False)
@@ -164,7 +164,7 @@ class Skill(Serving):
             if task.id in self._late:
                 report = self._late.pop(task.id)
             elif self._is_draining:  # it was assigned before the node knew
-                report = _report_of(Outcome("retry", reason="the worker stops", after_ms=1))
+                report = _report_of(Outcome("retry", reason="the worker is stopping", after_ms=1))
             else:
                 given = task if self._is_async else BlockingTask(task, self._loop)
                 outcome = await self._execute(run, self._arguments(task.data, given))
@@ -173,7 +173,7 @@ class Skill(Serving):
                 report = _report_of(outcome)
             await self._report(run, *report)
         except Error as error:
-            log.error("%s: %s was not reported: %s", self.name, run.id, error)
+            log.error("%s: %s was not submitted: %s", self.name, run.id, error)
         finally:
             self._runs.discard(run)
             if self._newest.get(task.id) is run:

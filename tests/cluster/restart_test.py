@@ -95,11 +95,11 @@ class Restart(unittest.TestCase):
         with Background(self.dev, "watch", "k/", "--node", "2", "--json") as watch:
             watch.await_said("caught_up")
             self.dev.must("dev", "restart", "dev-2", "--after", "1s")
-            watch.await_said("lost the node", watch.err)
+            watch.await_said("lost the connection", watch.err)
             self.dev.must("set", "k/changed", "2", "--node", "1")
             self.dev.must("del", "k/removed", "--node", "1")
             self.dev.must("set", "k/new", "1", "--node", "1")
-            watch.await_said("the node is back", watch.err)
+            watch.await_said("reconnected", watch.err)
             self.dev.must("set", "k/last", "1", "--node", "1")
             watch.await_said("k/last")
             events = [json.loads(line) for line in watch.out]
@@ -128,7 +128,7 @@ class Restart(unittest.TestCase):
         with Background(self.dev, "members", "--watch", "--node", "2", "--json") as watch:
             watch.await_said("caught_up")
             self.dev.must("dev", "restart", "dev-2")
-            watch.await_said("the node is back", watch.err)
+            watch.await_said("reconnected", watch.err)
             before = len(watch.out)
             self.dev.must("leave", "--node", "3")
             await_true(lambda: [line for line in watch.out[before:] if '"left"' in line],

@@ -22,24 +22,26 @@ std::optional<Error> fault_in_sets(const Value& sets, const std::string& agent,
                                    const StandingRules& rules, crdt::Store& store, Effects& out) {
     const auto* values = sets.as<Value::Map>();
     if (values == nullptr) {
-        return Error{ErrorCode::invalid, "invalid", "set is no map of keys to values",
+        return Error{ErrorCode::invalid, "invalid", "set is not a map of keys to values",
                      R"(write it as {"count/host1": 3})", Changed::no};
     }
     if (values->size() > group_sets_max) {
         return Error{ErrorCode::invalid, "too_many_operations",
-                     "a handler sets at most " + std::to_string(group_sets_max) + " keys",
+                     "a handler can set at most " + std::to_string(group_sets_max) + " keys",
                      "handle smaller batches", Changed::no};
     }
     for (const auto& [key, value] : *values) {
         if (auto fine = crdt::checked(crdt::Operation::assign(key, {})); !fine) return fine.error();
         if (rules.policy().is_strict(key)) {
-            return Error{ErrorCode::invalid, "strict_key",
-                         "'" + key + "' is strict: it cannot change together with a checkpoint",
-                         "update it under the id of the event", Changed::no};
+            return Error{
+                ErrorCode::invalid, "strict_key",
+                "'" + key + "' is a strict key and cannot be committed together with a checkpoint",
+                "update it separately, with the event id as the idempotency key", Changed::no};
         }
         if (!takes_a_value(key, store, out)) {
-            return Error{ErrorCode::invalid, "type_mismatch", "'" + key + "' holds no plain value",
-                         "use another key", Changed::no};
+            return Error{ErrorCode::invalid, "type_mismatch",
+                         "'" + key + "' does not hold a plain value", "use another key",
+                         Changed::no};
         }
         if (auto fault = rules.foreign_write(key, agent)) return fault;
         if (auto fault = rules.fault_in(Governed::records, key, value)) return fault;
