@@ -18,6 +18,7 @@
 #include <fmt/format.h>
 #include <sys/random.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <optional>
@@ -26,6 +27,7 @@ namespace starling::cli {
 namespace {
 
 constexpr auto explain_wait_after = std::chrono::seconds(3);
+constexpr LastingStream::Clock::duration longest_poll = std::chrono::minutes(1);
 
 constexpr Option raw_result_option{"raw", "",
                                    "print only the raw result, without a trailing newline"};
@@ -68,6 +70,11 @@ Result<Value::Map> auction_of(const Invocation& call) {
     if (!prefer) return tl::unexpected(prefer.error());
     auto bid_within = duration_of(call, "bid-within");
     if (!bid_within) return tl::unexpected(bid_within.error());
+    if (*bid_within == Value(std::int64_t{0})) {
+        return failure(ErrorCode::invalid, "duration_out_of_range",
+                       "--bid-within is 0, so no bid function could answer",
+                       "use 1ms to 30s, or omit it for the default of 1s");
+    }
     return Value::Map{{"skill", call.words[0]},
                       {"payload", std::move(*payload)},
                       {"require", call.text("require")},
@@ -212,6 +219,15 @@ std::string task_change_text(const Value& task) {
                                                               : text + "  " + printable(detail);
 }
 
+Error watch_timed_out(const Invocation& call) {
+    const std::string task = printable(call.words[0]);
+    return {
+        ErrorCode::unknown, "timed_out",
+        fmt::format("task {} has not ended within {} ms", task, call.timeout.count()),
+        fmt::format("the task continues; starling task show {} shows its state", shell_word(task)),
+        Changed::no};
+}
+
 Result<Exit> task_watch(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -231,7 +247,15 @@ Result<Exit> task_watch(const Invocation& call, Terminal& terminal) {
                          LastingStream::Lasts::over_restarts,
                          {.take = take, .ended = [&](const Error& why) { error = why; }});
     stream.open();
-    while (!has_ended && !error) poll_streams({&stream});
+    using Clock = LastingStream::Clock;
+    const auto until = call.timeout_given ? Clock::now() + call.timeout : Clock::time_point::max();
+    while (!has_ended && !error) {
+        const auto now = Clock::now();
+        if (now >= until) return tl::unexpected(watch_timed_out(call));
+        const auto due = std::clamp(std::min(until, stream.due()), now, now + longest_poll);
+        poll_once({&stream.wire()}, std::chrono::ceil<std::chrono::milliseconds>(due - now));
+        stream.turn(Clock::now());
+    }
     if (error) return tl::unexpected(*error);
     return Exit::ok;
 }
@@ -292,7 +316,8 @@ const std::vector<Command> offer_table{
      .summary = "print a task's state and progress notes until it ends",
      .usage = "ID",
      .examples = {"starling task watch job-17"},
-     .notes = "Exit code 7: the task was dead-lettered; 1: it was cancelled.",
+     .notes = "Without --timeout it runs until the task ends. Exit code 7: the task was "
+              "dead-lettered; 1: it was cancelled.",
      .run = task_watch},
 };
 

@@ -148,8 +148,6 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
                                          {"agent", call.text("as")},
                                          {"session", session}}) +
                                *terms;
-    terminal.note(
-        fmt::format("serving {} at unix:{}", printable(call.text("skill")), client->path()));
     const Worker::Work work{.words = std::move(*words),
                             .slots = *slots,
                             .output_max = output_max,
@@ -226,7 +224,8 @@ const std::vector<Command> run_table{
          "the delay that the program prints, such as 30s, or else after the task's backoff. Exit "
          "code 69 declines a task, also in --bid-with: it goes to another worker. Any "
          "other code dead-letters it, with the last line of standard error as the reason; with "
-         "--attempts, it is a failed attempt instead. Death by a signal is a failed attempt. The "
+         "--on and --attempts, it is a failed attempt instead. A task gets its attempts from "
+         "starling task offer --attempts. Death by a signal is a failed attempt. The "
          "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "
          "STARLING_BEHIND=1 if the node is still missing state that the task depends on. While the "
          "program waits for a subtask (starling task offer --wait), its slot can run other tasks. "

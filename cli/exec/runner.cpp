@@ -26,6 +26,7 @@ public:
         : runner_(runner),
           impatient_(client.path(), drain_answered_within),
           work_(work),
+          unannounced_skills_(call.has("skill") ? call.text("skill") : std::string()),
           timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)),
           stream_(
               client.path(), work.target, call.timeout,
@@ -45,15 +46,29 @@ public:
         stream_.open();
         while (!error_ && !is_over_ && !(is_draining_ && runner_.running() == 0)) {
             poll_streams({&stream_}, {&signalled, &timed, &ended});
+            // Only a stream that is open has nothing due.
+            if (!error_ && stream_.due() == LastingStream::Clock::time_point::max()) announce();
         }
         runner_.kill();  // before the stream ends and other workers get the work
         return error_;
     }
 
 private:
+    // Says once that the node has accepted the worker.
+    void announce() {
+        if (unannounced_skills_.empty()) return;
+        runner_.note(fmt::format("serving {} at unix:{}", printable(unannounced_skills_),
+                                 impatient_.path()));
+        unannounced_skills_.clear();
+    }
+
     void take(std::string_view event, const Value& document) {
-        if (event != "error") return runner_.take(event, document);
-        error_ = error_.value_or(error_of_problem(json_text(document)));
+        if (event == "error") {
+            error_ = error_.value_or(error_of_problem(json_text(document)));
+            return;
+        }
+        announce();
+        runner_.take(event, document);
     }
 
     void on_signal(const Signals& signals) {
@@ -98,6 +113,7 @@ private:
     Runner& runner_;
     const HttpClient impatient_;
     const WorkStream& work_;
+    std::string unannounced_skills_;
     Descriptor timer_;
     std::optional<Error> error_;
     bool is_draining_ = false;

@@ -11,7 +11,7 @@ from typing import Any, Literal, TypeAlias, overload
 from .bids import BidEntry
 from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
 from .local_node import log
-from .named_errors import DeadLettered, TaskCancelled, TooManyConnections
+from .named_errors import DeadLettered, TaskCancelled, TimedOut, TooManyConnections
 from .records import TaskInfo
 from .runs import lending_slot
 from .session import Session
@@ -21,8 +21,10 @@ from .wire import path_of, query_of
 WAITING_MAX = 64  # offers that have a connection each until they end; further ones ask now and then
 LOOK_FIRST = 0.05  # seconds between two looks for the end of a task; doubles up to LOOK_LAST
 LOOK_LAST = 1.0
+REASON_WITHIN = 1.0  # seconds for the node to say why a task has not ended
 HINT_AFTER = 3.0  # seconds without a result
 ENDED = ("done", "dead", "cancelled")
+FIRST_OFFER_COUNTS = "an id that was offered before retains its first require= and within="
 
 Prefer: TypeAlias = str | Mapping[str, float] | None
 
@@ -86,6 +88,10 @@ class Work(Session):
         as priority=9 or attempts=3, are passed to the node. Raises DeadLettered or TaskCancelled if
         the task ends without a result.
 
+        An existing task retains the deadline and the other options of its first offer. If it has
+        not ended after `within` plus the timeout of connect(), the call raises TimedOut with the
+        reason.
+
         `require` is a condition on a worker's labels and bid, such as '.gpu >= 16 and .bid.cost <=
         5'. `prefer` is "cheapest", "fastest", "confident", "reliable", or weights such as {"cost":
         1, "seconds": 0.1}. Bid functions have `bid_within` seconds to answer, 1 by default.
@@ -139,20 +145,35 @@ class Work(Session):
         # The slot of a handler that waits here can do the task that it offers.
         if outer and outer[1] is node:
             fields = {**fields, "within": outer[0]}
+        waits = within + node.timeout
+        until = asyncio.get_running_loop().time() + waits
         if self._waiting < WAITING_MAX:
             self._waiting += 1
             try:
-                waits = within + node.timeout
                 waiting = {**fields, "wait": True}
+                if waits < math.inf:
+                    waiting.setdefault("timeout_ms", round(waits * 1000))
+                    waits += REASON_WITHIN
                 ended = await node.call("POST", "/v1/tasks", waiting, safe=True, waits=waits)
                 return TaskInfo.of(ended)
             except TooManyConnections:
                 pass
+            except TimedOut as error:
+                if error.changed == "yes" and asyncio.get_running_loop().time() >= until:
+                    error.hint += f"; {FIRST_OFFER_COUNTS}"
+                raise
             finally:
                 self._waiting -= 1
         task = TaskInfo.of(await node.call("POST", "/v1/tasks", fields, safe=True))
         pause = LOOK_FIRST
         while task.state not in ENDED:
+            if asyncio.get_running_loop().time() >= until:
+                raise TimedOut(
+                    f"task {task.id} has not ended: it is {task.state} {task.why}".rstrip(),
+                    f"the task continues; {FIRST_OFFER_COUNTS}",
+                    code="E203",
+                    changed="yes",
+                )
             await asyncio.sleep(pause)
             pause = min(2 * pause, LOOK_LAST)
             try:

@@ -147,7 +147,16 @@ async def test_invalid_terms_are_refused_with_their_cause(dev: DevMesh) -> None:
             mesh.skill("bid-bad", labels=["gpu"])(str)
         with pytest.raises(starling.WorkerRefused, match="agent"):
             await serve(mesh, "bid-bad", labels={"agent": "somebody else"})
-            await mesh.run()
+
+
+async def test_an_id_that_is_offered_again_says_why_its_task_waits(dev: DevMesh) -> None:
+    async with starling.connect("ann") as ann:
+        await serve(ann, "bid-again", labels={"gpu": 0})
+        await ann.offer("bid-again", id="bid-again", require=".gpu > 1", wait=False)
+        async with starling.connect("bob", timeout=1) as bob:
+            with pytest.raises(starling.TimedOut, match=r"(?s)its requirement.*first require="):
+                await bob.offer("bid-again", id="bid-again", within=0.1)
+        await ann.cancel("bid-again")
 
 
 async def test_agents_show_the_terms_of_their_workers(dev: DevMesh) -> None:

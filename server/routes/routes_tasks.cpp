@@ -110,6 +110,20 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
     answer_with(node.progress(award, note), exchange, shown_document);
 }
 
+// The response of /v1/serve. It begins only once the node has accepted the worker, so that a
+// refusal is an HTTP error.
+struct WorkerStream {
+    Exchange exchange;
+    std::optional<Watch> watch{};
+    bool has_begun = false;
+};
+
+void begin_worker_stream(const std::weak_ptr<WorkerStream>& weak) {
+    const auto stream = weak.lock();
+    if (!stream || std::exchange(stream->has_begun, true)) return;
+    stream->exchange.begin_stream([stream] { stream->watch.reset(); });
+}
+
 // A worker for as long as the client listens.  Events: `task`, an assignment; `stop` {id, epoch,
 // why}, no report of it is accepted any more; `bid`, a request for a bid; `error`.
 void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -120,21 +134,34 @@ void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchang
     options.agent = in.text("agent");
     options.session = in.text("session");
     read_worker_fields(in, options);
-    if (in.flag("bidder")) options.on_bid_request = bid_request_sender(exchange);
+    const auto stream = std::make_shared<WorkerStream>(WorkerStream{exchange});
+    const std::weak_ptr<WorkerStream> weak = stream;
+    if (in.flag("bidder")) {
+        options.on_bid_request = [weak,
+                                  send = bid_request_sender(exchange)](const BidRequest& bid) {
+            begin_worker_stream(weak);
+            send(bid);
+        };
+    }
     if (const auto error = in.error()) return exchange.fail(*error);
-    const auto kept = std::make_shared<std::optional<Watch>>();
-    const auto assigned = [exchange](Task task) {
+    const auto assigned = [exchange, weak](Task task) {
+        begin_worker_stream(weak);
         exchange.push("task", json_text(document_of(task)));
         static_cast<void>(task.release());  // whoever reads the stream reports
     };
-    const auto refused = [exchange](const Error& error) { exchange.end_stream(error); };
+    const auto refused = [exchange, weak](const Error& error) {
+        const auto kept = weak.lock();
+        if (kept && !std::exchange(kept->has_begun, true)) return exchange.fail(error);
+        exchange.end_stream(error);
+    };
     const auto stopped = [exchange](const Award& award, TaskStop why) {
         exchange.push("stop", json_text(document_of(award, why)));
     };
     auto watch = node.serve(options, assigned, refused, stopped);
     if (!watch) return exchange.fail(watch.error());
-    *kept = std::move(*watch);
-    exchange.begin_stream([kept] { kept->reset(); });
+    stream->watch = std::move(*watch);
+    // The node answers calls in order, so a refusal arrives before this answer.
+    node.status().then([stream](const Result<Status>&) { begin_worker_stream(stream); });
 }
 
 void dead_letters(Node& node, const HttpRequest& request, const Exchange& exchange) {

@@ -166,7 +166,8 @@ std::string note_on_strings(const Tool& tool, const Value::Map& arguments) {
     for (const Field& field : tool.fields) {
         const auto found = arguments.find(field.name);
         if (field.kind != Field::value || found == arguments.end()) continue;
-        if (!json_in_string(found->second)) continue;
+        const bool is_decoded = field.name == "labels" || field.name == "bid";
+        if (is_decoded || !json_in_string(found->second)) continue;
         return fmt::format("the {} is a string that contains JSON; readers see a string",
                            field.name);
     }

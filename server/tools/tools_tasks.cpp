@@ -24,6 +24,8 @@ constexpr std::uint64_t hold_seconds_max = 86'400;
 constexpr std::uint64_t deadline_seconds_max = 30ULL * 86'400;
 constexpr std::uint64_t listed_tasks_max = 100;
 constexpr std::uint64_t listed_tasks = 20;
+constexpr std::chrono::minutes decline_lasts{1};
+constexpr const char* declined_before = "it has declined this task before";
 
 Value::Map shown_task(const TaskInfo& task) {
     Value::Map shown{{"task", task.id}, {"state", std::string(name_of(task.state))}};
@@ -216,6 +218,27 @@ void hand_over(const Taker& taker, Task&& task) {
     exchange.later(taker.hold, [taken, worker = taker.worker] { taken->end(worker); });
 }
 
+bool has_declined_lately(const TaskInfo& task, const std::string& agent) {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    return std::ranges::any_of(task.attempts, [&](const TaskAttempt& attempt) {
+        const std::chrono::milliseconds awarded(static_cast<std::int64_t>(attempt.awarded_ms));
+        return attempt.outcome == "declined" && attempt.executed && attempt.worker == agent &&
+               attempt.reason != declined_before && now - awarded - attempt.took < decline_lasts;
+    });
+}
+
+// Each task_take is a new worker to the node, so it must repeat its agent's earlier decline.
+void hand_over_unless_declined(Node& node, const Taker& taker, const std::string& agent,
+                               Task&& task) {
+    if (task.attempt() == 1) return hand_over(taker, std::move(task));
+    const auto held = std::make_shared<Task>(std::move(task));
+    node.task(held->award().task).then([&node, taker, agent, held](const Result<TaskInfo>& info) {
+        if (!info || !has_declined_lately(*info, agent)) return hand_over(taker, std::move(*held));
+        static_cast<void>(node.ask(calls::decline_task(held->award(), declined_before)));
+        static_cast<void>(held->release());
+    });
+}
+
 // Ends the worker when its wait is over, or as soon as its caller leaves.
 void end_when_left(const std::shared_ptr<TakenTasks>& taken, const Taker& taker,
                    std::chrono::seconds wait) {
@@ -247,7 +270,10 @@ void take_work(ToolCall& call) {
     }
     const Taker taker{call.taken, call.taken->add(), call.answer, skill, hold};
     auto watch = call.node.serve(
-        options, [taker](Task task) { hand_over(taker, std::move(task)); },
+        options,
+        [&node = call.node, taker, agent = options.agent](Task task) {
+            hand_over_unless_declined(node, taker, agent, std::move(task));
+        },
         [taker](const Error& error) {
             taker.answer.refuse(error);
             if (const auto taken = taker.taken.lock()) taken->end(taker.worker);

@@ -100,6 +100,9 @@ def invalid_options(place):
     place.refused(2, "prefer_malformed", *offer, "--prefer", "beauty=1")
     place.refused(2, "condition_malformed", *offer, "--require", ".gpu >=")
     place.refused(2, "duration_out_of_range", *offer, "--bid-within", "31s")
+    place.refused(2, "duration_out_of_range", *offer, "--bid-within", "0s")
+    place.refused(2, "condition_malformed", *offer, "--require", ".a and .bid.cots<=5")
+    place.json("task", "quote", "any", "1", "--require", '.a == " .bid.x" and .bid.cost<=5')
     for options, cause in ((("--label", "gpu"), "NAME=VALUE"),
                            (("--label", "a=1", "--label", "a=2"), "twice"),
                            (("--bid", "cost=cheap"), "must be a number"),
@@ -109,6 +112,7 @@ def invalid_options(place):
                            (("--bid-with", "no-such-program"), "no-such-program")):
         done = place.run("run", "--skill", "any", *options, "--", "cat")
         assert done.returncode == 2 and cause in done.stderr, (options, done)
+        assert "serving any" not in done.stderr, (options, done)
     done = place.run("run", "--on", "a", "--label", "a=1", "--", "cat")
     assert done.returncode == 2 and "--skill" in done.stderr, done
 
@@ -122,7 +126,7 @@ def http_worker_bids(place):
             return False
         assert name == "task" and event["bid"]["cost"] == 3, (name, event)
         finish = {"epoch": event["epoch"], "result": 42}
-        return place.http("POST", f"/v1/tasks/{event['id']}/finish", finish)[0] == 200
+        return place.http("POST", "/v1/tasks/a%2Fb/finish", finish) == (200, {"counts": True})
 
     offer = {"skill": "web", "payload": 21, "key": "a/b", "require": ".v == 1",
              "bid_within_ms": 9000}
@@ -132,6 +136,8 @@ def http_worker_bids(place):
     assert (status, task["result"], task["worker"]) == (200, 42, "curl"), task
     assert [bid["outcome"] for bid in task["bids"]] == ["won"], task
     assert place.http("GET", "/v1/serve?skill=web&labels=7")[1]["name"] == "query_malformed"
+    status, refusal = place.http("GET", "/v1/serve?skill=web&labels=" + quote('{"agent":1}'))
+    assert (status, refusal["name"]) == (400, "worker_refused"), refusal
 
 
 def models_bid(place):
@@ -152,6 +158,17 @@ def models_bid(place):
     assert (task["result"], task["worker"], task["bids"][0]["cost"]) == ("idea", "model", 9), task
 
 
+def model_declines(place):
+    tool(place, "task_offer", skill="chore", key="chore", wait_seconds=0)
+    taken = tool(place, "task_take", skill="chore", labels='{"size": 7}')
+    assert "note" not in taken, taken
+    tool(place, "task_fail", handle=taken["handle"], reason="dull", decline=True)
+    again = tool(place, "task_take", skill="chore", wait_seconds=1)
+    assert "handle" not in again, again
+    with worker(place, "chore", "echo", "swept"):
+        assert place.json("task", "result", "chore")["result"] == "swept"
+
+
 def wait_has_no_default_timeout(place):
     waiting = subprocess.Popen(place.words("task", "offer", "tardy", "1", "--key", "t", "--wait"),
                                env=place.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -160,6 +177,7 @@ def wait_has_no_default_timeout(place):
         assert "is waiting (no_agent)" in waiting.stderr.readline()
         # By the end of this wait, the first one has outlasted the default timeout of a request.
         place.refused(4, "timed_out", "task", "result", "t", "--timeout", "3s")
+        assert place.run("task", "watch", "t", "--timeout", "300ms").returncode == 4
         with worker(place, "tardy", "cat", options=("--as", "late")):
             watched = place.run("task", "watch", "t")
             assert watched.returncode == 0, watched
@@ -174,7 +192,7 @@ def wait_has_no_default_timeout(place):
 def main():
     with Place() as place:
         for part in (programs_bid, program_declines, invalid_options, http_worker_bids, models_bid,
-                     wait_has_no_default_timeout):
+                     model_declines, wait_has_no_default_timeout):
             part(place)
             print(part.__name__, flush=True)
 

@@ -10,6 +10,7 @@
 #include "node/kit/public_values.hpp"
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 namespace starling::node {
@@ -70,6 +71,27 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
     return std::string(name_of(view.reason));
 }
 
+// Finds a term such as `.bid.cots <= 5`, which no worker can satisfy.
+std::optional<Error> fault_in_bid_terms(std::string_view require) {
+    constexpr std::string_view prefix = ".bid.";
+    const std::vector<std::string> fields{"cost", "seconds", "confidence", "reason"};
+    bool in_string = false;
+    bool is_escaped = false;
+    for (std::size_t at = 0; at < require.size(); ++at) {
+        if (require[at] == '"' && !is_escaped) in_string = !in_string;
+        is_escaped = in_string && require[at] == '\\' && !is_escaped;
+        const bool begins_term = !in_string && (at == 0 || require[at - 1] == ' ');
+        if (!begins_term || !require.substr(at).starts_with(prefix)) continue;
+        const std::string_view rest = require.substr(at + prefix.size());
+        const std::string name(rest.substr(0, rest.find_first_of(" <>=!\"")));
+        if (name.empty() || std::ranges::find(fields, name) != fields.end()) continue;
+        return Error{ErrorCode::invalid, "condition_malformed",
+                     "require: a bid has no field " + auction::cut_text(name),
+                     "use .bid.cost, .bid.seconds, .bid.confidence or .bid.reason", Changed::no};
+    }
+    return std::nullopt;
+}
+
 std::optional<Error> fault_in_terms(const TaskOffer& offer) {
     if (offer.bid_within < Duration{0} || offer.bid_within > limits::bid_within_max) {
         return Error{ErrorCode::invalid, "duration_out_of_range",
@@ -83,7 +105,7 @@ std::optional<Error> fault_in_terms(const TaskOffer& offer) {
     }
     if (offer.require.empty()) return std::nullopt;
     const auto condition = Condition::parse(offer.require);
-    if (condition) return std::nullopt;
+    if (condition) return fault_in_bid_terms(offer.require);
     Error error = condition.error();
     error.message = "require: " + error.message;
     error.hint = R"(write it like .region in ["eu", "ch"] and .bid.cost <= 5)";
@@ -156,9 +178,11 @@ Award award_text(const TaskId& task, const auction::Epoch& epoch) {
 }
 
 Result<auction::Award> award_of(const Award& award) {
-    const auto task = detail::task_of(award.task);
-    if (!task) return tl::unexpected<Error>(task.error());
+    auto task = detail::task_of(award.task);
     const auto epoch = detail::epoch_of(award.epoch);
+    const bool may_be_key = !award.task.empty() && award.task.size() <= limits::name_bytes;
+    if (!task && epoch && may_be_key) task = auction::keyed_id(award.task);
+    if (!task) return tl::unexpected<Error>(task.error());
     if (!epoch) return tl::unexpected<Error>(epoch.error());
     return auction::Award{*task, {epoch->round, epoch->granter, epoch->boot, epoch->term}};
 }
