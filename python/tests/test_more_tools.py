@@ -47,6 +47,34 @@ async def test_a_model_patches_fields_under_a_condition(dev: DevMesh) -> None:
         )
 
 
+async def test_a_patch_does_not_replace_a_list(dev: DevMesh) -> None:
+    async with starling.connect("model") as mesh:
+        await mesh.set("tool/todo", ["a"])
+        refusal = await use(mesh, "state_patch", key="tool/todo", changes={"done": True})
+        assert "not an object" in refusal["message"]
+        assert (await mesh.get("tool/todo")).value == ["a"]
+
+
+async def test_a_listing_skips_other_events_and_rejects_a_bad_cursor(dev: DevMesh) -> None:
+    async with starling.connect("model") as mesh:
+        for _ in range(40):
+            await mesh.publish("filler", "x" * 60_000)
+        await mesh.publish("rare", 1)
+        page = await use(mesh, "event_list", type="rare")
+        assert [each["data"] for each in page["items"]] == [1]
+        assert (await use(mesh, "event_list", after="junk"))["error"] == "query_malformed"
+
+
+async def test_patterns_in_a_string_are_decoded(dev: DevMesh) -> None:
+    async with starling.connect("model") as mesh:
+        while "handle" not in (claim := await use(mesh, "claim_acquire", patterns='["t/a.sql"]')):
+            assert claim["error"] == "overloaded"  # the session is not attached yet
+        again = await use(mesh, "claim_acquire", patterns=["t/a.sql"])
+        assert again["error"] == "claimed"
+        broken = await use(mesh, "claim_acquire", patterns='["t/b.sql"')
+        assert broken["error"] == "query_malformed"
+
+
 @pytest.mark.parametrize(
     "result", ["größe€" * 30_000, "\x01" * 40_000, list(range(40_000))], ids=type
 )

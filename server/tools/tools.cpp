@@ -27,6 +27,8 @@ constexpr auto next_steps = std::to_array<Step>({
     {"condition_false", "state_get shows the value as it is now; decide again"},
     {"type_mismatch", "read the key with state_get; use another key, or the tool for its type"},
     {"counter_not_deletable", "reset it to 0 with state_add and a negative amount"},
+    {"copies_missing",
+     "do not repeat the call: it took effect here, and reaches other nodes when they reconnect"},
     {"not_ready", "the node is starting: call again in a few seconds"},
     {"overloaded", "call again in a few seconds"},
     {"disk_low", "tell a person: the disk of this node is full"},
@@ -113,6 +115,7 @@ std::string next_step(const Tool& tool, const Error& error) {
     if (tool.name == "act_end" && error.name == "conflict") {
         return "nothing was written; act_begin shows the record as it is now, then decide again";
     }
+    if (tool.name == "mail_ack" && error.name == "conflict") return "send the reply with mail_send";
     const auto* step = std::ranges::find(next_steps, error.name, &Step::error);
     if (step != next_steps.end()) return std::string(step->next);
     return error.hint;
@@ -143,7 +146,15 @@ std::optional<Error> reserved_target(const Tool& tool, const ToolRequest& reques
                  Changed::no};
 }
 
-// Decodes an object that arrived as a string, and rejects anything else that is not an object.
+// Decodes an array that arrived as a string. False if it begins like an array of strings but is not
+// valid JSON; a name such as [id].tsx stays as it is.
+bool decode_list(Value& value) {
+    if (auto decoded = json_in_string(value)) value = std::move(*decoded);
+    const auto* text = value.as<std::string>();
+    return text == nullptr || !(text->starts_with("[\"") || text->starts_with("['"));
+}
+
+// Decodes arrays and objects that arrived as strings, and rejects a non-object where one is needed.
 Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
     const auto* map = given.as<Value::Map>();
     if (map == nullptr && !given.is_null()) {
@@ -151,6 +162,14 @@ Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
                        "the arguments must be a JSON object");
     }
     Value::Map arguments = map == nullptr ? Value::Map{} : *map;
+    for (const Field& field : tool.fields) {
+        if (field.kind != Field::texts && field.kind != Field::maps) continue;
+        const auto list = arguments.find(field.name);
+        if (list == arguments.end() || decode_list(list->second)) continue;
+        return failure(ErrorCode::invalid, "query_malformed",
+                       fmt::format("{} must be a JSON array, not {}", field.name,
+                                   shortened(json_text(list->second), shown_value_bytes)));
+    }
     const auto found = arguments.find(tool.object_field);
     if (tool.object_field.empty() || found == arguments.end()) return arguments;
     Value& value = found->second;

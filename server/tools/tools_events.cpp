@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t tool_events_max = 200;
 constexpr std::uint64_t tool_events_by_default = 20;
+constexpr std::uint32_t empty_pages_max = 256;  // that one call skips
 
 void publish_tool_event(ToolCall& call) {
     Fields& in = call.arguments;
@@ -39,18 +40,37 @@ Value::Map events_for_model(const EventPage& page) {
     return {{"items", std::move(items)}, {"after", page.last}, {"more", page.more}};
 }
 
+// The node returns an empty page when a stretch of its log has no event of the type.
+void give_first_events(Node& node, const ToolAnswer& answer, const EventQuery& query,
+                       std::uint32_t skipped) {
+    node.events(query).then([&node, answer, query, skipped](const Result<EventPage>& page) {
+        if (!page) return answer.refuse(page.error());
+        if (!page->events.empty() || !page->more || skipped == empty_pages_max) {
+            return answer.give(events_for_model(*page));
+        }
+        EventQuery rest = query;
+        rest.after = page->last;
+        rest.wait = {};
+        give_first_events(node, answer, rest, skipped + 1);
+    });
+}
+
 void list_tool_events(ToolCall& call) {
     Fields& in = call.arguments;
     EventQuery query;
     if (in.has("type")) query.type = in.text("type");
     query.after = in.text("after");
+    if (query.after.find_first_not_of("0123456789") != std::string::npos) {
+        in.fault("after must be the after of an earlier event_list result, not " +
+                 printable(query.after));
+    }
     if (in.has("from") && !query.after.empty()) in.fault("give either from or after");
     if (query.after.empty()) query.since_ms = in.has("from") ? moment_in(in, "from") : 0;
     query.max =
         static_cast<std::uint32_t>(in.number("max", tool_events_by_default, {1, tool_events_max}));
     query.wait = std::chrono::seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
     if (const auto error = in.error()) return call.answer.refuse(*error);
-    call.answer.give(call.node.events(query), events_for_model);
+    give_first_events(call.node, call.answer, query, 0);
 }
 
 const std::vector<Tool> event_tool_table{

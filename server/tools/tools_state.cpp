@@ -158,13 +158,30 @@ void set_value(ToolCall& call) {
         });
 }
 
+// A merge patch would replace such a value. The node itself rejects counters and sets.
+bool is_lost_by_patch(const Entry& entry) {
+    const Value value = entry.value();
+    return entry.type != KeyType::set && entry.type != KeyType::counter && !value.is_null() &&
+           value.as<Value::Map>() == nullptr;
+}
+
 void patch_value(ToolCall& call) {
     Fields& in = call.arguments;
     WriteStep step = WriteStep::patch(in.required("key"), in.required_value("changes"));
     if (in.has("if")) step.condition = in.text("if");
     const WriteOptions options = signed_by(call);
     if (const auto error = in.error()) return call.answer.refuse(*error);
-    store_value(call.node, call.answer, step, options);
+    call.node.get(step.key).then(
+        [&node = call.node, answer = call.answer, step, options](const Result<EntryPage>& current) {
+            if (!current) return answer.refuse(current.error());
+            if (std::ranges::none_of(current->entries, is_lost_by_patch)) {
+                return store_value(node, answer, step, options);
+            }
+            answer.refuse({ErrorCode::invalid, "invalid",
+                           "the value under " + printable(step.key) + " is not an object",
+                           "replace it with state_set, or use another key", Changed::no},
+                          listed_entry(current->entries.front()));
+        });
 }
 
 void delete_value(ToolCall& call) {
