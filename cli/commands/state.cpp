@@ -77,15 +77,28 @@ Result<Exit> set(const Invocation& call, Terminal& terminal) {
     return write(call, terminal, std::move(step));
 }
 
+// Whether this node has an object under the key. The write that follows reports any error.
+bool holds_object(const Invocation& call) {
+    const auto client = client_for(call);
+    if (!client) return false;
+    const auto entry = client->get("/v1/state/" + percent_encoded(call.words[0]));
+    return entry && std::ranges::any_of(list_at(*entry, "items"), [](const Value& each) {
+               return at(each, "value").as<Value::Map>() != nullptr;
+           });
+}
+
 Result<Exit> update(const Invocation& call, Terminal& terminal) {
     auto patch = value_of_word(call, call.words[1]);
     if (!patch) return tl::unexpected(patch.error());
-    // A patch that is not an object replaces the value, which FIELD=VALUE is not meant to do.
+    // A patch that is not an object replaces the value, which is a mistake if the value is an
+    // object or the patch is FIELD=VALUE.
     const auto* text = patch->as<std::string>();
-    if (text != nullptr && *text == call.words[1] && text->find('=') != std::string::npos) {
+    const bool is_assignment =
+        text != nullptr && *text == call.words[1] && text->find('=') != std::string::npos;
+    if (is_assignment || (patch->as<Value::Map>() == nullptr && holds_object(call))) {
         return failure(ErrorCode::invalid, "invalid",
                        "the patch is not a JSON object: " + shortened(value_line(*patch), 60),
-                       "write it as '{\"a\": 2}', or store a string with starling set");
+                       "write it as '{\"a\": 2}', or replace the value with starling set");
     }
     Value::Map step{{"action", "patch"}, {"value", std::move(*patch)}};
     if (call.has("if")) step["if"] = call.text("if");

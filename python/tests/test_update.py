@@ -155,9 +155,10 @@ async def test_a_slip_does_not_replace_the_record(dev: DevMesh, prefix: str) -> 
         await mesh.set(key, {"l": [1]})
         with pytest.raises(starling.Invalid, match="returned None"):
             await mesh.update(key, lambda v: v["l"].append(2))
-        refused = dev.run("update", key, "a=2")
-        assert refused.returncode == 2
-        assert "not a JSON object" in refused.stderr
+        for patch in ("a=2", "5", "[1]", '[{"op": "remove", "path": "/l"}]'):
+            refused = dev.run("update", key, patch)
+            assert refused.returncode == 2
+            assert "not a JSON object" in refused.stderr
         assert (await mesh.get(key)).value == {"l": [1]}
         assert (await mesh.update(key, lambda _: None)).value is None
         assert dev.run("update", key, "5", "--if", ". == null").returncode == 0
