@@ -3,6 +3,7 @@
 // The handler blocks poll(), so the node's stop notices are read on the backend's thread.
 #include "runtime/api/node_inside.hpp"
 
+#include <cstdio>
 #include <mutex>
 #include <set>
 #include <utility>
@@ -45,11 +46,13 @@ public:
 private:
     void run(const GroupWork& work);
     void send(WorkReport report);
+    void warn_of_dropped_output();
 
     const bool has_output_;
     const Node::GroupHandler handler_;
     const Node::ErrorHandler refused_;
     const Report report_;
+    bool has_warned_ = false;  // only take() uses it
 
     mutable std::mutex lock_;
     std::string id_;
@@ -104,8 +107,22 @@ void GroupConsumer::run(const GroupWork& work) {
         throw;
     }
     report.id = work.id;
+    const bool drops_output = !has_output_ && report.output && report.end == WorkEnd::done;
     if (!has_output_) report.output.reset();
     send(std::move(report));
+    if (drops_output) warn_of_dropped_output();
+}
+
+// Once for each consumer. Without an error handler, standard error is the only place to say it.
+void GroupConsumer::warn_of_dropped_output() {
+    if (std::exchange(has_warned_, true)) return;
+    const Error error{ErrorCode::invalid, "group_malformed",
+                      "the events are acknowledged, but the handler's output is not published: its "
+                      "consumer has no out",
+                      "name an event type in GroupOptions::out, or return no output", Changed::yes};
+    if (refused_) return refused_(error);
+    const std::string line = "starling: " + error.message + "; " + error.hint + "\n";
+    static_cast<void>(std::fputs(line.c_str(), stderr));
 }
 
 // A delivery has no timeout by default, so one that is never reported would block its subject.
