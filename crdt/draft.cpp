@@ -16,6 +16,13 @@ SlotKey slot_key_of(const Operation& operation) {
     return key;
 }
 
+// The name of a type in an error message.
+std::string noun_for(Type type) {
+    if (type == Type::lww) return "plain value";
+    if (type == Type::mv) return "multi-value register";
+    return std::string(name_of(type));
+}
+
 }  // namespace
 
 Result<void> Draft::add(Operation asked) {
@@ -88,8 +95,8 @@ Result<void> Draft::check_type(const Operation& asked) const {
     const std::set<Type> types = types_of(asked.key);
     if (types.empty()) return {};
     return failure(ErrorCode::invalid, "type_mismatch",
-                   "'" + asked.key + "' is a " + std::string(name_of(*types.begin())) +
-                       " on this node, not a " + std::string(name_of(asked.type)),
+                   "'" + asked.key + "' is a " + noun_for(*types.begin()) +
+                       " on this node, not a " + noun_for(asked.type),
                    "use another key, or delete it first");
 }
 

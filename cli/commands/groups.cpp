@@ -122,7 +122,8 @@ const std::vector<Command> group_table{
                  {"dry-run", "", "only print how many events would be replayed"}},
      .examples = {"starling group reset summarize --to 10:00 --dry-run"},
      .notes =
-         "Output from the replay is published as new events, in addition to the earlier output.",
+         "Output from the replay is published as new events, in addition to the earlier output. "
+         "All dead letters of the group are deleted; those older than TIME are not replayed.",
      .run = group_reset},
     {.name = "group rm",
      .group = "events",

@@ -177,6 +177,12 @@ Result<Exit> dead_show(const Invocation& call, Terminal& terminal) {
     return show(call, terminal, dead_path);
 }
 
+bool has_group(const HttpClient& client, const std::string& name) {
+    const auto groups = client.get("/v1/groups");
+    const auto is_named = [&](const Value& each) { return text_at(each, "group") == name; };
+    return groups && std::ranges::any_of(list_at(*groups, "items"), is_named);
+}
+
 Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -191,7 +197,13 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
     const auto id = task_named(call, *client, dead_path);
     if (!id) return tl::unexpected(id.error());
     const std::string target = fmt::format("{}/{}/requeue", dead_path, percent_encoded(*id));
-    return print(client->post(target, Value::Map{}), terminal,
+    const auto requeued = client->post(target, Value::Map{});
+    if (!requeued && requeued.error().name == "task_not_found" && has_group(*client, *id)) {
+        return failure(ErrorCode::not_found, "task_not_found",
+                       printable(*id) + " is a consumer group, not a task",
+                       "add --all to requeue all its dead letters, or name one as GROUP/EVENT_ID");
+    }
+    return print(requeued, terminal,
                  [](const Value& task) { return text_at(task, "id") + "  requeued"; });
 }
 

@@ -2,6 +2,7 @@
 
 #include "auction/bid_values.hpp"
 #include "base/durations.hpp"
+#include "base/nearest.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/reserved.hpp"
@@ -35,6 +36,13 @@ const Value& field_of(const Value& value, const std::string& field) {
     if (fields == nullptr) return none;
     const auto found = fields->find(field);
     return found == fields->end() ? none : found->second;
+}
+
+std::vector<std::string> fields_governing(Governed what) {
+    std::vector<std::string> fields{"contract"};
+    if (what == Governed::tasks) fields.emplace_back("prefer");
+    if (what == Governed::events) fields = {"contract", "keep", "max_lag", "notify", "within"};
+    return fields;
 }
 
 // The place of a field, for people.
@@ -81,7 +89,7 @@ public:
             } else if (name == "results") {
                 take_governed(name, part, Governed::results);
             } else {
-                unknown(name);
+                unknown(name, {"records", "agents", "may_apply", "events", "skills", "results"});
             }
         }
         if (fault_) return tl::unexpected(*fault_);
@@ -93,7 +101,10 @@ private:
         if (!fault_) fault_ = wrong(field, what).value();
     }
 
-    void unknown(const std::string& field) { fault(field, "unknown field"); }
+    void unknown(const std::string& place, const std::vector<std::string>& known) {
+        const auto meant = nearest(std::string_view(place).substr(place.rfind('.') + 1), known);
+        fault(place, "unknown field" + (meant ? "; did you mean " + *meant + "?" : std::string()));
+    }
 
     const Value::Map* map_at(const std::string& place, const Value& value) {
         const auto* map = value.as<Value::Map>();
@@ -125,7 +136,7 @@ private:
             const auto* fields = map_at(place, rules);
             if (fields == nullptr) return;
             for (const auto& [field, value] : *fields) {
-                if (field != "nodes") return unknown(below(place, field));
+                if (field != "nodes") return unknown(below(place, field), {"nodes"});
                 policy_.speakers_[agent] = names_at(below(place, field), value);
             }
         }
@@ -155,7 +166,7 @@ private:
                 } else if (field == "prefer" && what == Governed::tasks) {
                     take_preference(name, value);
                 } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
-                    unknown(below(place, field));
+                    unknown(below(place, field), fields_governing(what));
                 }
             }
         }
@@ -229,7 +240,7 @@ private:
             } else if (field == "contract") {
                 records.contract = contract_at(where, value);
             } else {
-                unknown(where);
+                unknown(where, {"strict", "owners", "defer", "conflicts", "contract"});
             }
         }
         if (records.strict) return records;
@@ -277,7 +288,7 @@ private:
                     rule.text = *text;
                     rule.condition = *condition;
                 } else {
-                    return unknown(where);
+                    return unknown(where, {"agents", "to", "while"});
                 }
             }
             if (rule.to.empty() || rule.text.empty()) {
@@ -299,7 +310,7 @@ private:
             } else if (field == "escalate") {
                 name_at(where, what);
             } else {
-                unknown(where);
+                unknown(where, {"merge", "owner", "escalate"});
             }
         }
         if ((records.conflicts.merge == Merge::owner) == records.conflicts.winner.empty()) {

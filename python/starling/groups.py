@@ -202,6 +202,15 @@ def _check_options(type: str, group: str, options: Document) -> None:
                 raise Invalid(f"mesh.on({type!r}): invalid {name}={value!r}", hint)
 
 
+def _place_of(letter: DeadEvent, method: str) -> Document:
+    if not isinstance(letter, DeadEvent):
+        raise Invalid(
+            f"mesh.{method}() needs a DeadEvent, got {type(letter).__name__}",
+            "pass an item of await mesh.dead_events(), not its event or id",
+        )
+    return {"place": letter.event.document["place"]}
+
+
 def _milliseconds(duration: float | None) -> int | None:
     return None if duration is None else round(duration * 1000)
 
@@ -275,7 +284,10 @@ class Groups(Supervisor):
         return list(map(GroupInfo.of, (await self._node.call("GET", "/v1/groups"))["items"]))
 
     async def reset_group(self, group: str, since: Since = "start") -> None:
-        """Replays events to a group, from the start or a time. Its outputs are new events."""
+        """Replays events to a group, from the start or a time. Its outputs are new events.
+
+        All dead letters of the group are deleted; those older than `since` are not replayed.
+        """
         await self._node.call("POST", path_of("groups", group, "reset"), {"from": moment(since)})
 
     async def remove_group(self, group: str) -> None:
@@ -283,21 +295,38 @@ class Groups(Supervisor):
         await self._node.call("DELETE", path_of("groups", group))
 
     async def dead_events(self, group: str | None = None) -> list[DeadEvent]:
-        """Returns the dead-lettered events of one group, or of all groups."""
-        return [
+        """Returns the dead-lettered events of one group, or of all groups.
+
+        Raises GroupMissing if this node does not know the group.
+        """
+        letters = [
             DeadEvent(each["group"], each["reason"] or "", Event.of(each["event"]))
             async for page in self._pages("/v1/dead-events", "last")
             for each in page["items"]
             if group in (None, each["group"])
         ]
+        if letters or group is None or any(each.group == group for each in await self.groups()):
+            return letters
+        missing = {"name": "group_missing", "message": f"there is no group {group}"}
+        raise error_of(404, {**missing, "code": "E343", "hint": "mesh.groups() lists the groups"})
 
     async def requeue_events(self, group: str, event: DeadEvent | None = None) -> int:
         """Redelivers all dead letters of a group, or one from dead_events(). Returns how many."""
-        fields = None if event is None else {"place": event.event.document["place"]}
+        if not isinstance(group, str):
+            raise Invalid(
+                f"mesh.requeue_events() needs a group name first, got {type(group).__name__}",
+                "write mesh.requeue_events(letter.group, letter)",
+            )
+        fields = None if event is None else _place_of(event, "requeue_events")
+        if event is not None and event.group != group:
+            raise Invalid(
+                f"the dead letter belongs to the group {event.group}, not to {group}",
+                "write mesh.requeue_events(letter.group, letter)",
+            )
         answer = await self._node.call("POST", path_of("groups", group, "requeue"), fields)
         return int(answer["events"])
 
     async def drop_dead_event(self, event: DeadEvent) -> None:
         """Discards a dead letter that dead_events() returned."""
-        fields = {"place": event.event.document["place"]}
+        fields = _place_of(event, "drop_dead_event")
         await self._node.call("POST", path_of("groups", event.group, "drop"), fields)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import subprocess
+import time
 from contextlib import aclosing, closing
 
 import pytest
@@ -19,7 +20,7 @@ def test_the_policy_is_checked_applied_and_read() -> None:
         socket = alone.nodes()[0]["socket"]
         with starling.connect_sync("ann", node=socket) as mesh:
             assert mesh.check_policy(policy) == []
-            with pytest.raises(starling.Invalid):
+            with pytest.raises(starling.Invalid, match="did you mean records"):
                 mesh.check_policy({"recrods": {}})
             assert not mesh.policy()
             version = mesh.apply_policy(policy, if_version="", reason="first")
@@ -66,6 +67,35 @@ async def test_a_dead_letter_is_requeued_and_dropped(dev: DevMesh) -> None:
         assert id in [each.id for each in await mesh.dead_letters()]
         await mesh.drop_dead_letter(id)
         assert id not in [each.id for each in await mesh.dead_letters()]
+
+
+async def test_mistakes_about_dead_events_are_named(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+
+        @mesh.on("slip.in", group="slips")
+        async def reject(event: starling.Event) -> None:
+            raise starling.Reject("no")
+
+        await mesh.ready()
+        await mesh.publish("slip.in", 1)
+        while not (letters := await mesh.dead_events("slips")):
+            await asyncio.sleep(0.05)
+        with pytest.raises(starling.GroupMissing):
+            await mesh.dead_events("typo")
+        with pytest.raises(starling.Invalid, match="belongs to the group slips"):
+            await mesh.requeue_events("other", letters[0])
+        with pytest.raises(starling.Invalid, match="needs a DeadEvent"):
+            await mesh.drop_dead_event(letters[0].event.id)
+        with pytest.raises(starling.Invalid, match="future"):
+            await mesh.reset_group("slips", time.time() + 3600)
+        assert "--all" in dev.run("dead", "requeue", "slips").stderr
+
+
+async def test_errors_of_a_send_name_the_message(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        await mesh.send("reused", 1, id="first")
+        with pytest.raises(starling.IdDiffers, match='"first"'):
+            await mesh.send("reused", 2, id="first")
 
 
 async def test_registers_and_leases_are_watched(dev: DevMesh) -> None:

@@ -24,8 +24,9 @@ Error would_deadlock() {
 
 Error closed_in_child() {
     return Error{ErrorCode::failed, "node_closed",
-                 "this process was forked from the one that runs the node",
-                 "open a node after fork(), in a data directory of its own", Changed::no};
+                 "this process was forked from the one that opened or connected to the node",
+                 "after fork(), call connect() again, or open a node in another data directory",
+                 Changed::no};
 }
 
 void Call::settle(Result<Bytes> reply) {

@@ -163,6 +163,14 @@ void GroupService::on_call_ended(CallId call) {
 // --------------------------------------------------------------------------------------- changes
 
 void GroupService::on(CallId call, const GroupResetAsk& ask, const Turn& turn) {
+    constexpr std::uint64_t slack_ms = 1000;  // the caller read the clock separately
+    if (ask.since_ms > wall_ms(turn.now.wall) + slack_ms) {
+        return turn.out.answer(
+            call, Failed{Error{ErrorCode::invalid, "group_malformed",
+                               "cannot reset the group " + ask.group +
+                                   " to a time in the future: it would skip all events until then",
+                               "reset it to the start, or to a time in the past", Changed::no}});
+    }
     changes_.begin({call, GroupChange::Action::reset, ask.group, ask.since_ms}, turn.now.boot_time);
 }
 

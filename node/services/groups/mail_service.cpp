@@ -21,7 +21,12 @@ Error malformed_mail(std::string message, std::string hint) {
 }
 
 std::optional<Error> fault_in_agent(const std::string& agent, const std::string& role) {
-    if (agent.empty()) return malformed_mail("the " + role + " is missing", "name an agent");
+    if (agent.empty()) {
+        return malformed_mail("the " + role + " is missing",
+                              role == "sender" ? "name the agent that sends it (C++: "
+                                                 "WriteOptions::agent)"
+                                               : "name the agent whose mailbox it is");
+    }
     if (agent.size() <= mail_agent_bytes) return std::nullopt;
     return malformed_mail(
         "the name of the " + role + " has " + std::to_string(agent.size()) + " bytes",
@@ -45,6 +50,21 @@ Failed no_message(const MailName& name) {
                   "there is no message " + name.id + (name.to.empty() ? "" : " to " + name.to) +
                       (name.sender.empty() ? "" : " from " + name.sender),
                   "list a mailbox with starling mail ls --as AGENT", Changed::no}};
+}
+
+// Restates an error of the write in terms of the message, whose id the write only has as a hash.
+Failed failed_send(Error error, const std::string& id) {
+    if (error.name == "copies_missing") {
+        error.message = "message " + id + " was sent: " + error.message;
+        error.hint =
+            "it is delivered when the nodes reconnect; to send it again without a "
+            "duplicate, use the id " +
+            id;
+    } else if (error.name == "id_differs") {
+        error.message = "the id \"" + id + "\" was already used for a different message";
+        error.hint = "use a new id for each distinct message";
+    }
+    return {std::move(error)};
 }
 
 std::string work_suffix(const Mail& mail) {
@@ -95,7 +115,7 @@ void MailService::on(CallId call, const MailSendAsk& ask, const Turn& turn) {
     sends_[call] = calls_.ask(
         std::move(write), [this, call, id = letter.id](const auto& written, const Turn& later) {
             sends_.erase(call);
-            if (!written) return later.out.answer(call, Failed{written.error()});
+            if (!written) return later.out.answer(call, failed_send(written.error(), id));
             later.out.answer(call, Ok{Published{id, written->copies, written->version}});
         });
 }

@@ -33,7 +33,13 @@ void SeenByService::await(CallId call, GroupSeenAsk seen, const Written& written
                                                 const Turn& turn) {
         inner_.erase(call);
         if (unseen && unseen->groups.empty()) return turn.out.answer(call, Ok{written});
-        if (unseen) return turn.out.answer(call, Failed{not_seen(id, unseen->groups)});
+        if (unseen) {
+            Error late = not_seen(id, unseen->groups);
+            late.hint =
+                "groups that exist will still receive it; check names and progress with starling "
+                "group ls";
+            return turn.out.answer(call, Failed{std::move(late)});
+        }
         Error error = unseen.error();
         error.message =
             "event " + id + " was published, but waiting for seen_by failed: " + error.message;

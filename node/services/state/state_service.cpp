@@ -69,8 +69,8 @@ Failed not_enough_copies(std::uint64_t counter, std::uint64_t wanted) {
     return {Error{ErrorCode::unknown, "copies_missing",
                   "the write is durable on this node, but was not acknowledged by " +
                       std::to_string(wanted) + " nodes in time",
-                  "replication continues in the background: read it on another node (version " +
-                      std::to_string(counter) + "), or write again",
+                  "replication continues in the background (version " + std::to_string(counter) +
+                      "); repeating the write applies it twice, unless both have the same id",
                   Changed::yes}};
 }
 
