@@ -70,7 +70,15 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
          "STARLING_RECORD=" + json_text(at(begun, "record"))},
         keeper, signals);
     if (end && end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
-    const bool is_done = end && !end->asked_to && end->code == 0;
+    constexpr int signalled = 128;
+    if (end && (end->asked_to || end->code > signalled)) {
+        // The act stays unfinished. The next command must find its lease free.
+        const std::string lease = "act/" + call.words[0];
+        static_cast<void>(client.post("/v1/leases/" + percent_encoded(lease) + "/release",
+                                      Value::Map{{"fence", keeper.fence()}}));
+        return verdict_of(*end, lease, words.front());
+    }
+    const bool is_done = end && end->code == 0;
     const auto written = post_act_end(call, client,
                                       {{"id", at(begun, "id")},
                                        {"changes", is_done ? std::move(changes) : Value()},
@@ -230,7 +238,8 @@ const std::vector<Command> act_table{
          "during the run (error conflict), so nothing is written and the act is shown as "
          "unfinished. Exit code 1: the program failed, and nothing is written. The environment has "
          "STARLING_RECORD (the value as JSON) and STARLING_FENCE. If this machine is partitioned "
-         "for 6 s, the program is signalled to stop and the act is shown as unfinished.",
+         "for 6 s, the program is signalled to stop and the act is shown as unfinished. So is an "
+         "act that a signal interrupts.",
      .run = act},
     {.name = "activity",
      .group = "state",

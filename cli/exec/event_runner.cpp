@@ -18,6 +18,7 @@ namespace starling::cli {
 namespace {
 
 constexpr int again_later = 75;
+constexpr const char* stopped_by_limit = "it exceeded --limit";
 constexpr std::size_t printed_max = 64 * 1024;
 constexpr std::size_t reason_max = 256;
 constexpr std::size_t trace_digits = 32;
@@ -139,7 +140,7 @@ void EventRunner::take(std::string_view event, const Value& document) {
         submit({text_at(document, "id"), first, is_spread ? text_at(first, "id") : "/" + subject});
     } else if (event == "stop") {
         stop(text_at(document, "id"),
-             flag_at(document, "timed_out") ? "it exceeded --limit" : "its event was reassigned");
+             flag_at(document, "timed_out") ? stopped_by_limit : "its event was reassigned");
     }
 }
 
@@ -310,6 +311,9 @@ void EventRunner::handle(Slot& slot, KeptProgram& kept) {
                     return at(each.event, name) == at(slot.delivery->event, name);
                 });
         });
+    }
+    if (stopped != nullptr && std::string_view(stopped) == stopped_by_limit) {
+        report = unsuccessful("failed", "the program exceeded --limit");  // as the node counts it
     }
     terminal_.item({{"id", id}, {"end", report["end"]}, {"counts", counts}}, [&] {
         const std::string why = text_at(Value(report), "reason");

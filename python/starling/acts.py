@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from .errors import Error
 from .leases import NodeLock
-from .named_errors import ActOver, NotOwner, TypeMismatch
+from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
+from .runs import current_run
 from .stored import as_stored, check_limits, is_identical
 from .tracing import fresh_id
 from .wire import path_of
@@ -34,13 +35,23 @@ def _with_fields(record: dict[str, Any] | None, changes: dict[str, Any]) -> dict
     return kept | {name: value for name, value in changes.items() if value is not None}
 
 
+def _is_interruption(error: BaseException) -> bool:
+    """Whether the block was cut short, so that nobody knows which of its effects happened."""
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(_is_interruption, error.exceptions))
+    run = current_run.get()
+    is_stopped = run is not None and bool(run.stopped)
+    return is_stopped or isinstance(error, TimeoutError) or not isinstance(error, Exception)
+
+
 class Act:
     """An exclusive section on a strict key.
 
     `async with mesh.act("customer/acme", "upsell") as act:`
 
-    `record` is the value at the start of the act. `unfinished` lists earlier acts whose agents
-    failed before ending them; their external side effects may have happened. Fields passed to
+    `record` is the value at the start of the act. `unfinished` lists earlier acts that were
+    interrupted, such as by a crash, a cancellation or a timeout; their external side effects may
+    have happened. An act whose block raised an ordinary exception is not listed. Fields passed to
     `set(field=value)` are written when the block exits, unless it raises. `fence` is a fencing
     token that increases with each act on the key; pass it to systems that can check it.
 
@@ -109,6 +120,7 @@ class Act:
 
     async def begin(self, block: asyncio.Task[Any] | None) -> None:
         """Waits for other acts and checks the policy. `block` is cancelled if the act is lost."""
+        self._lease.check_unused()
         if self._lease.path:  # under the old id the node would take this act for a repetition
             self.id = fresh_id()
         if self._is_over:
@@ -127,7 +139,13 @@ class Act:
             return  # a lost act ends with LeaseLost, which says that nothing was written
         self._lease.ignore_loss()  # only the node's response says whether the end was written
         if error is None:
-            await self._end(changes=self._changes or None)
+            try:
+                await self._end(changes=self._changes or None)
+            except (NotOwner, BrokenContract):  # the node waits for corrected changes
+                await self._lease.abandon()
+                raise
+        elif _is_interruption(error):
+            await self._lease.abandon()
         else:
             with suppress(Error):  # the next act then finds this one unfinished
                 await self._end(failed=True)

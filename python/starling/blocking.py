@@ -17,7 +17,7 @@ from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
 from . import forks
 from .acts import Act
 from .claims import Claim
-from .errors import Failed
+from .errors import Error, Failed
 from .handlers import Handler
 from .leases import Lease
 from .loop_thread import LoopThread
@@ -71,6 +71,12 @@ async def _next(items: AsyncGenerator[T, None]) -> T:
     return await anext(items)
 
 
+def _end_lease(lease: Lease, loop: LoopThread, error: BaseException | None) -> None:
+    why = loop.run(lease.end())
+    if why is not None and not isinstance(error, LeaseLost):
+        raise why from error
+
+
 class SyncTurn:
     """An act or a claim: `with mesh.act("customer/acme", "call") as act:`.
 
@@ -96,11 +102,10 @@ class SyncTurn:
     ) -> None:
         if self._loop.is_inherited:
             return  # the parent still holds it
-        lease = SyncLease(self._turn._lease, self._loop)
         try:
             self._loop.run(self._turn.conclude(error))
         finally:
-            lease.__exit__(kind, error, at)
+            _end_lease(self._turn._lease, self._loop, error)
 
     def __repr__(self) -> str:
         return repr(self._turn)
@@ -113,9 +118,10 @@ class SyncLease:
     twice. If the lease was lost, the block always raises LeaseLost when it exits.
     """
 
-    def __init__(self, lease: Lease, loop: LoopThread) -> None:
+    def __init__(self, lease: Lease, mesh: SyncMesh) -> None:
         self._lease = lease
-        self._loop = loop
+        self._mesh = mesh
+        self._loop = mesh._loop
 
     @property
     def name(self) -> str:
@@ -134,9 +140,28 @@ class SyncLease:
         return self._lease.is_held
 
     def check(self) -> None:
-        """Raises LeaseLost if the lease has been lost."""
-        if self._lease.why is not None:
-            raise self._lease.why
+        """Raises LeaseLost if the lease has been lost or released.
+
+        In a forked child, it asks a quorum whether the parent still holds the lease.
+        """
+        lease = self._lease
+        if self._loop.is_open and not lease.is_held:  # the process may have been paused
+            self._loop.run(lease._check_expiry())
+        if lease.why is not None:
+            raise lease.why
+        is_over = not lease._until or not self._loop.is_open
+        if self._loop.is_inherited and lease._until:
+            try:
+                now = self._mesh.lease_info(self.name)
+            except Error as error:
+                raise self._lost(f"cannot be confirmed: {error.message}") from error
+            is_over = not now.held or now.fence != self.fence
+        if is_over:
+            raise self._lost("is not held: it was released or has expired")
+
+    def _lost(self, why: str) -> LeaseLost:
+        hint = f"starling lease show {self.name}"
+        return LeaseLost(f"lease {self.name} {why}", hint, code="E413")
 
     def __enter__(self) -> SyncLease:
         self._loop.run(self._lease.begin(None))
@@ -150,9 +175,7 @@ class SyncLease:
     ) -> None:
         if self._loop.is_inherited:
             return  # the parent still holds it
-        self._loop.run(self._lease.end())
-        if self._lease.why is not None and not isinstance(error, LeaseLost):
-            raise self._lease.why from error
+        _end_lease(self._lease, self._loop, error)
 
     def __repr__(self) -> str:
         return repr(self._lease)
@@ -399,7 +422,7 @@ class SyncMesh:
         `within` is how long to wait for the lease. If it is still held after that, or immediately
         without `within`, the call raises NotApplied with the `.holder`.
         """
-        return SyncLease(self._mesh.lease(name, term=term, within=within, **more), self._loop)
+        return SyncLease(self._mesh.lease(name, term=term, within=within, **more), self)
 
     def trace(self, reason: str = "") -> Trace:
         return self._mesh.trace(reason)

@@ -52,6 +52,7 @@ class Claim:
 
     async def begin(self, block: asyncio.Task[Any] | None) -> None:
         """Claims all patterns. `block` is cancelled if the claim is lost."""
+        self._lease.check_unused()
         if self._lease.path:  # the node may still be releasing the old id
             self.id = fresh_id()
         self._lease.name = f"claim/{self.id}"

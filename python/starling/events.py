@@ -44,6 +44,7 @@ class Event:
     document: Document = field(default_factory=dict, compare=False)
     _sets: dict[str, Any] | None = field(default=None, compare=False)  # while its handler runs
     stopped: str = field(default="", compare=False)  # why the handler must stop, such as timeout
+    _is_handled: bool = field(default=False, compare=False)  # its group's handler has ended
 
     @classmethod
     def of(cls, document: Document, attempt: int = 1) -> Event:
@@ -77,6 +78,11 @@ class Event:
 
         The value is visible to the handler of the subject's next event, but not to this handler.
         """
+        if self._is_handled:
+            raise Invalid(
+                f"event.set({key!r:.60}, ...) would write nothing: the event's handler has ended",
+                "call it before the handler returns, or use mesh.set()",
+            )
         if self._sets is None:
             raise Invalid("event.set() needs a handler with group=", "use mesh.set() instead")
         if not isinstance(key, str):

@@ -16,7 +16,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
-from .errors import Error, error_of
+from .errors import Error, Invalid, error_of
 from .named_errors import (
     LeaseLost,
     NodeUnreachable,
@@ -62,12 +62,16 @@ class Lease:
         self._block: asyncio.Task[Any] | None = None
         self._cancelled_before = 0
         self._reports_loss = True
+        self._is_entered = False  # from begin() until end() returns
         self._process = os.getpid()
 
     @property
     def is_held(self) -> bool:
-        """Whether the renewals that the event loop has read so far are still valid."""
-        return bool(self.fence) and _now() < self._until
+        """Whether the renewals that the event loop has read so far are still valid.
+
+        It is False in a forked child, which reads none.
+        """
+        return bool(self.fence) and _now() < self._until and not self._is_inherited
 
     def __repr__(self) -> str:
         state = f"held, fence {self.fence}" if self.is_held else "not held"
@@ -93,8 +97,9 @@ class Lease:
 
     async def begin(self, block: asyncio.Task[Any] | None) -> Document:
         """Acquires the lease and returns the node's grant. `block` is cancelled if it is lost."""
+        self.check_unused()
         timeout = self._session._node.timeout
-        self.fence, self.why, self._block = 0, None, None
+        self.fence, self.why, self._block, self._is_entered = 0, None, None, True
         self._reports_loss, self._process = True, os.getpid()
         self._until = _now() + self._within + timeout + LOOK
         self._cancelled_before = block.cancelling() if block else 0
@@ -107,16 +112,25 @@ class Lease:
                 raise self.why
         except BaseException:
             self._stop()
+            self._is_entered = False
             raise
         self._block = block
         return grant
+
+    def check_unused(self) -> None:
+        """The object has the state of one holder, so only one block may use it at a time."""
+        if self._is_entered and not self._is_inherited:
+            raise Invalid(
+                f"the lock object of {self.name!r} is already in use by another with block",
+                "call mesh.lease(), mesh.act() or mesh.claim() once for each block",
+            )
 
     def ignore_loss(self) -> None:
         """From now on, losing the lease neither cancels the block nor raises LeaseLost."""
         self._reports_loss = False
 
-    async def end(self) -> None:
-        """Releases the lease. Sets `why` if it was lost before."""
+    async def end(self) -> LeaseLost | None:
+        """Releases the lease. Sets and returns `why` if it was lost before."""
         try:
             if self._reports_loss:
                 await self._check_expiry()
@@ -126,6 +140,8 @@ class Lease:
                     await self._release()
         finally:
             self._stop()
+            self._is_entered = False
+        return self.why
 
     @property
     def _is_inherited(self) -> bool:
@@ -202,9 +218,7 @@ class Lease:
 
     def _take(self, name: str, document: Document) -> None:
         if name == "over":
-            holder = document.get("holder") or "another agent"
-            text = f"lease {self.name}: {holder} holds it, fence {document.get('fence')}"
-            raise NotApplied(text, "wait for it with within=", code="E403", current=document)
+            raise self._error_of_over(document)
         if name == "error":
             raise error_of(400, document)
         if name != "held" or self._granted is None or self._until == 0.0:
@@ -213,6 +227,17 @@ class Lease:
         if not self._granted.done():
             self._granted.set_result(document)
             self._watch_expiry()
+
+    def _error_of_over(self, lease: Document) -> NotApplied:
+        """`_over` turns it into LeaseLost if the lease was granted before."""
+        text = f"{lease.get('holder') or 'another agent'} holds it"
+        if lease.get("fence"):
+            text += f", fence {lease['fence']}"
+        if not self.fence:
+            text = f"lease {self.name}: {text}"
+        elif not lease.get("held", lease.get("holder")) or lease.get("fence") == self.fence:
+            text = "it was released, or it expired before a quorum renewed it"
+        return NotApplied(text, "wait for it with within=", code="E403", current=lease)
 
     async def _open(self, session: str, wait_ms: int) -> EventStream:
         query = {**self._fields, "session": session, "wait_ms": wait_ms, "fence": self.fence}
@@ -240,6 +265,11 @@ class NodeLock(Lease):
         if self._wait is not None:
             fields["wait_ms"] = max(0, wait_ms - round((self._within - self._wait) * 1000))
         return await node.open_stream(self.path, fields)
+
+    async def abandon(self) -> None:
+        """Releases the lease of an act that has not ended, so that the next act finds it free."""
+        with suppress(Error):  # the end of the stream releases it too
+            await super()._release()
 
     async def _release(self) -> None:
         if self.release_path:

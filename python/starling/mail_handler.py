@@ -5,9 +5,9 @@ A mailbox has no dead letters, so a message whose handler fails is redelivered u
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from contextlib import aclosing
-from typing import Any, NoReturn
+from typing import Any
 
 from .errors import Error, Invalid, error_of
 from .handlers import Handler, check_handler
@@ -19,24 +19,42 @@ from .serving import PASSING, Serving
 from .session import Session
 from .supervisor import Supervisor
 from .tracing import follow
+from .values import snapshot
 from .wire import query_of
 
 AGAIN_MS = 5000  # after a failure, as in `starling run --on-mail`
 
 
+class _Noted:
+    """The result of done() and reply(), which coroutines await and functions ignore."""
+
+    def __await__(self) -> Generator[None, None, None]:
+        yield from ()
+
+
 class _HandledMessage(Message):
-    """The end of the handler acknowledges it."""
+    """The end of the handler commits its acknowledgement, also that of done() and reply()."""
 
     stopped = ""
 
     def __init__(self, document: Document) -> None:
         super().__init__(None, document)  # type: ignore[arg-type]
+        self._said: Document | None = None  # by done() or reply()
+        self._is_handled = False
 
-    def done(self) -> NoReturn:
-        raise Invalid("done() is for the loop of mesh.mail()", "return from the handler instead")
+    def done(self) -> _Noted:  # type: ignore[override]
+        return self._note({}) if self._said is None else _Noted()
 
-    def reply(self, data: Any) -> NoReturn:
-        raise Invalid("reply() is for the loop of mesh.mail()", "return the reply instead")
+    def reply(self, data: Any) -> _Noted:  # type: ignore[override]
+        if self._said is not None:
+            raise Invalid(f"message {self.id} is already acknowledged", "use mesh.send() instead")
+        return self._note({"reply": snapshot("reply", data)})
+
+    def _note(self, said: Document) -> _Noted:
+        if self._is_handled:
+            raise Invalid(f"the handler of message {self.id} has ended", "use mesh.send() instead")
+        self._said = said
+        return _Noted()
 
 
 class _Reader(Serving):
@@ -67,6 +85,7 @@ class _Reader(Serving):
         follow(message.document.get("trace") or "")
         try:
             outcome = await self._execute(run, (message,))
+            message._is_handled = True
             if run.stopped == CLOSED:
                 return
             if outcome.end == "reject":
@@ -74,7 +93,7 @@ class _Reader(Serving):
             said: Document = {} if outcome.value is None else {"reply": outcome.value}
             if outcome.end in ("retry", "failed"):
                 said = {"again_ms": outcome.after_ms if outcome.end == "retry" else AGAIN_MS}
-            await self._report(message, said)
+            await self._report(message, said if message._said is None else message._said)
         except Error as error:
             log.error("%s: %s was not acknowledged: %s", self.name, run.id, error)
         finally:
@@ -101,7 +120,9 @@ class MailHandlers(Supervisor):
         It receives one Message at a time. Returning acknowledges the message, and a return value
         other than None is the reply. Reject("why") acknowledges it without a reply, and
         Retry(after=20) has it redelivered then. After any other exception it is redelivered in 5
-        seconds. A function that is not a coroutine runs in a thread.
+        seconds, without a limit on attempts. If the handler has called `reply()` or `done()`, that
+        is committed when it ends, whatever it returns or raises. A function that is not a coroutine
+        runs in a thread.
         """
         check_handler(handler)
         if not self.agent:

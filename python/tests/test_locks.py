@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -102,3 +104,73 @@ async def test_many_claims_at_once_are_all_granted(dev: DevMesh) -> None:
         starling.connect("bob", node=2, timeout=30) as bob,
     ):
         await asyncio.gather(*(claim((ann, bob)[number % 2], number) for number in range(40)))
+
+
+@pytest.mark.parametrize(
+    ("error", "unfinished"),
+    [(asyncio.CancelledError, 1), (TimeoutError, 1), (SystemExit, 1), (ValueError, 0)],
+)
+async def test_an_interrupted_act_is_unfinished(
+    dev: DevMesh, error: type[BaseException], unfinished: int
+) -> None:
+    key = f"starling/acts/{error.__name__}"
+    async with starling.connect("ann") as mesh:
+        with pytest.raises(error):
+            async with mesh.act(key, "send") as act:
+                act.set(sent=True)
+                raise error
+        with pytest.raises(ValueError, match="fails"):
+            async with mesh.act(key, "fail", within=0):
+                raise ValueError("an act that fails clears no unfinished one")
+        async with mesh.act(key, "look", within=0) as act:
+            assert (act.record, len(act.unfinished)) == (None, unfinished)
+
+
+async def test_a_lock_object_serves_one_block_at_a_time(dev: DevMesh) -> None:
+    async with starling.connect("ann") as mesh:
+        for lock in (mesh.lease("shared"), mesh.act("starling/acts/shared", "x"), mesh.claim("s")):
+            for _ in range(2):
+                async with lock:
+                    with pytest.raises(starling.Invalid, match="already in use"):
+                        await asyncio.create_task(lock.__aenter__())
+        assert not (await mesh.lease_info("shared")).held
+
+
+async def test_a_lease_that_expires_names_no_other_holder() -> None:
+    async with (
+        fake_node(lambda *_: [held(60), ("over", {"held": False, "fence": 0})]) as (_, where),
+        starling.connect(node=where) as mesh,
+    ):
+        with pytest.raises(starling.LeaseLost, match="expired before a quorum renewed it"):
+            async with mesh.lease("nightly"):
+                await asyncio.Event().wait()
+
+
+FORKED_CHECK = """
+import os, starling
+mesh = starling.connect_sync("ann")
+(checked, check), (released, release) = os.pipe(), os.pipe()
+with mesh.lease("forked") as lease:
+    if not (child := os.fork()):
+        try:
+            lease.check()
+            print("held", flush=True)
+            os.write(check, b".")
+            os.read(released, 1)
+            lease.check()
+        except starling.LeaseLost:
+            print("lost", flush=True)
+        os._exit(0)
+    os.close(check)
+    os.read(checked, 1)
+with mesh.lease("forked"):
+    os.write(release, b".")
+    os.waitpid(child, 0)
+"""
+
+
+def test_a_forked_child_notices_the_end_of_its_parents_lease(dev: DevMesh) -> None:
+    source = str(Path(starling.__file__).parents[1])
+    words = [sys.executable, "-c", FORKED_CHECK]
+    done = subprocess.run(words, cwd=source, capture_output=True, text=True, timeout=30, check=True)
+    assert done.stdout.split() == ["held", "lost"]

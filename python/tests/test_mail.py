@@ -176,3 +176,22 @@ async def test_a_reply_that_the_node_cannot_commit_raises() -> None:
         with pytest.raises(starling.MessageMissing):
             await (await anext(mail)).reply("approved")
         await mail.aclose()
+
+
+async def test_a_handler_may_call_reply(dev: DevMesh) -> None:
+    async def awaits(message: starling.Message) -> None:
+        await message.reply("one")
+
+    def calls(message: Any) -> None:
+        message.reply("one")
+        raise ValueError("the reply counts all the same")
+
+    async with starling.connect("asks-handlers") as sender:
+        for handler in (awaits, calls):
+            async with starling.connect(handler.__name__) as recipient:
+                recipient.on_mail(handler)
+                note = await sender.send(handler.__name__, "hello")
+                async for reply in sender.mail():
+                    assert (reply.data, reply.reply_to) == ("one", note.id)
+                    await reply.done()
+                    break

@@ -24,7 +24,9 @@ class Locks(unittest.TestCase):
         cls.addClassCleanup(cls.place.__exit__)
         cls.place.__enter__()
         cls.place.env.pop("CLAUDE_PROJECT_DIR", None)
-        cls.place.json("apply", given='{"records": {"account/": {"strict": true}}}')
+        records = {"account/": {"strict": True},
+                   "owned/": {"strict": True, "owners": {"ticket": "support"}}}
+        cls.place.json("apply", given=json.dumps({"records": records}))
         cls.top = Path(cls.place.path, "project")
         (cls.top / ".git").mkdir(parents=True)
         (cls.top / "src/db").mkdir(parents=True)
@@ -172,6 +174,33 @@ class Locks(unittest.TestCase):
         self.assertEqual(self.place.http("GET", "/v1/state/account/empty")[0], 404)
         self.assertEqual(self.unfinished("account/empty"), ["dies"])
 
+    def test_an_act_that_a_signal_interrupts_is_unfinished(self):
+        act, _ = self.start("act", "account/signal", "stopped")
+        act.terminate()
+        act.wait(PATIENCE)
+        finish(act)
+        self.assertEqual(self.unfinished("account/signal"), ["stopped"])
+        for script, unfinished in (("kill -9 $$", ["ends"]), ("exit 3", [])):
+            self.command("act", "account/signal", "ends", "--", "sh", "-c", script)
+            self.assertEqual(self.unfinished("account/signal"), unfinished)
+
+    def test_a_killed_holder_leaves_no_grandchild(self):
+        holder = self.place.begin("lease", "run", "orphans", "--", "sh", "-c",
+                                  f"(sleep 1; echo started; sleep {2 * PATIENCE}); true")
+        self.assertEqual(holder.stdout.readline(), "started\n")
+        holder.kill()
+        self.assertEqual(finish(holder)[1], "")  # a grandchild would keep the output open
+
+    def test_a_refused_end_can_be_corrected(self):
+        with Stdio(self.place, "--as", "sales") as model:
+            handle = model.use("act_begin", key="owned/a", action="call")[0]["handle"]
+            wrong = self.place.http("POST", "/v1/acts/owned/b/end", {"id": handle})[1]
+            self.assertIn("no act with the id", json.dumps(wrong))
+            refused, _ = model.use("act_end", handle=handle, set={"ticket": 1})
+            self.assertEqual(refused["error"], "not_owner")
+            self.assertTrue(model.use("act_end", handle=handle, set={"n": 1})[0]["ended"])
+        self.assertEqual(self.entry("owned/a")["value"], {"n": 1})
+
     def test_an_end_is_idempotent_and_a_lost_act_writes_nothing(self):
         for key, is_lost in (("account/twice", False), ("account/lost", True)):
             self.place.json("set", key, "{}")
@@ -242,6 +271,9 @@ class Locks(unittest.TestCase):
             held, _ = ann.use("claim_acquire", patterns=["db/"], reason="migration")
             refusal, _ = bob.use("claim_acquire", patterns=["src/db/x.sql"], folder=str(self.top))
             self.assertEqual((refusal["error"], refusal["now"]["agent"]), ("claimed", "ann"))
+            own, _ = ann.use("claim_acquire", patterns=["db/x.sql"])
+            self.assertIn("your own", json.dumps(own))
+            self.assertNotIn("your own", json.dumps(refusal))
             self.assertEqual(bob.use("claim_list")[0]["items"][0]["reason"], "migration")
             self.assertEqual(ann.use("claim_release", handle=held["handle"])[0], {"released": True})
             self.assertEqual(bob.use("claim_list")[0]["items"], [])

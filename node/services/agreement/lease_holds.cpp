@@ -5,6 +5,8 @@
 #include "node/services/agreement/agreement_service.hpp"
 
 #include <algorithm>
+#include <string>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -80,8 +82,14 @@ void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
     const bool full = known == holds_.end() && holds_.size() >= limits::leases_observed;
     if (full || !quorum::is_term(options.term)) {
         const Reason why = full ? Reason::overloaded : Reason::invalid;
-        return turn.out.answer(
-            program, Failed{error_of(why, Outcome::not_applied, ask.name, quorum_.registers())});
+        Error error = error_of(why, Outcome::not_applied, ask.name, quorum_.registers());
+        if (!full) {
+            error.message = "invalid duration of lease '" + ask.name +
+                            "': " + std::to_string(options.term / 1ms) +
+                            " ms, expected 100 ms to 1 h";
+            error.hint = "pass a term in that range";
+        }
+        return turn.out.answer(program, Failed{std::move(error)});
     }
     const bool goes_on = options.fence != 0;
     const bool is_held = known != holds_.end() && known->second.stage == Stage::held;

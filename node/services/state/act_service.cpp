@@ -28,6 +28,13 @@ Error act_lost(const std::string& key, bool may_have_ended) {
             may_have_ended ? Changed::unknown : Changed::no};
 }
 
+Error act_unknown(const std::string& key, const std::string& id) {
+    return {ErrorCode::conflict, "lease_lost",
+            "no act with the id '" + id + "' is running on '" + key + "', so nothing was written",
+            "check the key and the id; if the act has ended or was lost, begin a new one",
+            Changed::no};
+}
+
 Error act_taken(const std::string& key, const Lease& lease) {
     const std::string holder = lease.holder.empty() ? "another agent" : lease.holder;
     return {ErrorCode::conflict,
@@ -60,10 +67,11 @@ const Act* running_act(const Result<EntryPage>& page, const std::string& id) {
     return found != acts.end() && found->runs ? &*found : nullptr;
 }
 
-// Whether the caller can still end the act by repeating the call.
+// Whether the caller can still end the act by repeating the call, or by correcting its changes.
 bool is_worth_repeating(const Error& error) {
     return error.changed == Changed::unknown || error.code == ErrorCode::no_quorum ||
-           error.code == ErrorCode::overloaded;
+           error.code == ErrorCode::overloaded || error.name == "not_owner" ||
+           error.name == "broken_contract";
 }
 
 }  // namespace
@@ -288,7 +296,11 @@ void ActService::on_end_written(const Ending& ending, Result<Written> written, c
                                (act != nullptr ? act->ends_in_flight == 1 : lost != lost_.end());
     const bool is_lost = !written && (is_known_lost || written.error().name == "condition_false" ||
                                       written.error().name == "act_over");
-    if (is_lost) written = tl::unexpected(act_lost(name.first, may_have_ended));
+    if (is_lost) {
+        const bool is_unknown = found == acts_.end() && lost == lost_.end();
+        written = tl::unexpected(is_unknown ? act_unknown(name.first, name.second)
+                                            : act_lost(name.first, may_have_ended));
+    }
     const bool may_repeat = !written && !is_lost && is_worth_repeating(written.error());
     if (act != nullptr) {
         if (may_repeat && written.error().changed != Changed::no) act->may_have_ended = true;
