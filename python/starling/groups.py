@@ -146,7 +146,7 @@ class Consumer(Serving):
             event._sets = sets
         outcome = await self._execute(run, (events if self._options["batch"] else events[0],))
         for event in events:
-            event._sets = None
+            event._sets, event._is_handled = None, True
         return self._report_of(outcome, sets)
 
     def _report_of(self, outcome: Outcome, sets: Document) -> Document:

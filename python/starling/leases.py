@@ -235,7 +235,7 @@ class Lease:
             text += f", fence {lease['fence']}"
         if not self.fence:
             text = f"lease {self.name}: {text}"
-        elif not lease.get("held", lease.get("holder")) or lease.get("fence") == self.fence:
+        elif not lease.get("held", lease.get("holder")) or lease.get("fence") in (0, self.fence):
             text = "it was released, or it expired before a quorum renewed it"
         return NotApplied(text, "wait for it with within=", code="E403", current=lease)
 

@@ -201,3 +201,13 @@ async def test_keys_of_an_attempt_that_fails_are_not_set(dev: DevMesh) -> None:
         assert (await mesh.get("tally/a")).value == 10
         with pytest.raises(starling.Invalid):
             handled[0].set("tally/a", 0)
+
+
+async def test_set_after_the_handler_has_ended_says_so(dev: DevMesh) -> None:
+    handled: asyncio.Queue[starling.Event] = asyncio.Queue()
+    async with starling.connect("late") as mesh:
+        mesh.on("late.set", group="late-set")(handled.put)
+        await mesh.ready()
+        await mesh.publish("late.set", seen_by="late-set", within=20)
+        with pytest.raises(starling.Invalid, match="handler has ended"):
+            (await handled.get()).set("late/key", 1)

@@ -46,6 +46,14 @@ Value::Map shown_lock(const ClaimState& state) {
     return shown_model_claim(state.won() ? state.claim : state.rival);
 }
 
+std::string rival_handle(const ActState& /*act*/) {
+    return {};
+}
+
+std::string rival_handle(const ClaimState& state) {
+    return state.rival.id;
+}
+
 // The caller left before it got the handle, so nothing was done under the lock.
 void give_back(const LockCaller& caller, const HeldActs::Held& held) {
     const auto forget = [caller](const Result<Written>&) {
@@ -77,7 +85,11 @@ void on_lock(const LockCaller& caller, const Result<State>& state) {
     if (error.name == "not_applied") {
         error.hint = "act_begin again with a longer wait_seconds, or do something else";
     } else if (error.name == "claimed") {
-        error.hint = "work on other files, and claim_acquire again later";
+        const auto* rival = state ? locks->find(rival_handle(*state)) : nullptr;
+        const bool is_own = rival != nullptr && rival->session == held->session;
+        error.hint = is_own ? "that claim is your own: claim only the other files, or end it first "
+                              "with claim_release"
+                            : "work on other files, and claim_acquire again later";
     }
     caller.answer.refuse(error, state ? shown_lock(*state) : Value::Map{});
     locks->end(caller.handle);
@@ -142,7 +154,9 @@ void end_model_act(ToolCall& call) {
         .then([acts = call.acts, answer = call.answer, handle](const Result<Written>& written) {
             const bool may_repeat = !written && (written.error().changed == Changed::unknown ||
                                                  written.error().code == ErrorCode::no_quorum ||
-                                                 written.error().code == ErrorCode::overloaded);
+                                                 written.error().code == ErrorCode::overloaded ||
+                                                 written.error().name == "not_owner" ||
+                                                 written.error().name == "broken_contract");
             if (!may_repeat) acts->end(handle);
             if (!written) return answer.refuse(written.error());
             answer.give({{"ended", true}, {"version", written->version}});
