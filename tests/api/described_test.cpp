@@ -37,7 +37,7 @@ struct Fill {
             field = Duration(1'000'000 * next++);
         else if constexpr (Closed<T>)
             field = field == last_of(T{}) ? T{} : last_of(T{});
-        else if constexpr (std::integral<T>)
+        else if constexpr (std::integral<T> || std::floating_point<T>)
             field = static_cast<T>(next++);
         else
             each_field(field, *this);
@@ -67,7 +67,7 @@ using Structs =
     std::tuple<Error, Member, MemberPage, MemberEvent, Status, Metric, Histogram, Metrics,
                WriteStep, WriteOptions, Written, Entry, EntryPage, StateChange, CasOptions,
                RegisterState, Lease, Proposal, Ballot, Vote, Decision, TaskOffer, TaskAttempt,
-               TaskInfo, TaskQuery, TaskPage, ServeOptions, Award, TaskReport, Assignment>;
+               TaskInfo, TaskQuery, TaskPage, Bid, BidTable, Award, TaskReport, Assignment>;
 
 TEMPLATE_LIST_TEST_CASE("a public struct crosses with every field", "[api][described]", Structs) {
     const auto sent = filled<TestType>();
@@ -81,6 +81,23 @@ TEMPLATE_LIST_TEST_CASE("a public struct crosses with every field", "[api][descr
         CHECK(bytes == wanted.at(name));
         CHECK(bytes != untouched.at(name));
     }
+}
+
+TEST_CASE("the options of a worker cross with every field", "[api][described]") {
+    ServeOptions sent{{"ocr", "scan"}, 3, "reader", "session"};
+    sent.description = "reads receipts";
+    sent.labels = Value::Map{{"region", "eu"}};
+    sent.bid = filled<Bid>();
+    Decoder decoder;
+    const auto got = request_from<TaskServeAsk>(decoder, request_bytes(TaskServeAsk{sent}));
+    REQUIRE(got);
+    CHECK(got->options.skills == sent.skills);
+    CHECK(got->options.slots == sent.slots);
+    CHECK(got->options.agent == sent.agent);
+    CHECK(got->options.session == sent.session);
+    CHECK(got->options.description == sent.description);
+    CHECK(got->options.labels == sent.labels);
+    CHECK(parts_of(got->options.bid.value_or(Bid{})) == parts_of(*sent.bid));
 }
 
 }  // namespace
