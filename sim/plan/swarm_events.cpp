@@ -45,7 +45,10 @@ void shape_events(Plan& plan, Rng rng) {
         load.mail = rate_of(scaled(rng, 60, 240));
     }
     const auto few = static_cast<std::uint32_t>(scaled(rng, 1, 4));
-    if (!rng.chance(1, 8)) load.subjects = std::max(few, subjects_needed(plan));
+    // Without shared subjects, each host has one subject whose events set keys.
+    const std::uint32_t needed = subjects_needed(plan);
+    const bool keeps_own = rng.chance(1, 8) && needed <= plan.nodes;
+    if (!keeps_own) load.subjects = std::max(few, needed);
     leave_time_to_catch_up(plan);
 }
 

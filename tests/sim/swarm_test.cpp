@@ -132,6 +132,21 @@ TEST_CASE("most swarm plans with events have the room and the time to judge them
     CHECK(busy * 100 >= plans * 5);
 }
 
+TEST_CASE("a busy swarm plan over long distances has more subjects than hosts", "[sim][swarm]") {
+    std::size_t busy = 0;
+    std::size_t unshared = 0;
+    for (std::uint64_t seed = 0; seed < 800; ++seed) {
+        INFO("seed " << seed);
+        const Plan plan = *swarm_plan(options_of(seed));
+        if (plan.load.records > 0 && plan.load.subjects == 0) ++unshared;
+        if (plan.load.events < 8000 || longest_way(plan) < 50ms) continue;
+        ++busy;
+        CHECK(plan.load.subjects > plan.nodes);
+    }
+    CHECK(busy > 0);
+    CHECK(unshared >= 20);
+}
+
 TEST_CASE("crashes that become moves leave one host where it is", "[sim][swarm]") {
     std::size_t moved = 0;
     for (std::uint64_t seed = 0; seed < 50; ++seed) {
