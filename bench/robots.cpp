@@ -28,7 +28,18 @@
 
 namespace {
 
-using namespace warehouse;
+using warehouse::Cell;
+using warehouse::Floor;
+using warehouse::interval_of;
+using warehouse::Order;
+using warehouse::Outage;
+using warehouse::Robot;
+using warehouse::Shift;
+using warehouse::opening_time;
+using warehouse::outage_of;
+using warehouse::simulate;
+using warehouse::step_time;
+using namespace std::chrono_literals;
 using Time = std::chrono::nanoseconds;
 
 constexpr std::size_t half_load = 50;

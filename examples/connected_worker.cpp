@@ -15,7 +15,8 @@ starling::Result<void> work() {
     if (!node) return tl::unexpected(node.error());
     const auto worker = node->serve({.skills = {"count_bytes"}}, [](starling::Task task) {
         const auto* text = task.payload().as<std::string>();
-        static_cast<void>(text ? task.finish(text->size()) : task.fail("expected a string", false));
+        static_cast<void>(text != nullptr ? task.finish(text->size())
+                                          : task.fail("expected a string", false));
     });
     if (!worker) return tl::unexpected(worker.error());
     node->run();

@@ -409,13 +409,13 @@ std::string mutated(std::string text, Rng& rng) {
 TEST_CASE("a damaged plan is refused with a line or is a plan", "[sim][plan_text]") {
     Rng rng(3, 1);
     std::size_t fine = 0;
-    for (std::uint64_t round = 0; round < 5000; ++round) {
+    for (std::uint64_t round = 0; round < 6000; ++round) {
         const std::string text = mutated(text_of(drawn_plan(round % 50)), rng);
         if (plan_from(text)) ++fine;
         check_hostile(text);
     }
     CHECK(fine > 250);
-    CHECK(fine < 4750);
+    CHECK(fine < 5700);
 }
 
 TEST_CASE("a plan that was changed in memory is checked like one that was read",
