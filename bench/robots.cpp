@@ -31,12 +31,12 @@ namespace {
 using warehouse::Cell;
 using warehouse::Floor;
 using warehouse::interval_of;
+using warehouse::opening_time;
 using warehouse::Order;
 using warehouse::Outage;
+using warehouse::outage_of;
 using warehouse::Robot;
 using warehouse::Shift;
-using warehouse::opening_time;
-using warehouse::outage_of;
 using warehouse::simulate;
 using warehouse::step_time;
 using namespace std::chrono_literals;

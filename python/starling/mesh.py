@@ -270,6 +270,6 @@ def connect(
     (dev-2 or 2) or unix:PATH. It defaults to STARLING_NODE, and then to the first node of the
     running `starling dev`. `timeout` is how many seconds a call waits for its response, including
     across a node restart. `grace` is how many seconds running handlers get to finish after SIGTERM,
-    and to end after they were told to stop.
+    and to end after they were asked to stop.
     """
     return Mesh(agent, node, timeout, grace)

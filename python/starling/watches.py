@@ -14,7 +14,7 @@ from .wire import path_of, query_of
 
 @dataclass(slots=True)
 class LeaseInfo:
-    """A lease as any client sees it. It is falsy while nobody holds it."""
+    """A lease as any client sees it. It is falsy while it has no holder."""
 
     name: str
     held: bool

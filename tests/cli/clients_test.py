@@ -144,6 +144,7 @@ def node(ask):
     assert ask("GET /healthz") and ask("GET /readyz") and "# HELP" in ask("GET /metrics")
     assert os.path.exists(ask("POST /v1/backup", file=ask.place + "/copy")["file"])
     ask("POST /v1/admit", status=400, certificate="00")
+    ask("POST /v1/connect", status=400)  # only the C++ library can upgrade the connection
     ask("POST /v1/disturb", status=400, peer=own, cut=True)
     ask.stream("GET /v1/session", agent=TEXT)
     until(lambda: TEXT in [each["agent"] for each in ask("GET /v1/agents")["items"]])
@@ -197,6 +198,7 @@ def events(ask):
 def mail(ask):
     receipts = ask.stream("GET /v1/mail/receipts", agent="bob")
     receipts("caught_up")
+    assert ask("POST /v1/mail", status=400, to="b" * 201, agent="ann")["name"] == "mail_malformed"
     first, second = (ask("POST /v1/mail", to="bob", agent="ann", data=TEXT)["id"] for _ in "12")
     assert len(ask("GET /v1/mail", agent="bob")["items"]) == 2
     ask("POST /v1/mail/{id}/read", first, agent="bob")
@@ -213,9 +215,11 @@ def agreement(ask):
     settled = ask("POST /v1/registers/{register}/settle", TEXT, operation="first")
     assert settled["outcome"] == "applied"
     assert ask("GET /v1/registers/{register}", TEXT)["value"] == 1
+    assert ask.stream("GET /v1/watch/registers/{register}", TEXT)("register")["value"] == 1
     fence = ask("POST /v1/leases/{lease}/acquire", TEXT, term_ms=60_000)["fence"]
     ask("POST /v1/leases/{lease}/renew", TEXT, fence=fence)
     assert ask("GET /v1/leases/{lease}", TEXT)["fence"] == fence
+    assert ask.stream("GET /v1/watch/leases/{lease}", TEXT)("lease")["fence"] == fence
     ask("POST /v1/decisions/{decision}", TEXT, options=["yes", "no"], status_quo="no")
     for kind in ("registers", "leases", "decisions"):
         assert ask("GET /v1/" + kind)["items"] == [TEXT]
@@ -229,6 +233,8 @@ def agreement(ask):
     ask("DELETE /v1/claims/{claim}", claim)
     ask.stream("POST /v1/claims/{claim}/hold", "cd" * 16, patterns=["docs/"])("held")
     act = ask.stream("POST /v1/acts/{key}/begin", "starling/acts/a", what=TEXT)("held")
+    refused = ask("POST /v1/acts/{key}/end", "starling/acts/a", status=400, id="x" * 201)
+    assert refused["name"] == "act_malformed"
     ask("POST /v1/acts/{key}/end", "starling/acts/a", id=act["id"])
 
 
@@ -245,6 +251,8 @@ def tasks(ask):
     ask("POST /v1/tasks/{task}/progress", done, epoch=epoch)
     assert ask("POST /v1/tasks/{task}/finish", done, epoch=epoch, result=TEXT)["counts"]
     assert ask("GET /v1/tasks/{task}", done)["result"] == TEXT
+    assert ask("GET /v1/tasks/{task}/result", done)["result"] == TEXT
+    assert ask.stream("GET /v1/tasks/{task}/watch", done)("task")["state"] == "done"
     dead = ask("POST /v1/tasks", skill="echo", attempts=1)["id"]
     fail()
     assert ask("GET /v1/dead-letters/{task}", dead)["id"] == dead
@@ -253,6 +261,19 @@ def tasks(ask):
     ask("DELETE /v1/dead-letters/{task}", dead)
     ask("DELETE /v1/tasks/{task}", ask("POST /v1/tasks", skill="nobody")["id"])
     assert ask("GET /v1/tasks")["items"]
+
+
+def bids(ask):
+    session = "ef" * 16
+    worker = ask.stream("GET /v1/serve", skill="paint", bidder="true", session=session)
+    ask("POST /v1/tasks", skill="paint", bid_within_ms=10_000)
+    assert ask("POST /v1/bids/{request}", worker("bid")["id"], bid={"cost": 2})["counts"]
+    task = worker("task")
+    assert ask("POST /v1/tasks/{task}/decline", task["id"], epoch=task["epoch"])["counts"]
+    ask("POST /v1/tasks", skill="paint", bid_within_ms=10_000)
+    assert ask("POST /v1/bids/{request}/fail", worker("bid")["id"], reason=TEXT)["counts"]
+    assert len(ask("POST /v1/bids", skill="echo")["items"]) == 1
+    assert ask("POST /v1/session/drain", session=session)["counts"]
 
 
 def clients(folder):
@@ -270,7 +291,7 @@ def main():
         for name, client in clients(folder).items():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
-                for part in (node, state, events, mail, agreement, tasks):
+                for part in (node, state, events, mail, agreement, tasks, bids):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0

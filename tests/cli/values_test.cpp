@@ -100,7 +100,7 @@ TEST_CASE("a number in JSON is held exactly or refused with its place", "[cli][v
 TEST_CASE("a key that stands twice is refused", "[cli][json]") {
     const auto twice = json_value("{\"a\":1,\"a\":2}");
     REQUIRE_FALSE(twice);
-    CHECK(twice.error().message.find("twice") != std::string::npos);
+    CHECK(twice.error().message.find("duplicate key") != std::string::npos);
 }
 
 TEST_CASE("a map of the user's that looks like bytes stays a map", "[cli][json]") {

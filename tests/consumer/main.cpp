@@ -1,8 +1,7 @@
 // Includes the one header, names the calls of the library that released/ does not use, and links;
 // it needs no mesh to run. Each file of calls/ does the same for one more feature.
-#include <starling/starling.hpp>
-
 #include "tests/consumer/calls/use.hpp"
+#include <starling/starling.hpp>
 
 #include <iostream>
 #include <string_view>

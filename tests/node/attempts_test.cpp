@@ -85,6 +85,12 @@ TEST_CASE("the limit of attempts holds however many retries lie between", "[node
     CHECK(worker.tasks.size() == 120);
 }
 
+void hand_back_first_task(Mesh& mesh, const Worker& worker) {
+    CHECK(mesh.ask<TaskReport>(1, TaskHandBackAsk{worker.tasks[0].award})->counts);
+    mesh.work(50ms);
+    CHECK(worker.tasks.size() == 1);
+}
+
 TEST_CASE("clean stops cost nothing, and sixteen crashes end a task", "[node][attempts]") {
     Mesh mesh;
     const CallId offer = mesh.start_task({.key = "a", .attempts = 1});
@@ -93,11 +99,7 @@ TEST_CASE("clean stops cost nothing, and sixteen crashes end a task", "[node][at
         worker.handler = never_ends;
         REQUIRE(mesh.work_until([&] { return !worker.tasks.empty(); }, 1s));
         if (n < 10) CHECK(mesh.ask<TaskReport>(1, WorkersDrainAsk{"worker"})->counts);
-        if (n >= 10 && n < 20) {
-            CHECK(mesh.ask<TaskReport>(1, TaskHandBackAsk{worker.tasks[0].award})->counts);
-            mesh.work(50ms);
-            CHECK(worker.tasks.size() == 1);
-        }
+        if (n >= 10 && n < 20) hand_back_first_task(mesh, worker);
         mesh.end_call(1, worker.call);
     }
     CHECK_THAT(mesh.end_of(offer).why, Catch::StartsWith("lost"));
