@@ -130,23 +130,25 @@ private:
     std::map<CallId, CallId> calls_;  // the backend's id by the client's
 };
 
-void Relay::serve(Descriptor socket) try {
-    const std::scoped_lock held(lock_);
-    std::erase_if(clients_, [](const auto& each) { return each.expired(); });
-    const auto client = std::make_shared<Client>(backend_, std::move(socket), queue_bytes_);
-    if (closed_) return client->dismiss(node_was_stopped());
-    if (clients_.size() >= connected_clients_max) {
-        return client->dismiss(
-            {ErrorCode::overloaded, "too_many_connections",
-             "the node already serves " + std::to_string(connected_clients_max) + " C++ clients",
-             "share one Node between threads, or connect to another node", Changed::no});
+void Relay::serve(Descriptor socket) {
+    try {
+        const std::scoped_lock held(lock_);
+        std::erase_if(clients_, [](const auto& each) { return each.expired(); });
+        const auto client = std::make_shared<Client>(backend_, std::move(socket), queue_bytes_);
+        if (closed_) return client->dismiss(node_was_stopped());
+        if (clients_.size() >= connected_clients_max) {
+            return client->dismiss({ErrorCode::overloaded, "too_many_connections",
+                                    "the node already serves " +
+                                        std::to_string(connected_clients_max) + " C++ clients",
+                                    "share one Node between threads, or connect to another node",
+                                    Changed::no});
+        }
+        client->send_state();
+        client->socket.start(client);
+        clients_.push_back(client);
+    } catch (const std::system_error&) {
+        // No descriptor or thread is left. The socket is closed, and the client reports that.
     }
-    client->send_state();
-    client->socket.start(client);
-    clients_.push_back(client);
-
-} catch (const std::system_error&) {
-    // No descriptor or thread is left. The socket is closed, and the client reports that.
 }
 
 void Relay::close() {

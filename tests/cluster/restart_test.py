@@ -147,7 +147,7 @@ class Restart(unittest.TestCase):
             self.dev.must("dev", "restart", "dev-2")
             for each in began:
                 self.assertEqual(each.await_end(), 3)
-                self.assertTrue(each.said("closed the connection", each.err), each.err)
+                self.assertTrue(each.said("error E215", each.err), each.err)
 
     def test_a_worker_serves_on_and_its_program_is_not_run_again(self):
         with self.worker("slow", f"cat; while ! test -e {self.dev.root}/go; do sleep 0.05; done"):
