@@ -23,6 +23,19 @@ std::uint32_t subjects_needed(const Plan& plan) {
     return static_cast<std::uint32_t>(std::min<std::int64_t>(needed, plan_subjects_max));
 }
 
+// A mailbox acknowledges a sender's messages in sequence, each in a commit of its own. Beyond this
+// rate, a correct mailbox that was stalled by the faults could miss handled_within().
+void limit_mail(Plan& plan) {
+    Load& load = plan.load;
+    const std::int64_t senders =
+        load.subjects == 0 ? plan.nodes : std::min(plan.nodes, load.subjects);
+    const std::int64_t drainable = senders * (8s / (6 * longest_way(plan) + 1ms));
+    const std::int64_t most = std::max<std::int64_t>(drainable * rate_unit / plan.duration, 2);
+    if (load.records + load.mail <= most) return;
+    load.mail = std::min(load.mail, static_cast<std::uint32_t>(most / 2));
+    load.records = std::min(load.records, static_cast<std::uint32_t>(most) - load.mail);
+}
+
 // Distant nodes need longer to catch up, so their faults end earlier: by a quarter at most.
 void leave_time_to_catch_up(Plan& plan) {
     const Duration latest = survey_time(plan) - handled_within(plan);
@@ -49,6 +62,7 @@ void shape_events(Plan& plan, Rng rng) {
     const std::uint32_t needed = subjects_needed(plan);
     const bool keeps_own = rng.chance(1, 8) && needed <= plan.nodes;
     if (!keeps_own) load.subjects = std::max(few, needed);
+    limit_mail(plan);
     leave_time_to_catch_up(plan);
 }
 
