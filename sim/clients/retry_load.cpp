@@ -29,13 +29,6 @@ Temper temper_of(std::uint64_t number) {
     return number % 37 == 10 ? Temper::hanging : Temper::good;
 }
 
-// Nearly all events go to one partition, where each failure takes several commits in sequence. The
-// farther apart the nodes are, the smaller the backlog that a correct group can drain in time.
-std::uint64_t drainable_events(const LoadSetup& setup) {
-    const auto events = static_cast<std::uint64_t>(100s / setup.last_timeout);
-    return std::min(events, retry_events_max);
-}
-
 std::vector<std::string> subjects_of_one_slot(std::size_t count) {
     std::vector<std::string> subjects;
     for (int number = 0; subjects.size() < count; ++number) {
@@ -82,7 +75,7 @@ void RetryLoad::work(Duration now, Clients& clients) {
     }
     while (is_due(now)) {
         const std::uint64_t first = pace_.take() * retry_burst;
-        for (std::uint64_t i = 0; i < retry_burst && first < drainable_events(setup_); ++i) {
+        for (std::uint64_t i = 0; i < retry_burst && first < retry_events_max; ++i) {
             publish(first + i, now);
         }
     }

@@ -23,8 +23,8 @@ std::uint32_t subjects_needed(const Plan& plan) {
     return static_cast<std::uint32_t>(std::min<std::int64_t>(needed, plan_subjects_max));
 }
 
-// A mailbox acknowledges a sender's messages in sequence, each in a commit of its own. Beyond this
-// rate, a correct mailbox that was stalled by the faults could miss handled_within().
+// A mailbox acknowledges a sender's messages in sequence, each in a commit of its own, and failing
+// handlers commit as often. Beyond this rate, a backlog could miss handled_within().
 void limit_mail(Plan& plan) {
     Load& load = plan.load;
     const std::int64_t senders =
