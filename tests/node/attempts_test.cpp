@@ -91,13 +91,18 @@ void hand_back_first_task(Mesh& mesh, const Worker& worker) {
     CHECK(worker.tasks.size() == 1);
 }
 
+Worker& worker_holding_a_task(Mesh& mesh) {
+    Worker& worker = mesh.serve(1, "worker");
+    worker.handler = never_ends;
+    REQUIRE(mesh.work_until([&] { return !worker.tasks.empty(); }, 1s));
+    return worker;
+}
+
 TEST_CASE("clean stops cost nothing, and sixteen crashes end a task", "[node][attempts]") {
     Mesh mesh;
     const CallId offer = mesh.start_task({.key = "a", .attempts = 1});
     for (int n = 0; n < 36; ++n) {
-        Worker& worker = mesh.serve(1, "worker");
-        worker.handler = never_ends;
-        REQUIRE(mesh.work_until([&] { return !worker.tasks.empty(); }, 1s));
+        const Worker& worker = worker_holding_a_task(mesh);
         if (n < 10) CHECK(mesh.ask<TaskReport>(1, WorkersDrainAsk{"worker"})->counts);
         if (n >= 10 && n < 20) hand_back_first_task(mesh, worker);
         mesh.end_call(1, worker.call);
