@@ -50,6 +50,11 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
   starling_component(server server      runtime)
   starling_component(cli    cli         server sim)
   starling_optimize_less(starling_cli starling_sim)
+  if(STARLING_SANITIZE AND NOT STARLING_FUZZ)
+    # Optimizing instrumented code takes longer than the tests of these two run.
+    target_compile_options(starling_server PRIVATE -O0)
+    target_compile_options(starling_cli PRIVATE -O0)
+  endif()
 endif()
 
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)

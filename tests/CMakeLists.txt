@@ -11,14 +11,14 @@ foreach(folder
 endforeach()
 
 # The tree checks itself.
-starling_script_test(tidy
+starling_script_test(tidy LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py ${PROJECT_SOURCE_DIR})
-starling_script_test(tidy_self_test
+starling_script_test(tidy_self_test LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py --self-test)
-starling_script_test(mutants_table
+starling_script_test(mutants_table LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/mutants --check)
-starling_script_test(format COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
-starling_script_test(manual_checks
+starling_script_test(format LABELS tree COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
+starling_script_test(manual_checks LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
 starling_script_test(vocabulary LABELS cluster
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/vocabulary_test.py)
@@ -46,6 +46,6 @@ if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.h
   starling_script_test(consumer LABELS consumer TIMEOUT 600 COMMAND ${CMAKE_COMMAND}
     -DBUILD=${PROJECT_BINARY_DIR} -DSCRATCH=${CMAKE_CURRENT_BINARY_DIR}/consumer
     -DCOMPILER=${CMAKE_CXX_COMPILER} -DFLAGS=${consumer_flags}
-    -DSHARED=${with_shared}
+    -DSHARED=${with_shared} -DCCACHE=${STARLING_CCACHE}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run.cmake)
 endif()

@@ -1,9 +1,15 @@
 # Installs the built tree into a scratch prefix, builds the consumer against it, and runs it.
 #   cmake -DBUILD=<built tree> -DSCRATCH=<folder> -DCOMPILER=<c++> -DFLAGS=<flags> [-DSHARED=ON]
-#     -P run.cmake
+#     [-DCCACHE=<ccache>] -P run.cmake
 # SHARED does the same once more with the preset shared.  Its sources compile as those of release,
 # so ccache has them, and the objects of the consumer stay: it is only linked again.
 file(REMOVE_RECURSE ${SCRATCH})
+get_filename_component(source ${CMAKE_CURRENT_LIST_DIR}/../.. ABSOLUTE)
+if(CCACHE)
+  set(ENV{CMAKE_CXX_COMPILER_LAUNCHER} ${CCACHE})
+  set(ENV{CCACHE_BASEDIR} ${source})
+  set(ENV{CCACHE_NOHASHDIR} 1)
+endif()
 
 function(run)
   execute_process(COMMAND ${ARGV} RESULT_VARIABLE result OUTPUT_VARIABLE output
@@ -28,7 +34,6 @@ function(consume tree)
 endfunction()
 
 # Without a build type the compiler optimizes.
-set(source ${CMAKE_CURRENT_LIST_DIR}/../..)
 run(${CMAKE_COMMAND} -S ${source} -B ${SCRATCH}/plain -DCMAKE_CXX_COMPILER=${COMPILER}
   -DSTARLING_BUILD_TESTS=OFF -DSTARLING_BUILD_BENCH=OFF -DSTARLING_BUILD_EXAMPLES=OFF)
 file(STRINGS ${SCRATCH}/plain/CMakeCache.txt build_type REGEX "^CMAKE_BUILD_TYPE:")
