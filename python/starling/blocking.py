@@ -377,8 +377,11 @@ class SyncMesh:
     def on(self, type: str, **how: Any) -> Callable[[Handler], Handler]:
         return self._registering(self._mesh.on(type, **how))
 
-    def on_mail(self, handler: Handler) -> Handler:
-        return self._registering(self._mesh.on_mail)(handler)
+    def on_mail(
+        self, handler: Any = None, *, attempts: int | None = None, backoff: float | None = None
+    ) -> Any:
+        register = self._registering(self._mesh.on_mail(attempts=attempts, backoff=backoff))
+        return register if handler is None else register(handler)
 
     def _registering(self, decorator: Callable[[Handler], Handler]) -> Callable[[Handler], Handler]:
         def serve(handler: Handler) -> Handler:

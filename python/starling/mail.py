@@ -28,11 +28,12 @@ STATES = ("kept", "delivered", "read", "answered", "undeliverable")
 
 
 class Note:
-    """A sent message and its delivery state."""
+    """A sent message and its delivery state. `failure` says why its recipient gave it up."""
 
     def __init__(self, id: str, to: str, state: str, keep: float = KEEP) -> None:
         self.id = id
         self.to = to
+        self.failure = ""
         self._state = state
         self._expires = time.time() + keep
 
@@ -150,6 +151,7 @@ class _Receipts:
                     to = unquote(document["type"].rpartition("/")[2])
                     note = self.notes.get((to, document.get("causationid") or ""))
                     if note is not None:
+                        note.failure = document.get("failure") or note.failure
                         note._reached(document.get("data") or "")
         except Error as refusal:
             log.debug("the states of sent messages are not updated: %s", refusal)

@@ -1,20 +1,20 @@
 """A function as the handler of an agent's messages: `@mesh.on_mail`.
 
-A mailbox has no dead letters, so a message whose handler fails is redelivered until it succeeds.
+This module only reports how each run ended. The node counts attempts, backs off and gives up.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from contextlib import aclosing
-from typing import Any
+from typing import Any, overload
 
 from .errors import Error, Invalid, error_of
 from .handlers import Handler, check_handler
 from .local_node import log
 from .mail import Message
 from .records import Document
-from .runs import CLOSED, Run
+from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
 from .session import Session
 from .supervisor import Supervisor
@@ -22,7 +22,26 @@ from .tracing import follow
 from .values import snapshot
 from .wire import query_of
 
-AGAIN_MS = 5000  # after a failure, as in `starling run --on-mail`
+
+def _report_of(outcome: Outcome) -> Document:
+    if outcome.end == "retry":
+        return {"again_ms": outcome.after_ms}
+    if outcome.end in ("reject", "failed"):
+        return {"end": outcome.end, "reason": outcome.reason}
+    return {} if outcome.value is None else {"reply": outcome.value}
+
+
+def _options_of(attempts: int | None, backoff: float | None) -> Document:
+    if attempts is not None and not (isinstance(attempts, int) and 0 <= attempts < 2**32):
+        raise Invalid(
+            f"mesh.on_mail(): invalid attempts={attempts!r}", "use a whole number; 0 sets no limit"
+        )
+    if backoff is not None and not (isinstance(backoff, int | float) and 0 <= backoff <= 1e9):
+        raise Invalid(
+            f"mesh.on_mail(): invalid backoff={backoff!r}", "use a number of seconds, 0 or more"
+        )
+    backoff_ms = None if backoff is None else str(round(backoff * 1000))  # query_of drops a 0
+    return {"max_attempts": attempts, "backoff_ms": backoff_ms}
 
 
 class _Noted:
@@ -58,9 +77,9 @@ class _HandledMessage(Message):
 
 
 class _Reader(Serving):
-    def __init__(self, session: Session, handler: Callable[..., Any]) -> None:
+    def __init__(self, session: Session, handler: Callable[..., Any], options: Document) -> None:
         super().__init__(session, f"mail of {session.agent}", handler, slots=1)
-        self._path = "/v1/inbox" + query_of({"agent": session.agent})
+        self._path = "/v1/inbox" + query_of({"agent": session.agent, **options})
 
     async def _read(self) -> None:
         async with aclosing(self._node.events(self._path)) as stream:
@@ -90,10 +109,8 @@ class _Reader(Serving):
                 return
             if outcome.end == "reject":
                 log.warning("%s: %s was rejected: %s", self.name, run.id, outcome.reason)
-            said: Document = {} if outcome.value is None else {"reply": outcome.value}
-            if outcome.end in ("retry", "failed"):
-                said = {"again_ms": outcome.after_ms if outcome.end == "retry" else AGAIN_MS}
-            await self._report(message, said if message._said is None else message._said)
+            said = _report_of(outcome) if message._said is None else message._said
+            await self._report(message, said)
         except Error as error:
             log.error("%s: %s was not acknowledged: %s", self.name, run.id, error)
         finally:
@@ -105,27 +122,46 @@ class _Reader(Serving):
         except PASSING:
             raise
         except Exception as error:
-            if "again_ms" in said:
+            if "reply" not in said:
                 raise
-            log.error("%s: message %s will be redelivered: %s", self.name, message.id, error)
-            await self._report(message, {"again_ms": AGAIN_MS})
+            log.error("%s: the reply to message %s was not sent: %s", self.name, message.id, error)
+            await self._report(message, {"end": "failed", "reason": reason_of(error)})
 
 
 class MailHandlers(Supervisor):
     """Registers the handler of an agent's messages."""
 
-    def on_mail(self, handler: Handler) -> Handler:
-        """Registers a function as the handler of this agent's messages: `@mesh.on_mail`.
+    @overload
+    def on_mail(
+        self, handler: Handler, *, attempts: int | None = None, backoff: float | None = None
+    ) -> Handler: ...
+
+    @overload
+    def on_mail(
+        self, *, attempts: int | None = None, backoff: float | None = None
+    ) -> Callable[[Handler], Handler]: ...
+
+    def on_mail(
+        self, handler: Any = None, *, attempts: int | None = None, backoff: float | None = None
+    ) -> Any:
+        """Registers the handler of this agent's messages: `@mesh.on_mail`, or with options,
+        `@mesh.on_mail(attempts=5)`.
 
         It receives one Message at a time. Returning acknowledges the message, and a return value
-        other than None is the reply. Reject("why") acknowledges it without a reply, and
-        Retry(after=20) has it redelivered then. After any other exception it is redelivered in 5
-        seconds, without a limit on attempts. If the handler has called `reply()` or `done()`, that
-        is committed when it ends, whatever it returns or raises. A function that is not a coroutine
-        runs in a thread.
+        other than None is the reply. Reject("why") makes it undeliverable, and Retry(after=20) has
+        it redelivered then. Any other exception is a failed attempt: the message is redelivered
+        after `backoff` seconds (default 5, doubling up to a minute), and is undeliverable after
+        `attempts` failures (default 0: no limit). If the handler has called `reply()` or `done()`,
+        that is committed when it ends, whatever it returns or raises. A function that is not a
+        coroutine runs in a thread.
         """
-        check_handler(handler)
+        options = _options_of(attempts, backoff)
         if not self.agent:
             raise Invalid("the client has no agent name", 'connect with a name: connect("ann")')
-        self._begin(lambda: _Reader(self, handler))
-        return handler
+
+        def register(function: Handler) -> Handler:
+            check_handler(function)
+            self._begin(lambda: _Reader(self, function, options))
+            return function
+
+        return register if handler is None else register(handler)
