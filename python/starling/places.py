@@ -16,6 +16,7 @@ import stat
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from . import program
 from .named_errors import (
     AddressUnsupported,
     DevNotRunning,
@@ -51,7 +52,7 @@ def node_place(node: str | int | None = None) -> Place:
     if not nodes:
         raise NoNode(
             "none of your nodes is running on this machine",
-            "run starling dev in another terminal",
+            program.hint("run starling dev in another terminal"),
             code="E201",
         )
     if len(nodes) > 1 and not nodes[0].is_dev:
@@ -86,7 +87,7 @@ def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
         whose = "starling dev" if means_dev else "yours"
         raise DevNotRunning(
             f"node {wanted!r} selects a node of {whose} on this machine, but none is running",
-            "run starling dev in another terminal, or pass node='unix:PATH'",
+            program.hint("run starling dev in another terminal, or pass node='unix:PATH'"),
             code="E211",
         )
     raise NodeNotFound(
