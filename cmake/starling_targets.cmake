@@ -39,13 +39,15 @@ if(STARLING_UNITY AND PROJECT_IS_TOP_LEVEL)
   endif()
   set_property(GLOBAL APPEND PROPERTY JOB_POOLS starling_compilers=${starling_compilers})
   set(CMAKE_JOB_POOL_COMPILE starling_compilers)
+  # GCC collects garbage from a heap of 128 MiB on, which is too often for large units.
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 endif()
 
 # starling_optimize_less(target...): for code that no request passes through. -O1 compiles in two
-# thirds of the time of -O2.
+# thirds of the time of -O2. Stack traces of this code name functions but no lines.
 function(starling_optimize_less)
   foreach(target IN LISTS ARGN)
-    target_compile_options(${target} PRIVATE $<$<CONFIG:Release,RelWithDebInfo>:-O1>)
+    target_compile_options(${target} PRIVATE "$<$<CONFIG:Release,RelWithDebInfo>:-O1;-g0>")
   endforeach()
 endfunction()
 
@@ -148,13 +150,16 @@ function(starling_program)
   set_target_properties(starling_program PROPERTIES
     OUTPUT_NAME starling INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
   starling_compile(starling_program)
-  target_link_libraries(starling_program PRIVATE starling_cli starling_server starling_sim starling)
   get_target_property(library_type starling TYPE)
   if(library_type STREQUAL SHARED_LIBRARY)
     # The shared library hides what the simulator is made of; the program brings its own.
-    starling_objects(simulator sim)
-    target_link_libraries(starling_program PRIVATE ${simulator})
+    starling_objects(optimized node journal)
+  else()
+    starling_objects(optimized runtime)
   endif()
+  # The linker keeps the first copy of an inline function, so the fully optimized code comes first.
+  target_link_libraries(starling_program PRIVATE
+    ${optimized} starling_server starling_cli starling_sim starling)
 endfunction()
 
 # starling_test(name SOURCES NAME_test.cpp ... COMPONENTS gossip ... [LIBRARIES rapidcheck ...]
