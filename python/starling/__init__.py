@@ -18,10 +18,14 @@ from .bids import Bid as Bid
 from .bids import BidEntry as BidEntry
 from .bids import BidRequest as BidRequest
 from .bids import Worker as Worker
-from .blocking import SyncLease as SyncLease
 from .blocking import SyncMesh as SyncMesh
 from .blocking import connect_sync as connect_sync
+from .blocking_parts import SyncAct as SyncAct
+from .blocking_parts import SyncClaim as SyncClaim
+from .blocking_parts import SyncLease as SyncLease
+from .blocking_parts import SyncMessage as SyncMessage
 from .claims import Claim as Claim
+from .decoding import decode as decode
 from .errors import Conflict as Conflict
 from .errors import Decline as Decline
 from .errors import Error as Error
@@ -35,6 +39,7 @@ from .errors import Refused as Refused
 from .errors import Reject as Reject
 from .errors import Retry as Retry
 from .errors import Unknown as Unknown
+from .errors import ValueMismatch as ValueMismatch
 from .events import Event as Event
 from .groups import DeadEvent as DeadEvent
 from .groups import GroupInfo as GroupInfo
@@ -45,6 +50,7 @@ from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
 from .records import Agent as Agent
+from .records import AgentInfo as AgentInfo
 from .records import Decision as Decision
 from .records import Member as Member
 from .records import Record as Record

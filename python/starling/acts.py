@@ -10,18 +10,16 @@ import asyncio
 import copy
 from contextlib import suppress
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .errors import Error
 from .leases import NodeLock
 from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
 from .runs import current_run
+from .session import Session
 from .stored import as_stored, check_limits, is_identical
 from .tracing import fresh_id
 from .wire import path_of
-
-if TYPE_CHECKING:
-    from .mesh import Mesh
 
 
 def _field_of(value: Any, field: str) -> Any:
@@ -41,7 +39,8 @@ def _is_interruption(error: BaseException) -> bool:
         return any(map(_is_interruption, error.exceptions))
     run = current_run.get()
     is_stopped = run is not None and bool(run.stopped)
-    return is_stopped or isinstance(error, TimeoutError) or not isinstance(error, Exception)
+    is_timeout = isinstance(error, TimeoutError) and not isinstance(error, Error)
+    return is_stopped or is_timeout or not isinstance(error, Exception)
 
 
 class Act:
@@ -60,7 +59,7 @@ class Act:
     one in `unfinished`. If the block raises LeaseLost, nothing is written either.
     """
 
-    def __init__(self, mesh: Mesh, key: str, what: str, within: float) -> None:
+    def __init__(self, mesh: Session, key: str, what: str, within: float) -> None:
         self.key = key
         self.what = what
         self.id = fresh_id()
@@ -78,6 +77,7 @@ class Act:
 
     @property
     def fence(self) -> int:
+        """The fencing token, which increases with each act on the key."""
         return self._lease.fence
 
     def set(self, /, **fields: Any) -> None:

@@ -3,22 +3,47 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
+from types import UnionType
+from typing import Any, overload
 
+from .decoding import decoded, shape_of
+from .generics import T
 from .records import Decision, Register
 from .session import Session
 from .tracing import fresh_id
-from .wire import path_of, query_of
+from .wire import given, milliseconds, path_of, query_of
 
 
 class Agreement(Session):
     """Registers hold one value each, with one history. Decisions are questions to nodes."""
 
-    async def register_get(self, name: str) -> Register:
-        """Reads a register from a quorum. The result is falsy if the register is empty."""
+    @overload
+    async def register_get(self, name: str, *, type: type[T]) -> Register[T | None]: ...
+
+    @overload
+    async def register_get(self, name: str, *, type: UnionType | None = None) -> Register[Any]: ...
+
+    async def register_get(self, name: str, *, type: Any = None) -> Register[Any]:
+        """Reads a register from a quorum.
+
+        Args:
+            name: The name of the register.
+            type: A class into which the value is decoded.
+
+        Returns:
+            The register, which is falsy if it is empty.
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
+            ValueMismatch: A value does not fit `type`.
+        """
+        shape = None if type is None else shape_of(type)
         query = query_of({"timeout_ms": self._timeout_ms})
         answer = await self._node.call("GET", path_of("registers", name) + query)
-        return Register.of(name, answer)
+        register = Register.of(name, answer)
+        if shape is not None and register:
+            register.value = decoded(shape, register.value, "value", f"register {name}")
+        return register
 
     async def register_cas(
         self,
@@ -28,19 +53,49 @@ class Agreement(Session):
         *,
         if_version: int | None,
         id: str | None = None,
-        **more: Any,
+        timeout_ms: int | None = None,
+        expected: int | None = None,
+        operation: str | None = None,
+        remove: bool | None = None,
     ) -> Register:
-        """Sets a register if it has this version: 0 means absent, and None matches any.
+        """Sets a register if it has the expected version.
 
-        Raises NotApplied, with the current `.value` and `.version`, if the version differs.
-        Retrying with the same `id` is idempotent.
+        Args:
+            name: The name of the register.
+            value: The new value.
+            if_version: The expected version: 0 means absent, and None matches any.
+            id: An idempotency key.
+            timeout_ms: How long the node keeps trying.
+            expected, operation: The HTTP names of `if_version` and `id`.
+            remove: Remove the value instead, as register_delete() does.
+
+        Returns:
+            The changed register.
+
+        Raises:
+            NotApplied: The version differs. The error has the current `.value` and `.version`.
+            Unknown: The change may have been applied; see register_settle().
+            NoQuorum: Too few voters are reachable.
         """
+        more = given(timeout_ms=timeout_ms, expected=expected, operation=operation, remove=remove)
         return await self._change(name, {"value": value, **more}, if_version, id)
 
     async def register_delete(
         self, name: str, *, if_version: int | None, id: str | None = None
     ) -> Register:
-        """Removes a register's value if it has this version. The version keeps increasing."""
+        """Removes a register's value if it has this version. The version keeps increasing.
+
+        Args:
+            name, if_version, id: As for register_cas().
+
+        Returns:
+            The empty register.
+
+        Raises:
+            NotApplied: The version differs. The error has the current `.value` and `.version`.
+            Unknown: The change may have been applied; see register_settle().
+            NoQuorum: Too few voters are reachable.
+        """
         return await self._change(name, {"remove": True}, if_version, id)
 
     async def _change(
@@ -52,7 +107,19 @@ class Agreement(Session):
         return Register.of(name, await self._agree(path_of("registers", name), fields))
 
     async def register_settle(self, name: str, id: str) -> Register:
-        """Determines the outcome of the operation with this `id` after it raised Unknown."""
+        """Determines the outcome of the operation with this `id` after it raised Unknown.
+
+        Args:
+            name: The name of the register.
+            id: The `id` of the operation.
+
+        Returns:
+            The register, if the operation was applied.
+
+        Raises:
+            NotApplied: The operation was not applied.
+            NoQuorum: Too few voters are reachable.
+        """
         path = path_of("registers", name, "settle")
         return Register.of(name, await self._agree(path, {"operation": id}))
 
@@ -66,28 +133,51 @@ class Agreement(Session):
         status_quo: str,
         electors: Iterable[str] = (),
         within: float = 3600.0,
-        **more: Any,
+        timeout_ms: int | None = None,
+        within_ms: int | None = None,
     ) -> Decision:
         """Proposes a decision.
 
-        `electors` are agent names or node ids. The default is the voters of the mesh. An option
-        needs a majority of the electors; otherwise the status quo applies.
+        Args:
+            name: The name of the decision.
+            question: The question, for people.
+            options: The options to vote on.
+            status_quo: The option that applies if none gets a majority of the electors.
+            electors: Agent names or node ids. The default is the voters of the mesh.
+            within: How many seconds voting stays open.
+            timeout_ms: How long the node keeps trying.
+            within_ms: The HTTP name of `within`.
+
+        Returns:
+            The open decision.
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
         """
         fields = {
             "question": question,
             "options": options if isinstance(options, str) else list(options),
             "status_quo": status_quo,
             "electors": electors if isinstance(electors, str) else list(electors),
-            "within_ms": round(within * 1000),
-            **more,
+            "within_ms": milliseconds("within", within),
+            **given(timeout_ms=timeout_ms, within_ms=within_ms),
         }
         return Decision.of(await self._agree(path_of("decisions", name), fields, safe=False))
 
     async def vote(self, name: str, option: str, *, reason: str | None = None) -> Decision:
         """Casts this agent's vote if it is an elector, and otherwise this node's vote.
 
-        Electors are agent names or node ids, and each has one vote. Raises NotApplied if the
-        elector has already voted or the decision is closed.
+        Args:
+            name: The name of the decision.
+            option: One of its options.
+            reason: Why the elector votes so.
+
+        Returns:
+            The decision with this vote.
+
+        Raises:
+            NotApplied: The elector has already voted, or the decision is closed.
+            NoQuorum: Too few voters are reachable.
         """
         fields = {"option": option, "agent": self.agent, "reason": reason or ""}
         return Decision.of(
@@ -95,25 +185,55 @@ class Agreement(Session):
         )
 
     async def decision(self, name: str, *, wait: float = 0.0) -> Decision:
-        """Returns the votes and outcome, waiting up to `wait` seconds for the decision to close."""
-        timeout = round(wait * 1000) or self._timeout_ms
+        """Reads a decision.
+
+        Args:
+            name: The name of the decision.
+            wait: How many seconds to wait for it to close.
+
+        Returns:
+            Its votes and outcome.
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
+        """
+        timeout = milliseconds("wait", wait) or self._timeout_ms
         query = query_of({"timeout_ms": timeout, "wait": "true" if wait else ""})
         answer = await self._node.call("GET", path_of("decisions", name) + query, waits=wait)
         return Decision.of(answer)
 
     async def registers(self, prefix: str = "") -> list[str]:
-        """Returns the names of registers with this prefix. Read one with register_get()."""
+        """Returns the names of registers with this prefix. Read one with register_get().
+
+        Args:
+            prefix: The beginning of the names.
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
+        """
         return await self._names("registers", prefix)
 
     async def leases(self, prefix: str = "") -> list[str]:
-        """Returns the names of held leases. A lease that has just ended may be included."""
+        """Returns the names of held leases. A lease that has just ended may be included.
+
+        Args:
+            prefix: The beginning of the names.
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
+        """
         return await self._names("leases", prefix)
 
     async def decisions(self, prefix: str = "", *, all: bool = False) -> list[str]:
         """Returns the names of decisions that are open or closed within the last day.
 
-        With `all`, the result also has older decisions, which are retained for 400 days. One whose
-        name was proposed again appears as NAME@TIME; pass that name to decision().
+        Args:
+            prefix: The beginning of the names.
+            all: Also list older decisions, which are retained for 400 days. One whose name was
+                proposed again appears as NAME@TIME; pass that name to decision().
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
         """
         return await self._names("decisions", prefix, all="true" if all else "")
 

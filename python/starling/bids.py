@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, ClassVar, Generic
 
 from .errors import Invalid
+from .generics import T
 
 NUMBERS = ("cost", "seconds", "confidence")
 
@@ -40,11 +41,13 @@ class Bid:
 
 
 @dataclass(slots=True)
-class BidRequest:
+class BidRequest(Generic[T]):
     """The task that a bid function is asked about, if it has a parameter called `task`."""
 
+    _carries: ClassVar[str] = "task"
+
     skill: str
-    data: Any
+    data: T
     id: str  # empty if `mesh.bids` asks, which creates no task
     key: str  # the id= that it was offered with
     agent: str  # the agent that offers it

@@ -4,6 +4,9 @@
 
 The thread serves skills, renews leases and follows watches while the caller does something else. It
 ends with close(), with the `with` block, or with the program.
+
+Most methods take their signature from Mesh through a ParamSpec. That cannot carry overloads, so
+those are repeated here, and a test compares them with the originals.
 """
 
 from __future__ import annotations
@@ -11,47 +14,54 @@ from __future__ import annotations
 import atexit
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator
-from types import TracebackType
-from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
+from types import TracebackType, UnionType
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
 
 from . import forks
-from .acts import Act
-from .claims import Claim
-from .errors import Error, Failed
+from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
+from .errors import Failed
+from .generics import T
 from .handlers import Handler
-from .leases import Lease
 from .loop_thread import LoopThread
-from .mail import Message
 from .mesh import Mesh
-from .named_errors import LeaseLost
-from .records import TaskInfo
+from .records import Record, Register, TaskInfo
 from .session import GRACE
+from .signatures import (
+    BatchHandler,
+    EventHandler,
+    EventOptions,
+    MailHandler,
+    MailOptions,
+    SkillHandler,
+    SkillOptions,
+)
 from .supervisor import stop_signals
 from .tracing import Trace
+from .work import OfferOptions
 
 P = ParamSpec("P")
-T = TypeVar("T")
+R = TypeVar("R")
 
 
 def _blocking(
-    method: Callable[Concatenate[Mesh, P], Coroutine[Any, Any, T]],
-) -> Callable[Concatenate[SyncMesh, P], T]:
+    method: Callable[Concatenate[Mesh, P], Coroutine[Any, Any, R]],
+) -> Callable[Concatenate[SyncMesh, P], R]:
     """The method of Mesh, for callers that wait."""
 
     @functools.wraps(method)
-    def call(self: SyncMesh, /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def call(self: SyncMesh, /, *args: P.args, **kwargs: P.kwargs) -> R:
         return self._loop.run(method(self._mesh, *args, **kwargs))
 
     return call
 
 
 def _iterating(
-    method: Callable[Concatenate[Mesh, P], AsyncGenerator[T, None]],
-) -> Callable[Concatenate[SyncMesh, P], Iterator[T]]:
+    method: Callable[Concatenate[Mesh, P], AsyncGenerator[R, None]],
+) -> Callable[Concatenate[SyncMesh, P], Iterator[R]]:
     """The same for what is followed with a `for` loop."""
 
     @functools.wraps(method)
-    def follow(self: SyncMesh, /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
+    def follow(self: SyncMesh, /, *args: P.args, **kwargs: P.kwargs) -> Iterator[R]:
         items = method(self._mesh, *args, **kwargs)
         try:
             while True:
@@ -67,140 +77,11 @@ def _iterating(
     return follow
 
 
-async def _next(items: AsyncGenerator[T, None]) -> T:
+async def _next(items: AsyncGenerator[R, None]) -> R:
     return await anext(items)
 
 
-def _end_lease(lease: Lease, loop: LoopThread, error: BaseException | None) -> None:
-    why = loop.run(lease.end())
-    if why is not None and not isinstance(error, LeaseLost):
-        raise why from error
-
-
-class SyncTurn:
-    """An act or a claim: `with mesh.act("customer/acme", "call") as act:`.
-
-    It has what the asynchronous one has. If it is lost the block goes on, and ends with LeaseLost.
-    """
-
-    def __init__(self, turn: Act | Claim, loop: LoopThread) -> None:
-        self._turn = turn
-        self._loop = loop
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._turn, name)
-
-    def __enter__(self) -> SyncTurn:
-        self._loop.run(self._turn.begin(None))
-        return self
-
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        at: TracebackType | None,
-    ) -> None:
-        if self._loop.is_inherited:
-            return  # the parent still holds it
-        try:
-            self._loop.run(self._turn.conclude(error))
-        finally:
-            _end_lease(self._turn._lease, self._loop, error)
-
-    def __repr__(self) -> str:
-        return repr(self._turn)
-
-
-class SyncLease:
-    """A lease for blocking code: `with mesh.lease("nightly") as lease:`.
-
-    Losing the lease cannot interrupt the block, so call check() before any step that must not run
-    twice. If the lease was lost, the block always raises LeaseLost when it exits.
-    """
-
-    def __init__(self, lease: Lease, mesh: SyncMesh) -> None:
-        self._lease = lease
-        self._mesh = mesh
-        self._loop = mesh._loop
-
-    @property
-    def name(self) -> str:
-        return self._lease.name
-
-    @property
-    def fence(self) -> int:
-        """The fencing token, which increases with each holder.
-
-        Pass it to systems that can check it.
-        """
-        return self._lease.fence
-
-    @property
-    def is_held(self) -> bool:
-        return self._lease.is_held
-
-    def check(self) -> None:
-        """Raises LeaseLost if the lease has been lost or released.
-
-        In a forked child, it asks a quorum whether the parent still holds the lease.
-        """
-        lease = self._lease
-        if self._loop.is_open and not lease.is_held:  # the process may have been paused
-            self._loop.run(lease._check_expiry())
-        if lease.why is not None:
-            raise lease.why
-        is_over = not lease._until or not self._loop.is_open
-        if self._loop.is_inherited and lease._until:
-            try:
-                now = self._mesh.lease_info(self.name)
-            except Error as error:
-                raise self._lost(f"cannot be confirmed: {error.message}") from error
-            is_over = not now.held or now.fence != self.fence
-        if is_over:
-            raise self._lost("is not held: it was released or has expired")
-
-    def _lost(self, why: str) -> LeaseLost:
-        hint = f"starling lease show {self.name}"
-        return LeaseLost(f"lease {self.name} {why}", hint, code="E413")
-
-    def __enter__(self) -> SyncLease:
-        self._loop.run(self._lease.begin(None))
-        return self
-
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        at: TracebackType | None,
-    ) -> None:
-        if self._loop.is_inherited:
-            return  # the parent still holds it
-        _end_lease(self._lease, self._loop, error)
-
-    def __repr__(self) -> str:
-        return repr(self._lease)
-
-
-class SyncMessage:
-    """A message that came; it has what the asynchronous one has."""
-
-    def __init__(self, message: Message, loop: LoopThread) -> None:
-        self._message = message
-        self._loop = loop
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._message, name)
-
-    def done(self) -> None:
-        """Acknowledges the message. It is not redelivered after this returns."""
-        self._loop.run(self._message.done())
-
-    def reply(self, data: Any) -> None:
-        """Atomically replies to the sender and acknowledges this message."""
-        self._loop.run(self._message.reply(data))
-
-    def __repr__(self) -> str:
-        return repr(self._message)
+_watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
 class SyncMesh:
@@ -251,9 +132,9 @@ class SyncMesh:
 
     @property
     def agent(self) -> str:
+        """The name of this agent."""
         return self._mesh.agent
 
-    get = _blocking(Mesh.get)
     set = _blocking(Mesh.set)
     patch = _blocking(Mesh.patch)
     update = _blocking(Mesh.update)
@@ -264,7 +145,6 @@ class SyncMesh:
     write = _blocking(Mesh.write)
     ls = _blocking(Mesh.ls)
     history = _blocking(Mesh.history)
-    watch = _iterating(Mesh.watch)
     conflicts = _blocking(Mesh.conflicts)
 
     policy = _blocking(Mesh.policy)
@@ -298,7 +178,6 @@ class SyncMesh:
         for message in _iterating(Mesh.mail)(self):
             yield SyncMessage(message, self._loop)
 
-    register_get = _blocking(Mesh.register_get)
     register_cas = _blocking(Mesh.register_cas)
     register_delete = _blocking(Mesh.register_delete)
     register_settle = _blocking(Mesh.register_settle)
@@ -330,6 +209,7 @@ class SyncMesh:
     agents = _blocking(Mesh.agents)
     watch_members = _iterating(Mesh.watch_members)
     request = _blocking(Mesh.request)
+    remove_handler = _blocking(Mesh.remove_handler)
     ready = _blocking(Mesh.ready)
     call_tool = _blocking(Mesh.call_tool)
 
@@ -337,16 +217,43 @@ class SyncMesh:
         return self._mesh.tools(form)
 
     @overload
-    def offer(
+    def get(
+        self, /, key: str, *, type: type[T], latest: bool = False, timeout_ms: int | None = None
+    ) -> Record[T | None]: ...
+
+    @overload
+    def get(
         self,
-        skill: str,
-        data: Any = None,
+        /,
+        key: str,
         *,
-        within: float | None = None,
-        id: str | None = None,
-        wait: Literal[True] = True,
-        **more: Any,
-    ) -> Any: ...
+        type: str | UnionType | None = None,
+        latest: bool = False,
+        timeout_ms: int | None = None,
+    ) -> Record[Any]: ...
+
+    def get(self, /, *args: Any, **options: Any) -> Any:
+        return self._loop.run(self._mesh.get(*args, **options))
+
+    @overload
+    def watch(self, prefix: str = "", *, type: type[T]) -> Iterator[Record[T | None]]: ...
+
+    @overload
+    def watch(
+        self, prefix: str = "", *, type: UnionType | None = None
+    ) -> Iterator[Record[Any]]: ...
+
+    def watch(self, *args: Any, **options: Any) -> Any:
+        return _watch(self, *args, **options)
+
+    @overload
+    def register_get(self, name: str, *, type: type[T]) -> Register[T | None]: ...
+
+    @overload
+    def register_get(self, name: str, *, type: UnionType | None = None) -> Register[Any]: ...
+
+    def register_get(self, *args: Any, **options: Any) -> Any:
+        return self._loop.run(self._mesh.register_get(*args, **options))
 
     @overload
     def offer(
@@ -354,33 +261,60 @@ class SyncMesh:
         skill: str,
         data: Any = None,
         *,
-        within: float | None = None,
-        id: str | None = None,
-        wait: Literal[False],
-        **more: Any,
+        returns: type[T] | UnionType | None = None,
+        wait: Literal[True] = True,
+        **options: Unpack[OfferOptions],
+    ) -> T: ...
+
+    @overload
+    def offer(
+        self, skill: str, data: Any = None, *, wait: Literal[False], **options: Unpack[OfferOptions]
     ) -> TaskInfo: ...
 
-    def offer(self, skill: str, data: Any = None, **options: Any) -> Any:
-        return self._loop.run(self._mesh.offer(skill, data, **options))
+    @overload
+    def offer(
+        self, skill: str, data: Any = None, *, wait: bool, **options: Unpack[OfferOptions]
+    ) -> Any: ...
+
+    def offer(self, *args: Any, **options: Any) -> Any:
+        return self._loop.run(self._mesh.offer(*args, **options))
 
     @overload
-    def skill(self, name: Handler, **options: Any) -> Handler: ...
+    def skill(self, name: SkillHandler, **options: Unpack[SkillOptions]) -> SkillHandler: ...
 
     @overload
-    def skill(self, name: str | None = None, **options: Any) -> Callable[[Handler], Handler]: ...
+    def skill(
+        self, name: str | None = None, **options: Unpack[SkillOptions]
+    ) -> Callable[[SkillHandler], SkillHandler]: ...
 
     def skill(self, name: Any = None, **options: Any) -> Any:
         if callable(name):
             return self.skill(**options)(name)
         return self._registering(self._mesh.skill(name, **options))
 
-    def on(self, type: str, **how: Any) -> Callable[[Handler], Handler]:
-        return self._registering(self._mesh.on(type, **how))
+    @overload
+    def on(
+        self, type: str, *, batch: None = None, **options: Unpack[EventOptions]
+    ) -> Callable[[EventHandler], EventHandler]: ...
 
+    @overload
+    def on(
+        self, type: str, *, batch: int, **options: Unpack[EventOptions]
+    ) -> Callable[[BatchHandler], BatchHandler]: ...
+
+    def on(self, type: str, **options: Any) -> Any:
+        return self._registering(self._mesh.on(type, **options))
+
+    @overload
+    def on_mail(self, handler: MailHandler, **options: Unpack[MailOptions]) -> MailHandler: ...
+
+    @overload
     def on_mail(
-        self, handler: Any = None, *, attempts: int | None = None, backoff: float | None = None
-    ) -> Any:
-        register = self._registering(self._mesh.on_mail(attempts=attempts, backoff=backoff))
+        self, handler: None = None, **options: Unpack[MailOptions]
+    ) -> Callable[[MailHandler], MailHandler]: ...
+
+    def on_mail(self, handler: Any = None, **options: Any) -> Any:
+        register = self._registering(self._mesh.on_mail(**options))
         return register if handler is None else register(handler)
 
     def _registering(self, decorator: Callable[[Handler], Handler]) -> Callable[[Handler], Handler]:
@@ -397,13 +331,9 @@ class SyncMesh:
         with stop_signals(lambda number: loop.post(self._mesh._on_signal, number)):
             loop.run(self._mesh._run())
 
-    def act(self, key: str, what: str, *, within: float = 30.0) -> SyncTurn:
-        """Opens an exclusive section on a strict key: `with mesh.act("customer/a", "call") as
-        act:`.
-
-        See Mesh.act.
-        """
-        return SyncTurn(self._mesh.act(key, what, within=within), self._loop)
+    def act(self, key: str, what: str, *, within: float = 30.0) -> SyncAct:
+        """Opens an exclusive section on a strict key, for a `with` block. See Mesh.act."""
+        return SyncAct(self._mesh.act(key, what, within=within), self._loop)
 
     def claim(
         self,
@@ -412,26 +342,33 @@ class SyncMesh:
         reason: str = "",
         project: str = "",
         under: str = "",
-    ) -> SyncTurn:
-        """Takes an advisory lock on paths: `with mesh.claim(["src/db/**"]):`."""
+    ) -> SyncClaim:
+        """Takes an advisory lock on paths, for a `with` block. See Mesh.claim."""
         claim = self._mesh.claim(patterns, reason=reason, project=project, under=under)
-        return SyncTurn(claim, self._loop)
+        return SyncClaim(claim, self._loop)
 
     def lease(
-        self, name: str, *, term: float = 10.0, within: float = 0.0, **more: Any
+        self,
+        name: str,
+        *,
+        term: float = 10.0,
+        within: float = 0.0,
+        holder: str | None = None,
+        timeout_ms: int | None = None,
+        term_ms: int | None = None,
     ) -> SyncLease:
-        """Holds a lease while a block runs: `with mesh.lease("nightly") as lease:`.
-
-        `within` is how long to wait for the lease. If it is still held after that, or immediately
-        without `within`, the call raises NotApplied with the `.holder`.
-        """
-        return SyncLease(self._mesh.lease(name, term=term, within=within, **more), self)
+        """Holds a lease while a `with` block runs. See Mesh.lease."""
+        lease = self._mesh.lease(
+            name, term=term, within=within, holder=holder, timeout_ms=timeout_ms, term_ms=term_ms
+        )
+        return SyncLease(lease, self._loop, self.lease_info)
 
     def trace(self, reason: str = "") -> Trace:
         return self._mesh.trace(reason)
 
 
-for _name in ("offer", "on", "on_mail", "run", "skill", "tools", "trace"):
+_OVERLOADED = ("get", "offer", "on", "on_mail", "register_get", "skill", "watch")
+for _name in (*_OVERLOADED, "run", "tools", "trace"):
     functools.update_wrapper(getattr(SyncMesh, _name), getattr(Mesh, _name))  # for help()
 
 
@@ -441,6 +378,15 @@ def connect_sync(
     """Connects an agent with the blocking client: `with starling.connect_sync() as mesh:`.
 
     Without `with`, as in a notebook, the connection lasts until close() or until the program exits.
-    The parameters are those of connect().
+
+    Args:
+        agent, node, timeout, grace: As for connect().
+
+    Returns:
+        The connected client.
+
+    Raises:
+        NoNode: None of your nodes is running on this machine.
+        NodeUnreachable: No node is listening on the socket.
     """
     return SyncMesh(Mesh(agent, node, timeout, grace))

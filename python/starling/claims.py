@@ -6,14 +6,12 @@ import asyncio
 import os
 from collections.abc import Iterable
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .leases import NodeLock
+from .session import Session
 from .tracing import fresh_id
 from .wire import path_of
-
-if TYPE_CHECKING:
-    from .mesh import Mesh
 
 
 def _folders() -> dict[str, str]:
@@ -37,7 +35,7 @@ class Claim:
     """
 
     def __init__(
-        self, mesh: Mesh, patterns: str | Iterable[str], reason: str, project: str, under: str
+        self, mesh: Session, patterns: str | Iterable[str], reason: str, project: str, under: str
     ) -> None:
         self.id = fresh_id()
         given = [patterns] if isinstance(patterns, str | os.PathLike) else patterns

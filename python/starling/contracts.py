@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Any
+from types import UnionType
+from typing import Any, get_origin
 
+from .decoding import schema_of
 from .records import Document
 from .session import Session
-from .wire import path_of
+from .wire import given, path_of
 
 
 class Contracts(Session):
@@ -16,28 +18,53 @@ class Contracts(Session):
         self,
         /,
         name: str,
-        schema: Document | bool,
+        schema: Document | bool | type[Any] | UnionType,
         *,
         level: str | None = None,
         reason: str | None = None,
-        **more: Any,
+        agent: str | None = None,
+        timeout_ms: int | None = None,
     ) -> str:
-        """Creates the next version of a contract and returns its name, such as "discount/2".
+        """Creates the next version of a contract.
 
-        `level` is the required compatibility with the previous version: "BACKWARD" (the new schema
-        accepts old data), "FORWARD" (the old schema accepts new data), "FULL" (both) or "NONE". The
-        default is the previous level, or "FULL" for the first version. BreakingChange has the
-        violated `.rule`. Pushing the schema and level of the last version again creates no new
-        version; the same schema with another level does.
+        Pushing the schema and level of the last version again creates no new version; the same
+        schema with another level does.
+
+        Args:
+            name: The name of the contract, such as "discount".
+            schema: A JSON Schema, or a type such as a dataclass or pydantic model.
+            level: The required compatibility with the previous version: "BACKWARD" (the new schema
+                accepts old data), "FORWARD" (the old schema accepts new data), "FULL" (both) or
+                "NONE". The default is the previous level, or "FULL" for the first version.
+            reason: Why the change is made. It is stored with the change.
+            agent: The agent to record, instead of the caller.
+            timeout_ms: How long to wait until all nodes have the contract.
+
+        Returns:
+            The name of the version, such as "discount/2".
+
+        Raises:
+            BreakingChange: The schema is not compatible; see `.rule`.
+            ContractMalformed: The schema is invalid, or has an unsupported keyword.
+            TypeError: The type is not supported.
         """
-        fields = self._signed(reason, {"schema": schema, **more})
-        if level is not None:
-            fields["level"] = level
+        if isinstance(schema, type) or get_origin(schema):
+            schema = schema_of(schema)
+        options = given(level=level, agent=agent, timeout_ms=timeout_ms)
+        fields = self._signed(reason, {"schema": schema, **options})
+        fields.pop("trace", None)  # the node records none for a contract
         answer = await self._node.call("POST", path_of("contracts", name), fields, safe=True)
         return str(answer["contract"])
 
     async def contract(self, name: str) -> Any:
-        """Returns the schema of "discount/2", or of the latest version of "discount"."""
+        """Returns the schema of a contract.
+
+        Args:
+            name: Such as "discount/2", or "discount" for the latest version.
+
+        Raises:
+            NotFound: There is no such contract.
+        """
         return (await self._node.call("GET", path_of("contracts", name)))["schema"]
 
     async def contracts(self) -> list[str]:
@@ -46,7 +73,14 @@ class Contracts(Session):
         return [item["contract"] for item in items]
 
     async def check_contract(self, name: str, value: Any) -> None:
-        """Raises BrokenContract, with the violated `.rule`, if a value does not match the
-        contract.
+        """Checks a value against a contract.
+
+        Args:
+            name: Such as "discount/2", or "discount" for the latest version.
+            value: Any value.
+
+        Raises:
+            BrokenContract: The value does not match; see `.rule`.
+            NotFound: There is no such contract.
         """
         await self._node.call("POST", path_of("contracts", name, "check"), {"value": value})

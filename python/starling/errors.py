@@ -6,8 +6,9 @@ All of them stand below one of the general classes here, which say what the call
 
 from __future__ import annotations
 
+import functools
 import re
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar, cast
 
 
 class Error(Exception):
@@ -62,6 +63,16 @@ class Error(Exception):
 
 class Invalid(Error):
     """The request is invalid. Correct it before retrying."""
+
+
+class ValueMismatch(Invalid, ValueError):
+    """A value does not fit the type that the caller asked for.
+
+    `field` is the path of the wrong part, such as "items[1].price", and `value` is the plain value.
+    """
+
+    field: str
+    value: Any
 
 
 class NotFound(Error):
@@ -159,6 +170,40 @@ class Decline(Exception):
         self.why = why
 
 
+_E = TypeVar("_E", bound=Error)
+
+
+@functools.cache
+def _timeout_class(kind: type[Error]) -> type[Error]:
+    def reduce(error: Error) -> tuple[Any, ...]:
+        return timeout_of, (kind,), vars(error) | {"args": error.args}
+
+    members = {"__doc__": kind.__doc__, "__reduce__": reduce}
+    made = type(kind.__name__, (kind, TimeoutError), members)
+    Error._classes[kind.name] = kind
+    return made
+
+
+def timeout_of(kind: type[_E], *texts: str, **details: Any) -> _E:
+    """An error that is also a TimeoutError, for a class whose errors are not all timeouts."""
+    return cast(_E, _timeout_class(cast(Any, kind))(*texts, **details))
+
+
+# Fields of the HTTP API that this package takes under another name.
+_KEYWORDS = {
+    "deadline_ms": "within, in milliseconds,",
+    "expected": "if_version",
+    "from": "since",
+    "if": "when",
+    "in": "project",
+    "keep_ms": "keep, in milliseconds,",
+    "limit_ms": "limit, in milliseconds,",
+    "max_attempts": "attempts",
+    "operation": "id",
+    "term_ms": "term, in milliseconds,",
+    "within_ms": "within, in milliseconds,",
+}
+
 # For names that this package does not know: the code of a general error, then the HTTP status.
 _BY_CODE: dict[str, type[Error]] = {
     "E108": Invalid,
@@ -185,5 +230,9 @@ def error_of(status: int, document: Any) -> Error:
         document = {"name": "answer_malformed", "message": said, "changed": "unknown"}
     details = dict(document)
     message, hint = str(details.pop("message", "")), str(details.pop("hint", ""))
+    field, must, rest = message.partition(" must ")
+    if details["name"] == "query_malformed" and field in _KEYWORDS:
+        message = f"{_KEYWORDS[field]}{must}{rest}"
+        hint = f"correct that argument; in the HTTP API it is the field `{field}`"
     known = Error._classes.get(details["name"]) or _BY_CODE.get(str(details.get("code")))
     return (known or _BY_STATUS.get(status, Failed))(message, hint, **details)

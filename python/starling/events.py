@@ -3,38 +3,41 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from base64 import b64decode
 from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any, TypeAlias
+from typing import Any, ClassVar, Generic, TypeAlias
 
 from .errors import Invalid, error_of
+from .generics import T
+from .inputs import Undecodable
 from .local_node import log
 from .records import Document, shown
 from .runs import Run
+from .scalars import datetime_of
 from .serving import Serving
 from .session import Session
 from .tracing import follow
 from .values import snapshot
-from .wire import query_of
+from .wire import given, milliseconds, query_of
 
 Since: TypeAlias = str | float | datetime | None  # "start", "10:00", seconds since 1970
 
 _TRACE_BYTES = 256  # a node refuses writes with a longer trace
-_LEAP_SECOND = re.compile(r"(?<=[T ]\d\d:\d\d:)60(\.\d+)?")
 
 
 @dataclass(slots=True, repr=False)
-class Event:
-    """An event, with its CloudEvents attributes."""
+class Event(Generic[T]):
+    """An event, with its CloudEvents attributes. With `Event[Order]`, its `data` is an Order."""
+
+    _carries: ClassVar[str] = "event"
 
     id: str
     type: str
     subject: str
-    data: Any
+    data: T
     time: datetime | None  # by its writer's clock; None if it is not a time that Python can hold
     agent: str = ""  # who published it
     reason: str = ""
@@ -77,6 +80,13 @@ class Event:
         """Sets a shared key atomically with the group's checkpoint and output.
 
         The value is visible to the handler of the subject's next event, but not to this handler.
+
+        Args:
+            key: A shared key.
+            value: Any value. It is copied.
+
+        Raises:
+            Invalid: The handler has no group, or has ended.
         """
         if self._is_handled:
             raise Invalid(
@@ -109,7 +119,7 @@ def _data_in(document: Document) -> Any:
 def _time_of(text: str) -> datetime | None:
     """Reads RFC 3339. None for what a datetime cannot hold, such as the year 0000."""
     try:
-        return datetime.fromisoformat(_LEAP_SECOND.sub("59.999999", text.upper()))
+        return datetime_of(text)
     except ValueError:
         return None
 
@@ -140,24 +150,48 @@ class Events(Session):
         reason: str | None = None,
         seen_by: str | Iterable[str] = (),
         within: float | None = None,
-        **more: Any,
+        attributes: dict[str, Any] | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        within_ms: int | None = None,
     ) -> str:
-        """Publishes an event and returns its id.
+        """Publishes an event, and returns once two nodes have it.
 
-        Returns once two nodes have the event. If no other node is reachable, it raises
-        CopiesMissing; the event is stored locally and replicates later. Publishing the same type
-        and `id` again within an hour is idempotent, but raises IdDiffers if the data differs. With
-        `seen_by`, it returns once each of these consumer groups has handled the event. After
-        `within` seconds (default 1), it raises NotSeen, which names the groups that have not.
+        Args:
+            type: The event type, such as "order.paid".
+            data: A JSON value, bytes, or a typed value such as a dataclass.
+            subject: What the event is about. A group handles the events of a subject in order.
+            id: An idempotency key, which is remembered for an hour together with the type.
+            reason: Why the event is published.
+            seen_by: Return once each of these consumer groups has handled the event.
+            within: How many seconds to wait for `seen_by`, 1 by default.
+            attributes: Further CloudEvents attributes.
+            copies: Wait until this many nodes have the event on disk.
+            agent, trace: The agent and trace id to record, instead of those of the caller.
+            timeout_ms: How long to wait for the replicas.
+            within_ms: The HTTP name of `within`.
+
+        Returns:
+            The event's id.
+
+        Raises:
+            CopiesMissing: No other node is reachable. The event is stored, and replicates later.
+            IdDiffers: The id was used with other data.
+            NotSeen: `within` has passed. The error names the groups that lack the event.
         """
-        fields = {"type": type, "data": data, "subject": subject, "id": id, **more}
+        fields = {"type": type, "data": data, "subject": subject, "id": id}
+        if (attributes, copies, agent, trace, timeout_ms, within_ms) != (None,) * 6:
+            fields |= given(attributes=attributes, copies=copies, agent=agent, trace=trace)
+            fields |= given(timeout_ms=timeout_ms, within_ms=within_ms)
         fields = self._signed(reason, fields)
         groups = [seen_by] if isinstance(seen_by, str) and seen_by else list(seen_by)
         waits = 0.0
         if groups:
             fields["seen_by"] = groups
-            within_ms = 1000 if within is None else round(within * 1000)
-            waits = fields.setdefault("within_ms", within_ms) / 1000
+            default = 1000 if within is None else milliseconds("within", within)
+            waits = fields.setdefault("within_ms", default) / 1000
         elif within is not None and seen_by == ():  # a computed list may be empty
             raise Invalid(
                 f"publish({type!r}): within= has no effect without seen_by=",
@@ -167,10 +201,12 @@ class Events(Session):
         return str(answer["id"])
 
     async def events(self, type: str = "*", *, since: Since = None) -> AsyncGenerator[Event, None]:
-        """Yields every event of a type, or of all types that match a prefix followed by `*`.
+        """Yields every event of a type. It resumes without a gap after the node restarts.
 
-        `since` starts in the past: "start", a time such as "10:00", or a datetime. The stream
-        resumes without a gap after the node restarts.
+        Args:
+            type: An event type, or a prefix followed by `*`.
+            since: Where to start: "start", a time such as "10:00", a datetime or a Unix time. The
+                default is now.
         """
         stream = _Stream(self, type, since)
         try:
@@ -211,6 +247,7 @@ class Subscriber(Serving):
     ) -> None:
         super().__init__(session, f"on {type}", handler, slots=1)
         self._stream = _Stream(session, type, since)
+        self._terms = type if since is None else None  # with `since`, it starts in the past again
 
     async def _read(self) -> None:
         # The handler gets a task of its own, which it may cancel without ending the subscription.
@@ -243,7 +280,9 @@ class Subscriber(Serving):
             outcome = await self._execute(run, (event,))
         finally:
             self._runs.discard(run)
-        if outcome.end in ("retry", "reject"):
+        if isinstance(outcome.error, Undecodable):
+            log.error("%s: %s is skipped: %s", self.name, run.id, outcome.reason)
+        elif outcome.end in ("retry", "reject"):
             log.error(
                 "%s: the handler raised %s for %s, which has no effect without group=",
                 *(self.name, outcome.end.title(), run.id),

@@ -13,17 +13,19 @@ import math
 from collections.abc import Callable
 from contextlib import aclosing
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Unpack, overload
 
 from .errors import Error, Invalid, error_of
 from .events import Event, Since, Subscriber, moment
 from .handlers import SLOTS_MAX, Handler, check_handler
+from .inputs import decoding
 from .local_node import log
 from .records import Document, seconds
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
 from .session import Session
-from .supervisor import Supervisor
+from .signatures import BatchHandler, EventHandler, EventOptions
+from .supervisor import Registration, Supervisor
 from .tracing import follow
 from .wire import path_of, query_of
 
@@ -81,6 +83,7 @@ class Consumer(Serving):
         fields = {**options, "agent": session.agent, "grace_ms": max(1, round(self._grace * 1000))}
         given = {name: str(value) for name, value in fields.items() if value is not None}
         self._path = path_of("groups", group, "serve") + query_of(given)
+        self._terms = self._path
         self._report_path = path_of("groups", group, "report")
         self._consumer = ""  # the node's id of this stream
         self._deliveries: dict[str, Run] = {}
@@ -218,6 +221,16 @@ def _milliseconds(duration: float | None) -> int | None:
 class Groups(Supervisor):
     """Handlers of events, and the administration of consumer groups."""
 
+    @overload
+    def on(
+        self, type: str, *, batch: None = None, **options: Unpack[EventOptions]
+    ) -> Callable[[EventHandler], EventHandler]: ...
+
+    @overload
+    def on(
+        self, type: str, *, batch: int, **options: Unpack[EventOptions]
+    ) -> Callable[[BatchHandler], BatchHandler]: ...
+
     def on(
         self,
         type: str,
@@ -231,24 +244,43 @@ class Groups(Supervisor):
         backoff: float | None = None,
         slots: int | None = None,
         ordered: bool = True,
-    ) -> Callable[[Handler], Handler]:
+        validate: bool = False,
+        replace: bool = False,
+    ) -> Callable[[Any], Any]:
         """Registers a function as the handler of an event type: `@mesh.on("order.paid")`.
 
-        `log.*` matches all types with that prefix. Without a group, the handler receives every
-        event in order, starting now or `since` a time such as "10:00". An event on which it fails
-        is not redelivered. A function that is not a coroutine runs in a thread.
+        The function receives an Event. With the annotation `Event[Order]`, its data is decoded. A
+        function that is not a coroutine runs in a thread.
 
-        The consumers of a `group` divide the events: each event goes to one consumer, and events
-        with the same subject are handled in order. So are events without a subject, unless the
-        group has `ordered=False`. The return value is published exactly once as an event of type
-        `out`. A consumer runs up to `slots` handlers at a time (default 4). With `batch=20`, the
-        handler receives a list of up to 20 events.
+        Without a group, the handler receives every event in order, and an event on which it fails
+        is not redelivered. The consumers of a group divide the events: each event goes to one
+        consumer, and events with the same subject are handled in order. Their handler may raise
+        Retry(after=20), which uses up no attempt, or Reject("why"), which dead-letters the event,
+        as does data that does not fit the annotation. Any other exception is a failed attempt.
 
-        The handler may raise Retry(after=20), which uses up no attempt, or Reject("why"). Any other
-        exception is a failed attempt, and so is running for more than `limit` seconds (default: no
-        timeout). The event is redelivered after `backoff` seconds (default 0.2, doubling), and
-        dead-lettered after `attempts` failures (default 8; 0: never). All options except `since`
-        require a group.
+        Args:
+            type: An event type, or a prefix followed by `*`.
+            group: The consumer group. The options `out`, `batch`, `limit`, `attempts`, `backoff`,
+                `slots` and `ordered` need one.
+            out: The type under which the return value is published, exactly once.
+            batch: The handler receives a list of up to this many events.
+            since: Where to start: "start", a time such as "10:00", a datetime or a Unix time. The
+                default is now.
+            limit: The handler's timeout in seconds. The default is none.
+            attempts: Dead-letter an event after this many failures. The default is 8; 0 is never.
+            backoff: The seconds before the first redelivery, which then double. The default is 0.2.
+            slots: How many handlers this consumer runs at a time. The default is 4.
+            ordered: If False, events without a subject are handled in no order.
+            validate: Also check annotations such as `int`, `dict` and TypedDicts. Dataclasses,
+                pydantic models, enums, times, UUID and Decimal are always decoded and checked.
+            replace: Replace this connection's handlers of the same group, or without a group those
+                of the same type. By default, handlers add up.
+
+        Returns:
+            A decorator, which returns the function unchanged.
+
+        Raises:
+            Invalid: An option or an annotation cannot be used.
         """
         given = {"out": out or None, "batch": batch, "limit": limit, "attempts": attempts}
         given |= {
@@ -271,10 +303,15 @@ class Groups(Supervisor):
 
         def listen(handler: Handler) -> Handler:
             check_handler(handler)
-            if group:
-                self._begin(lambda: Consumer(self, group, handler, options))
-            else:
-                self._begin(lambda: Subscriber(self, type, since, handler))
+            function = decoding(handler, "event", validate)
+
+            def make() -> Serving:
+                if group:
+                    return Consumer(self, group, function, options)
+                return Subscriber(self, type, since, function)
+
+            role = ("group", group) if group else ("events", type)
+            self._begin(Registration(role, handler, make), replace)
             return handler
 
         return listen
@@ -287,17 +324,38 @@ class Groups(Supervisor):
         """Replays events to a group, from the start or a time. Its outputs are new events.
 
         All dead letters of the group are deleted; those older than `since` are not replayed.
+
+        Args:
+            group: The consumer group.
+            since: "start", a time such as "10:00", a datetime or a Unix time.
+
+        Raises:
+            GroupMissing: This node does not know the group.
         """
         await self._node.call("POST", path_of("groups", group, "reset"), {"from": moment(since)})
 
     async def remove_group(self, group: str) -> None:
-        """Removes a group with its checkpoint and dead letters. It must have no consumers."""
+        """Removes a group with its checkpoint and dead letters. It must have no consumers.
+
+        Args:
+            group: The consumer group.
+
+        Raises:
+            GroupMissing: This node does not know the group.
+        """
         await self._node.call("DELETE", path_of("groups", group))
 
     async def dead_events(self, group: str | None = None) -> list[DeadEvent]:
-        """Returns the dead-lettered events of one group, or of all groups.
+        """Lists dead-lettered events.
 
-        Raises GroupMissing if this node does not know the group.
+        Args:
+            group: Only those of this group.
+
+        Returns:
+            The dead letters, each with its group, reason and event.
+
+        Raises:
+            GroupMissing: This node does not know the group.
         """
         letters = [
             DeadEvent(each["group"], each["reason"] or "", Event.of(each["event"]))
@@ -311,7 +369,18 @@ class Groups(Supervisor):
         raise error_of(404, {**missing, "code": "E343", "hint": "mesh.groups() lists the groups"})
 
     async def requeue_events(self, group: str, event: DeadEvent | None = None) -> int:
-        """Redelivers all dead letters of a group, or one from dead_events(). Returns how many."""
+        """Redelivers dead-lettered events.
+
+        Args:
+            group: The consumer group.
+            event: An item of dead_events(). The default is all of the group's.
+
+        Returns:
+            The number of requeued events.
+
+        Raises:
+            GroupMissing: This node does not know the group.
+        """
         if not isinstance(group, str):
             raise Invalid(
                 f"mesh.requeue_events() needs a group name first, got {type(group).__name__}",
@@ -327,6 +396,10 @@ class Groups(Supervisor):
         return int(answer["events"])
 
     async def drop_dead_event(self, event: DeadEvent) -> None:
-        """Discards a dead letter that dead_events() returned."""
+        """Discards a dead letter.
+
+        Args:
+            event: An item of dead_events().
+        """
         fields = _place_of(event, "drop_dead_event")
         await self._node.call("POST", path_of("groups", event.group, "drop"), fields)

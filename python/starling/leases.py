@@ -14,9 +14,9 @@ import os
 import time
 from contextlib import suppress
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from .errors import Error, Invalid, error_of
+from .errors import Error, Invalid, error_of, timeout_of
 from .named_errors import (
     LeaseLost,
     NodeUnreachable,
@@ -26,11 +26,9 @@ from .named_errors import (
     TooManyConnections,
 )
 from .records import Document
+from .session import Session
 from .tracing import fresh_id
-from .wire import Broken, EventStream, path_of, query_of
-
-if TYPE_CHECKING:
-    from .session import Session
+from .wire import Broken, EventStream, milliseconds, path_of, query_of
 
 LOOK = 0.25  # seconds between two attempts to reach the node
 PASSES = 4  # event loop iterations that take an event from the socket to its reader
@@ -55,7 +53,8 @@ class Lease:
         self.why: LeaseLost | None = None  # once it is lost
         self._session = session
         self._within = within
-        self._fields = {"holder": session.agent, "term_ms": round(term * 1000), **more}
+        self._does_wait = milliseconds("within", within) > 0
+        self._fields = {"holder": session.agent, "term_ms": milliseconds("term", term), **more}
         self._until = 0.0  # when the lease, or the wait for it, expires; 0 once it has ended
         self._granted: asyncio.Future[Document] | None = None
         self._tasks: list[asyncio.Task[None]] = []
@@ -237,6 +236,8 @@ class Lease:
             text = f"lease {self.name}: {text}"
         elif not lease.get("held", lease.get("holder")) or lease.get("fence") in (0, self.fence):
             text = "it was released, or it expired before a quorum renewed it"
+        if self._does_wait and not self.fence:
+            return timeout_of(NotApplied, text, "raise within=", code="E403", current=lease)
         return NotApplied(text, "wait for it with within=", code="E403", current=lease)
 
     async def _open(self, session: str, wait_ms: int) -> EventStream:
@@ -258,6 +259,7 @@ class NodeLock(Lease):
         self.fields: Document = {}
         self.release_path = ""  # for a DELETE, if the lock ends with one
         self._wait = within
+        self._does_wait = bool(within)
 
     async def _open(self, session: str, wait_ms: int) -> EventStream:
         node = self._session._node

@@ -11,16 +11,17 @@ import secrets
 import time
 import weakref
 from collections.abc import AsyncGenerator
-from typing import Any
+from typing import Any, ClassVar, Generic
 from urllib.parse import unquote
 
 from .errors import Error, Invalid, error_of
+from .generics import T
 from .local_node import LAST_PAUSE, log
 from .named_errors import ConnectionLost, MessageMissing, NodeUnreachable, NotReady
 from .records import Document
 from .session import Session
 from .tracing import follow
-from .wire import path_of, query_of
+from .wire import given, milliseconds, path_of, query_of
 
 MAJORITY_AWAITED = 3600.0  # seconds
 KEEP = 30 * 86400.0  # seconds
@@ -51,8 +52,10 @@ class Note:
             self._state = state
 
 
-class Message:
+class Message(Generic[T]):
     """A received message. Acknowledge it with reply() or done(), or by requesting the next one."""
+
+    _carries: ClassVar[str] = "message"
 
     def __init__(self, inbox: _Inbox, document: Document) -> None:
         self._inbox = inbox
@@ -60,7 +63,7 @@ class Message:
         self.document = document
         self.id: str = document["id"]
         self.sender: str = document["sender"] or ""
-        self.data: Any = document["data"]
+        self.data: T = document["data"]
         self.text: str = document["text"]
         self.reply_to: str = document["reply_to"] or ""
         self.attempt: int = document["attempt"]
@@ -75,7 +78,14 @@ class Message:
             await self._inbox.confirm(self, {})
 
     async def reply(self, data: Any) -> None:
-        """Atomically replies to the sender and acknowledges this message."""
+        """Atomically replies to the sender and acknowledges this message.
+
+        Args:
+            data: A string or any other value.
+
+        Raises:
+            Invalid: The message is already acknowledged.
+        """
         if self.is_confirmed:
             raise Invalid(f"message {self.id} is already acknowledged", "use mesh.send() instead")
         await self._inbox.confirm(self, {"reply": data})
@@ -162,6 +172,8 @@ class _Receipts:
 
 
 class Mail(Session):
+    """Sending and reading of messages."""
+
     def __init__(self, agent: str) -> None:
         super().__init__(agent)
         self._receipts: _Receipts | None = None
@@ -176,17 +188,38 @@ class Mail(Session):
         reply_to: str | None = None,
         keep: float | None = None,
         reason: str | None = None,
-        **more: Any,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        keep_ms: int | None = None,
     ) -> Note:
-        """Sends a string or other data to an agent. The returned note's `.state` updates
-        automatically.
+        """Sends a message to an agent, and returns once two nodes have it.
 
-        Returns once two nodes have the message. It waits for the recipient for `keep` seconds
-        (default 30 days). Sending the same `id` again is idempotent, but raises IdDiffers if the
-        data differs.
+        Args:
+            to: The recipient's agent name.
+            data: A string, another JSON value, bytes, or a typed value such as a dataclass.
+            id: An idempotency key, which becomes the message's id.
+            reply_to: The id of the message that this one answers.
+            keep: How many seconds the message waits for its recipient. The default is 30 days.
+            reason: Why the message is sent.
+            copies: Wait until this many nodes have the message on disk.
+            agent, trace: The agent and trace id to record, instead of those of the caller.
+            timeout_ms: How long to wait for the replicas.
+            keep_ms: The HTTP name of `keep`.
+
+        Returns:
+            A note whose `.state` updates automatically.
+
+        Raises:
+            IdDiffers: The id was used with other data.
+            Invalid: The client has no agent name.
         """
         self._needs_name()
-        note = Note(id or secrets.token_hex(5), to, "kept", KEEP if keep is None else keep)
+        if keep is not None:
+            keep_ms = milliseconds("keep", keep)
+        keep = KEEP if keep_ms is None else keep_ms / 1000
+        note = Note(id or secrets.token_hex(5), to, "kept", keep)
         node = self._node  # first: in a forked child, this drops the parent's receipts
         self._node.check_caller()
         receipts = self._receipts
@@ -194,9 +227,10 @@ class Mail(Session):
             receipts = self._receipts = _Receipts(self)
         await asyncio.shield(receipts.listening)
         note = receipts.notes.setdefault((to, note.id), note)
-        fields = {"to": to, "data": data, "id": note.id, "reply_to": reply_to, **more}
-        if keep is not None:
-            fields["keep_ms"] = round(keep * 1000)
+        fields = {"to": to, "data": data, "id": note.id, "reply_to": reply_to}
+        if (copies, agent, trace, timeout_ms, keep_ms) != (None,) * 5:
+            fields |= given(copies=copies, agent=agent, trace=trace)
+            fields |= given(timeout_ms=timeout_ms, keep_ms=keep_ms)
         await node.call("POST", "/v1/mail", self._signed(reason, fields), safe=True)
         return note
 
@@ -218,28 +252,50 @@ class Mail(Session):
             await inbox.close()
 
     async def messages(self, *, unread: bool = False, wait: float = 0) -> list[Document]:
-        """Lists this agent's messages and their states, oldest first, without acknowledging any.
+        """Lists this agent's messages without acknowledging any.
 
-        If there are none, it waits up to `wait` seconds (at most 60) for the first.
+        Args:
+            unread: Only messages that are not acknowledged.
+            wait: If there are none, how many seconds to wait for the first; at most 60.
+
+        Returns:
+            The messages and their states, oldest first.
         """
         self._needs_name()
-        query = {"agent": self.agent, "unread": unread, "wait_ms": round(wait * 1000)}
+        query = {"agent": self.agent, "unread": unread, "wait_ms": milliseconds("wait", wait)}
         answer = await self._node.call("GET", "/v1/mail" + query_of(query), waits=wait)
         return list(answer["items"])
 
     async def message(self, id: str, *, to: str = "", sender: str = "") -> Document:
-        """Returns a message and its state, or raises MessageMissing.
+        """Reads a message.
 
-        `to` and `sender` select among messages with the same id.
+        Args:
+            id: The message's id.
+            to, sender: They select among messages with the same id.
+
+        Returns:
+            The message and its state.
+
+        Raises:
+            MessageMissing: There is no such message.
         """
         query = query_of({"agent": to, "sender": sender})
         return dict(await self._node.call("GET", path_of("mail", id) + query))
 
     async def acknowledge(self, id: str, *, reply: Any = None, sender: str = "") -> Document:
-        """Acknowledges one of this agent's messages by its id, and returns the message.
+        """Acknowledges one of this agent's messages.
 
-        A `reply` is committed together with the acknowledgement. It raises Conflict if the message
-        was acknowledged before.
+        Args:
+            id: The message's id.
+            reply: A reply, which is committed together with the acknowledgement.
+            sender: It selects among messages with the same id.
+
+        Returns:
+            The message.
+
+        Raises:
+            MessageMissing: There is no such message.
+            Conflict: There is a reply, but the message was acknowledged before.
         """
         self._needs_name()
         fields = {"agent": self.agent, "sender": sender, "reply": reply}

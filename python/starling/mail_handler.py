@@ -7,17 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from contextlib import aclosing
-from typing import Any, overload
+from typing import Any, Unpack, overload
 
 from .errors import Error, Invalid, error_of
 from .handlers import Handler, check_handler
+from .inputs import decoding
 from .local_node import log
 from .mail import Message
 from .records import Document
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
 from .session import Session
-from .supervisor import Supervisor
+from .signatures import MailHandler, MailOptions
+from .supervisor import Registration, Supervisor
 from .tracing import follow
 from .values import snapshot
 from .wire import query_of
@@ -80,6 +82,7 @@ class _Reader(Serving):
     def __init__(self, session: Session, handler: Callable[..., Any], options: Document) -> None:
         super().__init__(session, f"mail of {session.agent}", handler, slots=1)
         self._path = "/v1/inbox" + query_of({"agent": session.agent, **options})
+        self._terms = self._path
 
     async def _read(self) -> None:
         async with aclosing(self._node.events(self._path)) as stream:
@@ -132,28 +135,46 @@ class MailHandlers(Supervisor):
     """Registers the handler of an agent's messages."""
 
     @overload
-    def on_mail(
-        self, handler: Handler, *, attempts: int | None = None, backoff: float | None = None
-    ) -> Handler: ...
+    def on_mail(self, handler: MailHandler, **options: Unpack[MailOptions]) -> MailHandler: ...
 
     @overload
     def on_mail(
-        self, *, attempts: int | None = None, backoff: float | None = None
-    ) -> Callable[[Handler], Handler]: ...
+        self, handler: None = None, **options: Unpack[MailOptions]
+    ) -> Callable[[MailHandler], MailHandler]: ...
 
     def on_mail(
-        self, handler: Any = None, *, attempts: int | None = None, backoff: float | None = None
+        self,
+        handler: Any = None,
+        *,
+        attempts: int | None = None,
+        backoff: float | None = None,
+        validate: bool = False,
+        replace: bool = False,
     ) -> Any:
-        """Registers the handler of this agent's messages: `@mesh.on_mail`, or with options,
-        `@mesh.on_mail(attempts=5)`.
+        """Registers the handler of this agent's messages: `@mesh.on_mail`.
 
-        It receives one Message at a time. Returning acknowledges the message, and a return value
-        other than None is the reply. Reject("why") makes it undeliverable, and Retry(after=20) has
-        it redelivered then. Any other exception is a failed attempt: the message is redelivered
-        after `backoff` seconds (default 5, doubling up to a minute), and is undeliverable after
-        `attempts` failures (default 0: no limit). If the handler has called `reply()` or `done()`,
-        that is committed when it ends, whatever it returns or raises. A function that is not a
-        coroutine runs in a thread.
+        It receives one Message at a time; with the annotation `Message[Order]`, its data is
+        decoded. Returning acknowledges the message, and a return value other than None is the
+        reply. Reject("why") makes it undeliverable, as does data that does not fit the annotation.
+        Retry(after=20) has it redelivered then, and any other exception is a failed attempt. If the
+        handler has called `reply()` or `done()`, that is committed when it ends, whatever it
+        returns or raises. A function that is not a coroutine runs in a thread.
+
+        Args:
+            handler: The function, if the decorator is used without options.
+            attempts: The message is undeliverable after this many failures. The default 0 is no
+                limit.
+            backoff: The seconds before the first redelivery, 5 by default. They double up to a
+                minute.
+            validate: Also check annotations such as `int`, `dict` and TypedDicts. Dataclasses,
+                pydantic models, enums, times, UUID and Decimal are always decoded and checked.
+            replace: Replace this connection's earlier handlers of messages.
+
+        Returns:
+            The function, or a decorator that returns it unchanged.
+
+        Raises:
+            Invalid: The client has no agent name, or an option or annotation cannot be used.
         """
         options = _options_of(attempts, backoff)
         if not self.agent:
@@ -161,7 +182,9 @@ class MailHandlers(Supervisor):
 
         def register(function: Handler) -> Handler:
             check_handler(function)
-            self._begin(lambda: _Reader(self, function, options))
+            typed = decoding(function, "message", validate)
+            new = Registration(("mail",), function, lambda: _Reader(self, typed, options))
+            self._begin(new, replace)
             return function
 
         return register if handler is None else register(handler)

@@ -6,7 +6,7 @@ import asyncio
 import math
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Mapping
 from types import TracebackType
-from typing import Any, overload
+from typing import Any, Unpack, overload
 
 from .acts import Act
 from .agreement import Agreement
@@ -18,19 +18,22 @@ from .errors import Invalid
 from .events import Events
 from .groups import Groups
 from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
+from .inputs import decoding, decoding_bid
 from .leases import Lease
 from .local_node import LocalNode
 from .mail import Mail
 from .mail_handler import MailHandlers
 from .places import node_place
 from .policy import Policy
-from .records import Agent, Member, Status
+from .records import AgentInfo, Member, Status
 from .session import GRACE
+from .signatures import SkillHandler, SkillOptions
 from .skills import Skill
+from .supervisor import Registration
 from .tools import Tools
 from .tracing import Trace
 from .watches import Watches
-from .wire import query_of
+from .wire import given, not_a_string, query_of
 from .work import Work
 
 
@@ -44,6 +47,8 @@ class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Gro
     def __init__(
         self, agent: str, node: str | int | None, timeout: float, grace: float = GRACE
     ) -> None:
+        if agent and not isinstance(agent, str):
+            raise not_a_string("agent's name", agent)
         super().__init__(agent)
         if not isinstance(grace, int | float) or not 0 <= grace < math.inf:
             raise Invalid(f"invalid grace={grace!r}", "pass a number of seconds, 0 or more")
@@ -104,26 +109,12 @@ class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Gro
     # ---- handlers
 
     @overload
-    def skill(
-        self,
-        name: Handler,
-        *,
-        slots: int = 1,
-        description: str = "",
-        labels: Mapping[str, Any] | None = None,
-        bid: Bid | BidFunction | None = None,
-    ) -> Handler: ...
+    def skill(self, name: SkillHandler, **options: Unpack[SkillOptions]) -> SkillHandler: ...
 
     @overload
     def skill(
-        self,
-        name: str | None = None,
-        *,
-        slots: int = 1,
-        description: str = "",
-        labels: Mapping[str, Any] | None = None,
-        bid: Bid | BidFunction | None = None,
-    ) -> Callable[[Handler], Handler]: ...
+        self, name: str | None = None, **options: Unpack[SkillOptions]
+    ) -> Callable[[SkillHandler], SkillHandler]: ...
 
     def skill(
         self,
@@ -133,53 +124,107 @@ class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Gro
         description: str = "",
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
+        validate: bool = False,
     ) -> Any:
-        """Registers a function as a worker for this skill, running up to `slots` tasks at a
-        time.
+        """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
-        Without a name, as in `@mesh.skill`, the skill is named after the function. The function
-        receives the task's data; a parameter called `task` receives the task itself. Its return
-        value is the result. It may raise Retry(after=20) or Reject("why"). After any other
-        exception, the task is retried. A function that is not a coroutine runs in a thread.
+        The function receives the task's data, decoded as its annotation says; data that does not
+        fit is dead-lettered. A parameter called `task`, or annotated as Task, receives the task
+        itself. The return value is the result. The function may raise Retry(after=20) or
+        Reject("why"). After any other exception, the task is retried. A function that is not a
+        coroutine runs in a thread.
 
-        `description` tells people and models what the skill does. A task's `require` is matched
-        against `labels`. `bid` is a fixed Bid, or a function that receives a task's data and
-        returns one. That function and the handler may raise Decline("why").
+        Defining a skill again on this connection replaces it. Running tasks finish with the old
+        function.
+
+        Args:
+            name: The skill. Without it, as in `@mesh.skill`, the function's name is used.
+            slots: How many tasks the function may run at a time.
+            description: What the skill does, for people and models.
+            labels: The values that a task's `require` is matched against.
+            bid: A fixed Bid, or a function that receives a task's data and returns one. That
+                function and the handler may raise Decline.
+            validate: Also check annotations such as `int`, `dict` and TypedDicts. Dataclasses,
+                pydantic models, enums, times, UUID and Decimal are always decoded and checked.
+
+        Returns:
+            A decorator, which returns the function unchanged.
+
+        Raises:
+            Invalid: An option or an annotation cannot be used.
+            TypeError: The function needs other arguments.
         """
-        if callable(name):
-            return self.skill(slots=slots, description=description, labels=labels, bid=bid)(name)
+        bare, name = (name, None) if callable(name) else (None, name)
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
-        if not 1 <= slots <= SLOTS_MAX:
-            raise Invalid(f"skill {name!r}: slots={slots}", f"slots must be 1 to {SLOTS_MAX}")
+        if not isinstance(slots, int) or not 1 <= slots <= SLOTS_MAX:
+            raise Invalid(f"skill {name!r}: slots={slots!r}", f"slots must be 1 to {SLOTS_MAX}")
 
         def serve(handler: Handler) -> Handler:
             check_handler(handler)
             skill = name or skill_name_of(handler)
-            self._begin(
-                lambda: Skill(self, skill, slots, handler, Bidding(description, labels, bid))
-            )
+            function = decoding(handler, "task", validate)
+            bidder = decoding_bid(bid, handler, validate)
+
+            def make() -> Skill:
+                return Skill(self, skill, slots, function, Bidding(description, labels, bidder))
+
+            self._begin(Registration(("skill", skill), handler, make), replace=True)
             return handler
 
-        return serve
+        return serve if bare is None else serve(bare)
 
     # ---- leases and traces
 
-    def lease(self, name: str, *, term: float = 10.0, within: float = 0.0, **more: Any) -> Lease:
+    def lease(
+        self,
+        name: str,
+        *,
+        term: float = 10.0,
+        within: float = 0.0,
+        holder: str | None = None,
+        timeout_ms: int | None = None,
+        term_ms: int | None = None,
+    ) -> Lease:
         """Holds a lease while a block runs: `async with mesh.lease("nightly") as lease:`.
 
-        `within` is how long to wait for the lease. If it is still held after that, or immediately
-        without `within`, the call raises NotApplied with the `.holder`. The lease is renewed
-        automatically. If renewal fails for a whole `term`, the block raises LeaseLost.
+        Args:
+            name: The name of the lease.
+            term: The lease duration (TTL) in seconds. The lease is renewed automatically.
+            within: How many seconds to wait if another client holds the lease.
+            holder: The name to display, instead of this agent's.
+            timeout_ms: How long the node keeps trying to reach a quorum.
+            term_ms: The HTTP name of `term`.
+
+        Returns:
+            A context manager, which raises the errors below.
+
+        Raises:
+            NotApplied: Another client holds the lease; see `.holder`. After a wait, the error is
+                also a TimeoutError.
+            LeaseLost: Renewal failed for a whole `term`.
         """
+        more = given(holder=holder, timeout_ms=timeout_ms, term_ms=term_ms)
         return Lease(self, name, term, within, more)
 
     def act(self, key: str, what: str, *, within: float = 30.0) -> Act:
         """Opens an exclusive section on a strict key.
 
-        Use it as `async with mesh.act("customer/a", "call") as act:`. It waits up to `within`
-        seconds for access. The policy is checked when the block begins; Deferred names the agent
-        that has priority. Other clients can still write the key during the act.
+        Use it as `async with mesh.act("customer/a", "call") as act:`. The policy is checked when
+        the block begins. Other clients can still write the key during the act.
+
+        Args:
+            key: A strict key.
+            what: A description of the act, for people.
+            within: How many seconds to wait for other acts on the key.
+
+        Returns:
+            A context manager, which raises the errors below.
+
+        Raises:
+            Deferred: The policy gives another agent priority.
+            Conflict: Another client changed a field that the act sets.
+            LeaseLost: The act was lost, and nothing was written.
         """
         return Act(self, key, what, within)
 
@@ -193,25 +238,44 @@ class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Gro
     ) -> Claim:
         """Takes an advisory lock on paths: `async with mesh.claim(["src/db/**"]):`.
 
-        A pattern is a name, or FOLDER/** for a directory and everything in it. Claims conflict only
-        within the same `project`. `under` is the id of a parent claim.
+        Args:
+            patterns: Each is a name, or FOLDER/** for a directory and everything in it.
+            reason: Why the paths are claimed.
+            project: Claims conflict only within the same project.
+            under: The id of a parent claim.
+
+        Returns:
+            A context manager, which raises the errors below.
+
+        Raises:
+            Claimed: Another agent has an overlapping claim.
+            LeaseLost: The claim was lost.
         """
         return Claim(self, patterns, reason, project, under)
 
     async def claims(self, project: str = "") -> list[dict[str, Any]]:
-        """Lists the claims that are held, each with its `id`, `agent`, `patterns` and `reason`.
+        """Lists the claims that are held.
 
-        With `project`, it lists only the claims of that project.
+        Args:
+            project: Only the claims of this project.
+
+        Returns:
+            The claims, each with its `id`, `agent`, `patterns` and `reason`.
         """
         listing = await self._node.call("GET", "/v1/claims" + query_of({"in": project}))
         return list(listing["items"])
 
     def trace(self, reason: str = "") -> Trace:
-        """Groups the operations of a block into a trace: `with mesh.trace("customer
-        complained"):`.
+        """Groups the operations of a block into a trace: `with mesh.trace("complaint"):`.
 
         Each write and task in the block carries the trace id. A handler continues the trace of its
         task.
+
+        Args:
+            reason: The reason of each write in the block that gives none.
+
+        Returns:
+            A context manager.
         """
         return Trace(reason)
 
@@ -232,11 +296,11 @@ class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Gro
             members += map(Member.of, page["items"])
         return members
 
-    async def agents(self) -> list[Agent]:
+    async def agents(self) -> list[AgentInfo]:
         """Returns the agents that are connected to any node, with their skills."""
-        agents: list[Agent] = []
+        agents: list[AgentInfo] = []
         async for page in self._pages("/v1/agents", "last"):
-            agents += map(Agent.of, page["items"])
+            agents += map(AgentInfo.of, page["items"])
         return agents
 
     async def watch_members(self) -> AsyncGenerator[Member, None]:
@@ -253,10 +317,19 @@ class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Gro
             await events.aclose()
 
     async def request(self, method: str, path: str, fields: dict[str, Any] | None = None) -> Any:
-        """Sends any HTTP API request, such as ("GET", "/v1/mesh"), and returns the response.
+        """Sends any HTTP API request. Use it for routes and fields that have no method here.
 
-        Use it for routes that have no method here. If the response to a write is lost, the call
-        raises ConnectionLost.
+        Args:
+            method: Such as "GET".
+            path: Such as "/v1/mesh", with its query.
+            fields: The JSON body.
+
+        Returns:
+            The response.
+
+        Raises:
+            ConnectionLost: The response to a write was lost.
+            Error: The subclass for the node's error.
         """
         return await self._node.call(method, path, fields)
 
@@ -266,10 +339,19 @@ def connect(
 ) -> Mesh:
     """Connects an agent to the mesh: `async with starling.connect("sales") as mesh:`.
 
-    `agent` is the name under which its actions are recorded. `node` is a node of `starling dev`
-    (dev-2 or 2) or unix:PATH. It defaults to STARLING_NODE, and then to the first node of the
-    running `starling dev`. `timeout` is how many seconds a call waits for its response, including
-    across a node restart. `grace` is how many seconds running handlers get to finish after SIGTERM,
-    and to end after they were asked to stop.
+    Args:
+        agent: The name under which its actions are recorded.
+        node: A node's name, a prefix of its id, or unix:PATH; 2 stands for dev-2. It defaults to
+            STARLING_NODE, and then to the first node of the running `starling dev`.
+        timeout: How many seconds a call waits for its response, including across a node restart.
+        grace: How many seconds running handlers get to finish after SIGTERM, and to end after they
+            were asked to stop.
+
+    Returns:
+        A client, which connects when it is entered or awaited.
+
+    Raises:
+        NoNode: None of your nodes is running on this machine.
+        NodeUnreachable: No node is listening on the socket.
     """
     return Mesh(agent, node, timeout, grace)

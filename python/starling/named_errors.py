@@ -28,7 +28,7 @@ class NodeUnreachable(Failed):
     """No node is listening on the socket."""
 
 
-class TimedOut(Unknown):
+class TimedOut(Unknown, TimeoutError):
     """The request timed out. A write may still take effect."""
 
 
@@ -138,7 +138,7 @@ class TooManyWaiting(Overloaded):
     """Too many writes are waiting for replication on this node. Nothing changed."""
 
 
-class CopiesMissing(Unknown):
+class CopiesMissing(Unknown, TimeoutError):
     """The write is durable on this node, but too few replicas acknowledged it in time."""
 
 
@@ -251,7 +251,7 @@ class EventGone(NotFound):
     """The event is no longer retained."""
 
 
-class NotSeen(Unknown):
+class NotSeen(Unknown, TimeoutError):
     """The event was published, but some consumer groups have not handled it yet."""
 
 

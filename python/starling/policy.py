@@ -2,10 +2,22 @@
 
 from __future__ import annotations
 
+import os
+
+from .named_errors import PolicyMalformed
 from .records import Document, Record
 from .state import State
 
 POLICY_KEY = "starling/policy"
+
+
+def _check_type(method: str, policy: object) -> None:
+    if isinstance(policy, str | bytes | os.PathLike):
+        raise PolicyMalformed(
+            f"{method}() needs the policy as a dict, but got {policy!r:.60}",
+            "parse a file first: json.loads(pathlib.Path(name).read_text())",
+            code="E328",
+        )
 
 
 class Policy(State):
@@ -16,10 +28,18 @@ class Policy(State):
         return await self.get(POLICY_KEY)
 
     async def check_policy(self, policy: Document) -> list[str]:
-        """Validates a policy without applying it, and returns its warnings.
+        """Validates a policy without applying it.
 
-        Raises the error that apply_policy() would raise.
+        Args:
+            policy: The policy as a dict.
+
+        Returns:
+            Its warnings.
+
+        Raises:
+            PolicyMalformed: The policy is invalid. Other errors of apply_policy() are raised too.
         """
+        _check_type("check_policy", policy)
         fields = {"policy": policy, "agent": self.agent}
         answer = await self._node.call("POST", "/v1/policy/check", fields, safe=True)
         return [f"{each['field']}: {each['message']}" for each in answer["warnings"]]
@@ -27,18 +47,30 @@ class Policy(State):
     async def apply_policy(
         self, policy: Document, *, if_version: str | None = None, reason: str | None = None
     ) -> str:
-        """Replaces the whole policy, and returns its version.
+        """Replaces the whole policy.
 
-        With `if_version=record.version`, it raises Conflict if the policy has changed since
-        policy() returned that record. The version "" means that the mesh has no policy.
+        Args:
+            policy: The policy as a dict.
+            if_version: Apply it only if the policy has this version. "" means no policy.
+            reason: Why the change is made. It is stored with the change.
+
+        Returns:
+            The version of the new policy.
+
+        Raises:
+            PolicyMalformed: The policy is invalid.
+            Conflict: The version differs.
         """
-        condition = {} if if_version is None else {"if_version": if_version}
-        return await self.set(POLICY_KEY, policy, reason=reason, **condition)
+        _check_type("apply_policy", policy)
+        return await self.set(POLICY_KEY, policy, reason=reason, if_version=if_version)
 
     async def conflicts(self, prefix: str = "") -> dict[str, list[Record]]:
         """Returns the shared keys that have concurrent values, each with all of them.
 
         Readers get the first value of a key. To resolve a conflict, set the key.
+
+        Args:
+            prefix: The beginning of the keys.
         """
         found: dict[str, list[Record]] = {}
         async for page in self._pages("/v1/conflicts", "key", prefix=prefix):

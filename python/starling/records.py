@@ -8,11 +8,14 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
+from typing import Any, Generic
 
 from .bids import BidEntry, Worker
+from .generics import T
 
 Document = dict[str, Any]
+
+NO_VALUE: Any = None
 
 
 def seconds(milliseconds: float | None) -> float | None:
@@ -34,14 +37,14 @@ def _brief(node: str) -> str:
 
 
 @dataclass(slots=True, repr=False)
-class Record:
+class Record(Generic[T]):
     """The value of a key, with its author, time and reason.
 
     A record is truthy if the key has a value: `if await mesh.get("stock/a"): ...`
     """
 
     key: str
-    value: Any = None  # of a counter its sum, of a set the list of its elements
+    value: T = NO_VALUE  # of a counter its sum, of a set the list of its elements
     version: Any = None  # None: there is no value
     agent: str = ""
     reason: str = ""
@@ -52,11 +55,11 @@ class Record:
     document: Document = field(default_factory=dict, compare=False)
 
     @classmethod
-    def of(cls, document: Document, as_of_ms: float | None = None) -> Record:
+    def of(cls, document: Document, as_of_ms: float | None = None) -> Record[Any]:
         said = document.get
         return cls(
             document["key"],
-            said("value"),
+            said("value", NO_VALUE),
             said("version"),
             said("agent") or "",
             said("reason") or "",
@@ -85,19 +88,19 @@ class Record:
 
 
 @dataclass(slots=True, repr=False)
-class Register:
+class Register(Generic[T]):
     """The value of a register, as agreed by a quorum. It is falsy if the register is empty."""
 
     name: str
-    value: Any
+    value: T
     version: int  # rises with every change; 0: never written
     operation: str | None = None  # names the change that gave this answer
     document: Document = field(default_factory=dict, compare=False)
 
     @classmethod
-    def of(cls, name: str, document: Document) -> Register:
+    def of(cls, name: str, document: Document) -> Register[Any]:
         said = document.get
-        return cls(name, said("value"), said("version") or 0, said("operation"), document)
+        return cls(name, said("value", NO_VALUE), said("version") or 0, said("operation"), document)
 
     def __bool__(self) -> bool:
         return bool(self.document.get("present"))
@@ -136,7 +139,7 @@ class Member:
 
 
 @dataclass(slots=True, repr=False)
-class Agent:
+class AgentInfo:
     """An agent that is connected to a node."""
 
     agent: str  # as it calls itself
@@ -145,7 +148,7 @@ class Agent:
     document: Document = field(default_factory=dict, compare=False)
 
     @classmethod
-    def of(cls, document: Document) -> Agent:
+    def of(cls, document: Document) -> AgentInfo:
         return cls(document["agent"], document["node"], document["skills"], document)
 
     @property
@@ -156,6 +159,9 @@ class Agent:
     def __repr__(self) -> str:
         skills = f" serves {', '.join(self.skills)}" if self.skills else ""
         return f"<agent {self.agent or 'without a name'} at {_brief(self.node)}{skills}>"
+
+
+Agent = AgentInfo  # its name in earlier releases
 
 
 @dataclass(slots=True, repr=False)

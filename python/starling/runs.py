@@ -40,7 +40,7 @@ class Outcome:
     value: Any = None  # of done
     reason: str = ""
     after_ms: int = 0  # of retry
-    error: BaseException | None = None  # of failed
+    error: BaseException | None = None  # of failed and reject
 
 
 @dataclass(slots=True, eq=False)
@@ -179,7 +179,8 @@ def outcome_of(error: BaseException) -> Outcome:
     while isinstance(cause, BaseExceptionGroup) and len(cause.exceptions) == 1:
         cause = cause.exceptions[0]  # from a TaskGroup
     if isinstance(cause, Reject):
-        return Outcome("reject", reason=reason_of(getattr(cause, "why", "") or "rejected"))
+        reason = reason_of(getattr(cause, "why", "") or "rejected")
+        return Outcome("reject", reason=reason, error=cause)
     if isinstance(cause, Retry):
         after = getattr(cause, "after", 0.0)
         if isinstance(after, int | float) and after == after:

@@ -1,6 +1,7 @@
 """The common part of skills, subscribers and consumers of a group: it runs the user's handler.
 
     serving ──drain()──> draining: no new runs ──close()──> closed: runs are stopped
+       ├── retire() ──> draining, while the client's other handlers go on ──idle──> closed
        └── the node refuses it, or every slot is stuck ──> failed
 
 Invariants:
@@ -12,7 +13,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Hashable
 from contextlib import suppress
 from typing import Any
 
@@ -49,7 +50,9 @@ class Serving:
         self._runs: set[Run] = set()
         self._unknown: set[Run] = set()  # runs that the node does not count
         self._is_draining = False
+        self._is_retired = False
         self._is_closed = False
+        self._terms: Hashable = None  # what it asks of the node; None is equal to no other terms
 
     # ---- for subclasses to define
 
@@ -62,15 +65,45 @@ class Serving:
 
     # ---- life cycle
 
-    def start(self, on_failure: Callable[[Exception], None]) -> None:
+    def start(
+        self, on_failure: Callable[[Exception], None], after: list[asyncio.Task[None]]
+    ) -> None:
+        """It registers with the node once the tasks `after` have ended."""
         self._on_failure = on_failure
-        self._reader = self._loop.create_task(self._serve())
+        self._reader = self._loop.create_task(self._serve(after))
 
-    async def _serve(self) -> None:
+    def adopt(self, other: Serving) -> bool:
+        """Takes over the function of a handler with equal terms, which then need not start.
+
+        The stream stays open, so no work is missed and the slots remain a limit for both functions.
+        """
+        is_serving = not (self._is_draining or self._reader.done() or self.failure)
+        if not is_serving or other._terms is None or other._terms != self._terms:
+            return False
+        self._handler, self._is_async = other._handler, other._is_async
+        return True
+
+    @property
+    def failure(self) -> BaseException | None:
+        """Why it is not served, if it has failed."""
+        return self.ready.exception() if self.ready.done() else None
+
+    def retire(self) -> asyncio.Task[None]:
+        """Takes no new work from now on. The returned task ends once the node knows that."""
+        self._is_retired = self._is_draining = True
+        if not self.ready.done():
+            self.ready.set_result(None)
+            self._reader.cancel()
+        is_open = not self._reader.done() and not self._is_closing
+        return self._loop.create_task(self._say_farewell() if is_open else asyncio.sleep(0))
+
+    async def _serve(self, after: list[asyncio.Task[None]]) -> None:
         try:
+            if after:
+                await asyncio.wait(after)
             await self._read()
         except Exception as error:
-            if not self._is_closing and not self._node.is_closed:
+            if not (self._is_closing or self._is_retired or self._node.is_closed):
                 self._fail(error)
 
     def _fail(self, error: Exception) -> None:
@@ -85,7 +118,9 @@ class Serving:
     def _on_opened(self) -> None:
         """The node has accepted the stream. It knows nothing of earlier runs, or of a drain."""
         self._unknown = set(self._runs)
-        if self._is_draining:
+        if self._is_retired:  # another drain request would also reach its successor
+            self._reader.cancel()
+        elif self._is_draining:
             self._farewell = self._loop.create_task(self._say_farewell())
         if not self.ready.done():
             self.ready.set_result(None)
@@ -142,13 +177,12 @@ class Serving:
     async def _execute(self, run: Run, arguments: tuple[Any, ...]) -> Outcome:
         """Calls the handler as soon as the run has a slot (I1, I2)."""
         current_run.set(run)
+        handler, is_coroutine = self._handler, self._is_async  # adopt() may change them meanwhile
         run.is_cancellable = True
         try:
             while not run.stopped and not run.has_slot and self._take_slot(run) is not None:
                 await asyncio.sleep(SLOT_LOOK)
-            value = (
-                None if run.stopped else await run.call(self._handler, self._is_async, arguments)
-            )
+            value = None if run.stopped else await run.call(handler, is_coroutine, arguments)
             outcome = Outcome("done", value)
         except BaseException as error:
             is_collected = self._node.is_inherited or not self._loop.is_running()

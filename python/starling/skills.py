@@ -15,22 +15,21 @@ from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import aclosing
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias, cast
 
 from .bidding import Bidding
 from .bids import Bid
 from .errors import Decline, Error, error_of
+from .generics import T
 from .handlers import arguments_of
 from .local_node import LocalNode, log
 from .named_errors import FinishUnknown
 from .records import Document, seconds
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
+from .session import Session
 from .tracing import handle
 from .wire import path_of, query_of
-
-if TYPE_CHECKING:
-    from .session import Session
 
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
@@ -39,12 +38,14 @@ Report: TypeAlias = tuple[str, Document]  # finish, fail or decline, and the fie
 
 
 @dataclass(slots=True, eq=False)
-class Task:
-    """A task that this agent is running."""
+class Task(Generic[T]):
+    """A task that this agent is running. With `Task[Order]`, its `data` is an Order."""
+
+    _carries: ClassVar[str] = "task"
 
     id: str  # of the mesh
     skill: str
-    data: Any  # what it was offered with
+    data: T  # what it was offered with
     key: str  # the id= that it was offered with
     agent: str  # who offered it; empty: the node does not say
     attempt: int  # 1 for the first
@@ -61,28 +62,58 @@ class Task:
         return Bid.of(self.document.get("bid"))
 
     async def progress(self, note: str) -> bool:
-        """Reports progress. Returns False if this attempt's result is no longer needed."""
+        """Reports progress.
+
+        Args:
+            note: A text for people, which TaskInfo shows.
+
+        Returns:
+            False if this attempt's result is no longer needed.
+        """
         path = path_of("tasks", self.id, "progress")
         fields = {"note": note, "epoch": self._epoch}
         return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
 
 
-class BlockingTask:
+class BlockingTask(Generic[T]):
     """The equivalent of Task for handlers that are not coroutines."""
 
-    def __init__(self, task: Task, loop: asyncio.AbstractEventLoop) -> None:
+    _carries: ClassVar[str] = "task"
+
+    id: str
+    skill: str
+    data: T
+    key: str
+    agent: str
+    attempt: int
+    run_limit: float | None
+    behind: bool
+    document: Document
+    stopped: str
+    bid: Bid | None
+
+    def __init__(self, task: Task[T], loop: asyncio.AbstractEventLoop) -> None:
         self._task = task
         self._loop = loop
         self._loop_thread = threading.current_thread()
 
     def progress(self, note: str) -> bool:
-        """Reports progress. Returns False if this attempt's result is no longer needed."""
+        """Reports progress.
+
+        Args:
+            note: A text for people, which TaskInfo shows.
+
+        Returns:
+            False if this attempt's result is no longer needed.
+        """
         if threading.current_thread() is self._loop_thread:  # a coroutine under a plain decorator
             return cast(bool, self._task.progress(note))
         return asyncio.run_coroutine_threadsafe(self._task.progress(note), self._loop).result()
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._task, name)
+    if not TYPE_CHECKING:  # so that type checkers report a misspelt attribute
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self._task, name)
 
     def __repr__(self) -> str:
         return repr(self._task)
@@ -104,9 +135,16 @@ class Skill(Serving):
             {"skill": name, "slots": slots, "agent": session.agent, "session": self._session}
             | bidding.query
         )
+        self._terms = self._path
         self._bidding = bidding
         self._newest: dict[str, Run] = {}  # by the id of the task
         self._late: OrderedDict[str, Report] = OrderedDict()
+
+    def adopt(self, other: Serving) -> bool:
+        if not isinstance(other, Skill) or not super().adopt(other):
+            return False
+        self._arguments, self._bidding = other._arguments, other._bidding
+        return True
 
     async def _read(self) -> None:
         try:
@@ -131,7 +169,8 @@ class Skill(Serving):
                     raise error_of(400, document)
 
     async def _announce_stop(self) -> None:
-        await self._node.call("POST", "/v1/session/drain", {"session": self._session}, safe=True)
+        fields = {"session": self._session} | ({"skill": self._skill} if self._is_retired else {})
+        await self._node.call("POST", "/v1/session/drain", fields, safe=True)
 
     def _take(self, document: Document) -> None:
         known = self._newest.get(document["id"])

@@ -5,18 +5,16 @@ from __future__ import annotations
 import copy
 import secrets
 import time
-from collections.abc import AsyncGenerator, Callable, Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, TypedDict, Unpack
 
 from .errors import Conflict, Error, Invalid
-from .named_errors import KeyMissing
-from .records import Record
-from .session import Session
+from .records import Document, Record
+from .state_reads import StateReads
 from .stored import as_stored, is_identical
-from .values import to_json
-from .wire import path_of, query_of
+from .wire import given, path_of
 
 LOSSES = 3  # then an update goes before those that began later
 
@@ -25,22 +23,35 @@ _INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms"}  # options that need
 _STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
 
-def _step(action: str, key: str, *values: Any) -> dict[str, Any]:
+_Condition = TypedDict("_Condition", {"if": str}, total=False)  # `when` under its HTTP name
+
+
+def _step(step: Any) -> dict[str, Any]:
+    action, key, *values = step if isinstance(step, tuple | list) and len(step) > 1 else ("", "")
     if action == "delete" and not values:
         return {"action": "del", "key": key}
     if action not in _STEPS or len(values) != 1:
         raise Invalid(
-            f"{(action, key, *values)!r} is no step of a write",
-            'use a step such as ("set", key, value), ("delete", key) or ("add", key, 5)',
+            f"{step!r:.100} is not a valid step of a write",
+            'pass a list of steps such as ("set", key, value), ("delete", key) or ("add", key, 5)',
         )
     return {"action": action, "key": key, _STEPS[action]: values[0]}
 
 
-def _contents(entry: dict[str, Any]) -> Any:
-    """Equal for equal contents. A version alone says that only of an entry with a single value."""
-    version = entry["version"]
-    alone = entry.get("type") in ("lww", "strict")
-    return version if alone else to_json([version, entry["value"], entry.get("siblings")])
+def _options(
+    id: str | None,
+    copies: int | None,
+    agent: str | None,
+    trace: str | None,
+    timeout_ms: int | None,
+    waited_ms: int | None,
+) -> dict[str, Any]:
+    """The fields for the options that all writes have. Most writes set none."""
+    if (id, copies, agent, trace, timeout_ms, waited_ms) == (None,) * 6:
+        return {}
+    return given(
+        id=id, copies=copies, agent=agent, trace=trace, timeout_ms=timeout_ms, waited_ms=waited_ms
+    )
 
 
 def _changed(value: Any, change: Callable[[Any], Any]) -> Any:
@@ -54,34 +65,56 @@ def _changed(value: Any, change: Callable[[Any], Any]) -> Any:
     return as_stored(result)
 
 
-class State(Session):
-    """Reads and writes of keys.
+class State(StateReads):
+    """Writes of keys. A write returns once it is durable on this node."""
 
-    A write returns its version once it is durable on this node; it spreads by itself. `copies=2`
-    waits until so many nodes have it. `id=` names a write: repeating it within an hour has no
-    second effect. Further fields go to the node as they are.
-    """
+    async def set(
+        self,
+        /,
+        key: str,
+        value: Any,
+        *,
+        reason: str | None = None,
+        if_version: str | None = None,
+        type: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        derived: bool | None = None,
+    ) -> str:
+        """Sets a key to a value of at most 64 KiB.
 
-    async def get(self, /, key: str, **query: Any) -> Record:
-        """Reads a key from this node's replica. The record is falsy if the key has no value.
+        Args:
+            key: The key.
+            value: A JSON value, bytes, or a typed value such as a dataclass.
+            reason: Why the change is made. It is stored with the change.
+            if_version: Write only if the key has this version on this node. "" means no value.
+            type: "lww" keeps the last of concurrent values, and "mv" keeps all.
+            id: An idempotency key, which is remembered for an hour.
+            copies: Wait until this many nodes have the write on disk.
+            agent, trace: The agent and trace id to record, instead of those of the caller.
+            timeout_ms: How long to wait for the replicas.
+            waited_ms: How long this write has been losing races for a strict key.
+            derived: A retry with the same `id` may carry another value.
 
-        For a strict key, `latest=True` includes every write that was committed before this call.
+        Returns:
+            The version of the write.
+
+        Raises:
+            Conflict: The version differs. The error has the current `.value` and `.version`.
+            Refused: The policy does not allow the write.
+            BrokenContract: The value violates the key's contract.
+            CopiesMissing: The write is stored, but too few replicas confirmed it in time.
+            TypeError: The value has a type that cannot be sent.
         """
-        try:
-            page = await self._node.call("GET", path_of("state", key) + query_of(query))
-        except KeyMissing:
-            return Record(key)
-        return Record.of(page["items"][0], page.get("as_of_ms"))
-
-    async def set(self, /, key: str, value: Any, *, reason: str | None = None, **more: Any) -> str:
-        """Sets a key to any JSON value of at most 64 KiB.
-
-        With `if_version=record.version`, it writes only if the key still has that version on this
-        node, and otherwise raises Conflict with the current `.value`. The version "" means that the
-        key has no value.
-        """
-        fields = self._signed(reason, {"value": value, **more})
-        return await self._write("PUT", path_of("state", key), fields)
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields["value"] = value
+        if (if_version, type, derived) != (None,) * 3:
+            fields |= given(if_version=if_version, type=type, derived=derived)
+        return await self._write("PUT", path_of("state", key), self._signed(reason, fields))
 
     async def patch(
         self,
@@ -91,17 +124,38 @@ class State(Session):
         *,
         when: str | None = None,
         reason: str | None = None,
-        **more: Any,
+        if_version: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        **condition: Unpack[_Condition],
     ) -> str:
         """Sets the fields in `changes` and leaves the others unchanged. None removes a field.
 
-        With `when=".left > 3"`, it writes only if the current value meets the condition, and
-        otherwise raises ConditionFalse.
+        Args:
+            key: The key.
+            changes: A JSON merge patch.
+            when: A condition that the current value must meet, such as ".left > 3".
+            if_version, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+
+        Returns:
+            The version of the write.
+
+        Raises:
+            ConditionFalse: The value does not meet `when`. See set() for other errors.
         """
-        fields = self._signed(reason, {"value": changes, **more})
+        if condition and (unknown := condition.keys() - {"if"}):
+            raise TypeError(f"patch() got an unexpected keyword argument {min(unknown)!r}")
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields |= {"value": changes, **condition}
         if when is not None:
             fields["if"] = when
-        return await self._write("PATCH", path_of("state", key), fields)
+        if if_version is not None:
+            fields["if_version"] = if_version
+        return await self._write("PATCH", path_of("state", key), self._signed(reason, fields))
 
     async def update(
         self,
@@ -109,9 +163,16 @@ class State(Session):
         key: str,
         change: Callable[[Any], Any],
         *,
-        id: str | None = None,
         reason: str | None = None,
-        **more: Any,
+        type: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        derived: bool | None = None,
+        if_version: None = None,
     ) -> Record:
         """Applies `change` to the current value (None if absent) and returns the written record.
 
@@ -126,12 +187,28 @@ class State(Session):
         An update with an `id` happens once within an hour. A repetition does not call `change`. It
         returns the record of the first call, or the current one if the history has lost that value.
         Where many agents change one key, `patch` is much quicker.
+
+        Args:
+            key: The key.
+            change: A function from the current plain value to the new value.
+            type, derived, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            if_version: Not supported, because `change` gets the current version.
+
+        Returns:
+            The record that was written.
+
+        Raises:
+            Invalid: `change` modified its argument but returned None. See set() for other errors.
         """
-        if "if_version" in more:
+        if if_version is not None:
             raise Invalid(
                 "update() does not take if_version: it applies the function to the current version",
                 "to write only at a known version, use set() or patch() with if_version",
             )
+        if not callable(change):
+            raise TypeError(f"update() needs a function, but got {change!r:.60}; use set() instead")
+        more = _options(None, copies, agent, trace, timeout_ms, waited_ms)
+        more |= given(type=type, derived=derived)
         began = time.monotonic()
         losses = 0
         while (record := await self._try_update(key, change, id, reason, more)) is None:
@@ -164,7 +241,7 @@ class State(Session):
         )
         try:
             version = await self.set(
-                key, value, reason=reason, if_version=record.version or "", **fields, **more
+                key, value, reason=reason, if_version=record.version or "", **more | fields
             )
         except Conflict as refusal:
             if refusal.name != "conflict":
@@ -183,7 +260,7 @@ class State(Session):
     async def _version_under(self, id: str, record: Record, more: dict[str, Any]) -> str | None:
         """Repeats the update with this id if there was one, and writes nothing otherwise."""
         step = {"key": record.key, "value": record.value, "derived": True, "if": _NEVER}
-        options = {name: value for name, value in more.items() if name != "type"}
+        options = {name: value for name, value in more.items() if name not in ("type", "derived")}
         try:
             fields = self._signed(None, {"steps": [step], "id": id, **options})
             return await self._write("POST", "/v1/state", fields)
@@ -203,90 +280,166 @@ class State(Session):
                     return None if item.get("value_gone") else Record.of({**item, "key": key})
         return None
 
-    async def delete(self, /, key: str, *, reason: str | None = None, **more: Any) -> str:
-        """Deletes a key. Raises KeyMissing if it does not exist."""
-        return await self._write("DELETE", path_of("state", key), self._signed(reason, more))
+    async def delete(
+        self,
+        /,
+        key: str,
+        *,
+        reason: str | None = None,
+        if_version: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+    ) -> str:
+        """Deletes a key.
+
+        Args:
+            key: The key.
+            if_version, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+
+        Returns:
+            The version of the write.
+
+        Raises:
+            KeyMissing: The key does not exist. See set() for other errors.
+        """
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        if if_version is not None:
+            fields["if_version"] = if_version
+        return await self._write("DELETE", path_of("state", key), self._signed(reason, fields))
 
     async def add(
-        self, /, key: str, amount: int = 1, *, reason: str | None = None, **more: Any
+        self,
+        /,
+        key: str,
+        amount: int = 1,
+        *,
+        reason: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        root_signature: str | None = None,
     ) -> str:
-        """Adds to a counter. Concurrent additions from all nodes are included in the sum."""
-        return await self.write([("add", key, amount)], reason=reason, **more)
+        """Adds to a counter. Concurrent additions from all nodes are included in the sum.
+
+        Args:
+            key: The key of the counter.
+            amount: A whole number, which may be negative.
+            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            root_signature: As for write().
+
+        Returns:
+            The version of the write.
+        """
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        return await self._apply([("add", key, amount)], reason, fields, root_signature)
 
     async def insert(
-        self, /, key: str, element: Any, *, reason: str | None = None, **more: Any
+        self,
+        /,
+        key: str,
+        element: Any,
+        *,
+        reason: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        root_signature: str | None = None,
     ) -> str:
-        """Adds an element to a set."""
-        return await self.write([("insert", key, element)], reason=reason, **more)
+        """Adds an element to a set.
+
+        Args:
+            key: The key of the set.
+            element: Any value.
+            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            root_signature: As for write().
+
+        Returns:
+            The version of the write.
+        """
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        return await self._apply([("insert", key, element)], reason, fields, root_signature)
 
     async def remove(
-        self, /, key: str, element: Any, *, reason: str | None = None, **more: Any
+        self,
+        /,
+        key: str,
+        element: Any,
+        *,
+        reason: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        root_signature: str | None = None,
     ) -> str:
-        """Removes an element from a set. Raises ElementMissing if it is not in the set."""
-        return await self.write([("remove", key, element)], reason=reason, **more)
+        """Removes an element from a set.
+
+        Args:
+            key: The key of the set.
+            element: The value to remove.
+            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            root_signature: As for write().
+
+        Returns:
+            The version of the write.
+
+        Raises:
+            ElementMissing: The element is not in the set.
+        """
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        return await self._apply([("remove", key, element)], reason, fields, root_signature)
 
     async def write(
-        self, /, steps: Iterable[tuple[Any, ...]], *, reason: str | None = None, **more: Any
+        self,
+        /,
+        steps: Iterable[tuple[Any, ...]],
+        *,
+        reason: str | None = None,
+        id: str | None = None,
+        copies: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        waited_ms: int | None = None,
+        root_signature: str | None = None,
     ) -> str:
         """Applies a batch of steps atomically.
 
-        Each step is ("set", key, value), ("delete", key), ("add", key, 5), ("insert", key, element)
-        or ("remove", key, element).
+        Args:
+            steps: Each is ("set", key, value), ("delete", key), ("add", key, 5), ("insert", key,
+                element) or ("remove", key, element).
+            reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
+            root_signature: The signature of a policy, if the write changes the policy.
+
+        Returns:
+            The version of the write.
+
+        Raises:
+            Invalid: A step has another form. See set() for other errors.
         """
-        fields = self._signed(reason, {"steps": [_step(*step) for step in steps], **more})
-        return await self._write("POST", "/v1/state", fields)
+        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        return await self._apply(steps, reason, fields, root_signature)
+
+    async def _apply(
+        self, steps: Iterable[Any], reason: str | None, fields: Document, signature: str | None
+    ) -> str:
+        fields["steps"] = [_step(step) for step in steps]
+        if signature is not None:
+            fields["root_signature"] = signature
+        return await self._write("POST", "/v1/state", self._signed(reason, fields))
 
     async def _write(self, method: str, path: str, fields: dict[str, Any]) -> str:
         answer = await self._node.call(method, path, fields, safe=bool(fields.get("id")))
         return str(answer["version"])
-
-    async def ls(self, prefix: str = "") -> list[Record]:
-        """Lists all keys with this prefix, in key order."""
-        records: list[Record] = []
-        async for page in self._pages("/v1/state", "key", prefix=prefix):
-            as_of = page.get("as_of_ms")
-            records += [Record.of(item, as_of) for item in page["items"]]
-        return records
-
-    async def history(self, key: str) -> list[Record]:
-        """Returns the changes to a key that this node retains, oldest first."""
-        changes: list[Record] = []
-        async for page in self._pages(path_of("history", key), "last"):
-            for item in page["items"]:
-                value = item["amount"] if item.get("action") == "add" else item.get("value")
-                changes.append(Record.of({**item, "key": key, "value": value}))
-        return changes[::-1]
-
-    async def watch(self, prefix: str = "") -> AsyncGenerator[Record, None]:
-        """Yields the records under a prefix, then each change, indefinitely.
-
-        A deleted key is yielded as a record without a value. After the node restarts, the watch
-        resumes with what changed in the meantime. Intermediate changes to a key may be skipped, but
-        never the latest.
-        """
-        shown: dict[tuple[str, str], Any] = {}  # what was handed out
-        present: set[tuple[str, str]] = set()  # since the stream, or its listing, began again
-        events = self._node.events("/v1/watch" + query_of({"prefix": prefix}))
-        try:
-            async for name, document in events:
-                phase = document.get("phase") if name == "state" else name
-                if phase in ("opened", "lagged"):
-                    present = set()
-                elif phase == "caught_up":
-                    for slot in shown.keys() - present:
-                        del shown[slot]
-                        yield Record(slot[0])
-                elif phase in ("current", "change"):
-                    entry = document["entry"]
-                    slot = (entry["key"], entry.get("type", ""))
-                    if document.get("removed"):
-                        shown.pop(slot, None)
-                        yield Record.of({**entry, "value": None, "version": None})
-                        continue
-                    present.add(slot)
-                    contents = _contents(entry)
-                    if shown.get(slot) != contents:
-                        shown[slot] = contents
-                        yield Record.of(entry)
-        finally:
-            await events.aclose()

@@ -1,4 +1,4 @@
-"""The life cycle of a client's handlers: registration, run(), signals and failure.
+"""The life cycle of a client's handlers: registration, removal, run(), signals and failure.
 
     SIGTERM ──> drain: no new work ──all done, grace period over, or a second signal──> stop
     Ctrl-C ──> run() returns; close() stops the handlers
@@ -14,12 +14,14 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, NamedTuple
 
+from .errors import NotFound
+from .handlers import name_of
 from .local_node import log
-from .runs import exit_now
+from .runs import current_run, exit_now
 from .serving import Serving
 from .session import Session
 
@@ -88,13 +90,23 @@ def _exit_after(seconds: float) -> None:
     timer.start()
 
 
+class Registration(NamedTuple):
+    """A handler as the program defined it."""
+
+    role: tuple[Hashable, ...]  # such as ("skill", "price"); a replacement has the same role
+    function: Callable[..., Any]
+    make: Callable[[], Serving]
+
+
 class Supervisor(Session):
     """Starts, drains and stops the handlers of a client."""
 
     def __init__(self, agent: str) -> None:
         super().__init__(agent)
-        self._handlers: dict[Serving, Callable[[], Serving]] = {}  # with what made each
-        self._inherited: list[Callable[[], Serving]] = []  # registered before a fork
+        self._handlers: dict[Serving, Registration] = {}
+        self._inherited: list[Registration] = []  # registered before a fork
+        self._retired: dict[Serving, asyncio.Task[None]] = {}  # with the task that closes each
+        self._farewells: set[asyncio.Task[None]] = set()  # drain requests of retired handlers
         self._signals: list[int] = []
         self._failure: Exception | None = None
         self._wakers: set[asyncio.Event] = set()  # one for each run() that waits
@@ -104,12 +116,73 @@ class Supervisor(Session):
         super()._after_fork()
         self._inherited += self._handlers.values()
         self._handlers, self._signals, self._wakers = {}, [], set()
+        self._retired, self._farewells = {}, set()
 
-    def _begin(self, make: Callable[[], Serving]) -> None:
+    def _begin(self, new: Registration, replace: bool = False) -> None:
         self._node.check_caller()
-        handler = make()
-        self._handlers[handler] = make
-        handler.start(self._on_failure)
+        handler = new.make()
+        if replace:
+            self._inherited = [each for each in self._inherited if each.role != new.role]
+            earlier = [each for each, known in self._handlers.items() if known.role == new.role]
+            kept = next((each for each in earlier if each.adopt(handler)), None)
+            for each in earlier:
+                if each is not kept:
+                    self._retire(each)
+            if kept is not None:
+                self._handlers[kept] = new
+                return
+        self._handlers[handler] = new
+        handler.start(self._on_failure, after=list(self._farewells))
+
+    def _retire(self, handler: Serving) -> asyncio.Task[None]:
+        """Returns a task that ends once the node sends the handler no more work."""
+        del self._handlers[handler]
+        if handler.failure is self._failure and self._ending is None:
+            failures = (each.failure for each in self._handlers)
+            self._failure = next((each for each in failures if isinstance(each, Exception)), None)
+        farewell = handler.retire()
+        self._farewells.add(farewell)
+        farewell.add_done_callback(self._farewells.discard)
+        self._retired[handler] = asyncio.create_task(self._close_when_idle(handler, farewell))
+        return farewell
+
+    async def _close_when_idle(self, handler: Serving, farewell: asyncio.Task[None]) -> None:
+        current_run.set(None)  # a handler may have removed itself
+        await asyncio.wait([farewell])
+        while not handler.is_idle:
+            await asyncio.sleep(LOOK)
+        await handler.close(CLEANUP)
+        self._retired.pop(handler, None)
+
+    async def remove_handler(self, handler: Callable[..., Any] | str) -> None:
+        """Removes a handler of tasks, events or messages from this connection.
+
+        The handler gets no new work after this returns. Work that is running continues to its end,
+        and its result is accepted. A handler may remove itself.
+
+        Args:
+            handler: The name of a skill, or a function, which is removed wherever it is registered.
+
+        Raises:
+            NotFound: This connection has no such handler.
+        """
+        self._node.check_caller()
+
+        def is_meant(known: Registration) -> bool:
+            return known.function == handler or known.role == ("skill", handler)
+
+        meant = [each for each, known in self._handlers.items() if is_meant(known)]
+        if not meant and not any(map(is_meant, self._inherited)):
+            what = f"skill {handler!r}" if isinstance(handler, str) else name_of(handler)
+            raise NotFound(
+                f"cannot remove {what}: it is not registered on this connection",
+                "pass the name of a skill, or the function that the decorator returned",
+            )
+        self._inherited = [each for each in self._inherited if not is_meant(each)]
+        if meant:
+            await asyncio.wait([self._retire(each) for each in meant])
+        if idle := [job for each, job in self._retired.items() if each in meant and each.is_idle]:
+            await asyncio.wait(idle)
 
     def _start_inherited(self) -> None:
         self._node.check_caller()
@@ -183,7 +256,7 @@ class Supervisor(Session):
     async def _drain(self) -> None:
         loop = asyncio.get_running_loop()
         end = loop.time() + self._grace
-        handlers = list(self._handlers)
+        handlers = [*self._handlers, *self._retired]
         await asyncio.gather(*(each.drain() for each in handlers))
         while not all(each.is_idle for each in handlers) and loop.time() < end:
             if len(self._signals) > 1 or signal.SIGINT in self._signals:
@@ -194,7 +267,10 @@ class Supervisor(Session):
 
     async def _close_handlers(self, patience: float) -> bool:
         """Returns False if a coroutine is still running."""
-        handlers, self._handlers, self._inherited = self._handlers, {}, []
+        handlers = [*self._handlers, *self._retired]
+        for job in self._retired.values():
+            job.cancel()
+        self._handlers, self._retired, self._inherited = {}, {}, []
         have_ended = await asyncio.gather(*(each.close(patience) for each in handlers))
         self._wake()
         return all(have_ended)

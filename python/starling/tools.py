@@ -32,10 +32,12 @@ class Tools(Session):
         self._described: list[dict[str, Any]] = []
 
     def tools(self, form: Literal["anthropic", "openai"] = "anthropic") -> list[dict[str, Any]]:
-        """Returns the tool definitions in this provider's format, for
-        `messages.create(tools=...)`.
+        """Returns the tool definitions for `messages.create(tools=...)`.
 
         The first call blocks while it fetches them from the node. The result is cached.
+
+        Args:
+            form: The provider whose format is wanted: "anthropic" or "openai".
         """
         if form not in ("anthropic", "openai"):
             raise Invalid(f"tools({form!r})", "tools('anthropic') or tools('openai')")
@@ -57,14 +59,20 @@ class Tools(Session):
         ]
 
     async def call_tool(self, block: Any, *, allow_policy: bool = False) -> dict[str, Any]:
-        """Runs a model's tool call and returns the result to send back to the model.
+        """Runs a model's tool call.
 
-        `block` is an Anthropic `tool_use` block or an item of OpenAI's `tool_calls`, as an object
-        or a dict. A failed call does not raise: the result tells the model what went wrong and what
-        it can do.
+        Args:
+            block: An Anthropic `tool_use` block or an item of OpenAI's `tool_calls`, as an object
+                or a dict.
+            allow_policy: Let the model write the policy and contracts. Otherwise it cannot change
+                names under `starling/`.
 
-        The model cannot change names under `starling/`. `allow_policy=True` lets it write the
-        policy and contracts.
+        Returns:
+            The result to send back to the model. If the call failed, it tells the model what went
+            wrong and what it can do.
+
+        Raises:
+            Invalid: `block` is not a tool call.
         """
         function = _said(block, "function")
         if function is not None:

@@ -6,7 +6,7 @@
     a map that looks like those    {"$map": [["$base64", "a user's own"]]}
 
 The program `starling` writes them in the same way. Most values need none of these forms and are
-only checked, not copied.
+only checked, not copied. `encoding.py` converts dataclasses and other typed values.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any, TypeAlias
 
+from .encoding import TooDeep, is_typed, plain
 from .named_errors import BodyTooLarge, NumberInexact, TextNotUtf8, ValueTooDeep, ValueTooLong
 
 LEVELS_MAX = 15  # of lists and maps in a value
@@ -38,12 +39,13 @@ _FORMS = {"$base64", "$base64-text", "$double", "$map"}
 _encode = json.JSONEncoder(
     separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False
 ).encode
+_decode = json.JSONDecoder().decode
 
 
 def to_json(value: Any) -> bytes:
     """Encodes a request, or refuses a value in it that would not come back as it was given.
 
-    Raises TypeError for an unsupported type (a set, a date) and for a map key that is not a string,
+    Raises TypeError for an unsupported type (a set, a file) and for a map key that is not a string,
     and NumberInexact, TextNotUtf8 or ValueTooDeep. A tuple is sent as a list.
     """
     if _is_plain((value,), _REQUEST_LEVELS):
@@ -61,7 +63,7 @@ def snapshot(name: str, value: Any) -> Any:
 def from_json(text: bytes) -> Any:
     if b'{"$' in text:
         return json.loads(text.decode(), object_hook=_meant)
-    return json.loads(text.decode())
+    return _decode(text.decode())
 
 
 def _is_plain(items: Iterable[Any], levels: int) -> bool:
@@ -106,19 +108,32 @@ def _spelt(value: Any, path: _Path, levels: int = _REQUEST_LEVELS) -> Any:
         case None | int() | float():
             return value
         case list() | tuple() | dict() if len(path) >= levels:
-            raise ValueTooDeep(
-                f"{_where(path[:1])} has more than {LEVELS_MAX} levels of lists and maps, "
-                "or contains itself",
-                "flatten it, or send the inner part as a string",
-                code="E331",
-            )
+            raise _too_deep(path)
         case list() | tuple():
             return [_spelt(item, (*path, index), levels) for index, item in enumerate(value)]
         case dict():
             return _spelt_map(value, path, levels)
-    raise TypeError(
-        f"{_where(path)} has the type {type(value).__name__}, which is not JSON serializable: "
-        "convert it to None, bool, int, float, str, bytes, list or dict"
+    return _spelt(_converted(value, path), path, levels)
+
+
+def _converted(value: Any, path: _Path) -> Any:
+    if not is_typed(value):
+        raise TypeError(
+            f"{_where(path)} has the type {type(value).__name__}, which is not JSON serializable: "
+            "use None, bool, int, float, str, bytes, list, dict, a dataclass or a pydantic model"
+        )
+    try:
+        return plain(value)
+    except TooDeep:
+        raise _too_deep(path) from None
+
+
+def _too_deep(path: _Path) -> ValueTooDeep:
+    return ValueTooDeep(
+        f"{_where(path[:1])} has more than {LEVELS_MAX} levels of lists and maps, "
+        "or contains itself",
+        "flatten it, or send the inner part as a string",
+        code="E331",
     )
 
 

@@ -35,18 +35,36 @@ class Watches(Session):
     """Reads and watches that acquire nothing."""
 
     async def lease_info(self, name: str) -> LeaseInfo:
-        """Reads from a quorum which agent holds a lease."""
+        """Reads from a quorum which agent holds a lease.
+
+        Args:
+            name: The name of the lease.
+
+        Returns:
+            The lease, which is falsy if it has no holder.
+
+        Raises:
+            NoQuorum: Too few voters are reachable.
+        """
         query = query_of({"timeout_ms": round(self._node.timeout * 1000)})
         return LeaseInfo.of(name, await self._node.call("GET", path_of("leases", name) + query))
 
     async def watch_register(self, name: str) -> AsyncGenerator[Register, None]:
-        """Yields a register, then each change. Changes within half a second may be merged."""
+        """Yields a register, then each change. Changes within half a second may be merged.
+
+        Args:
+            name: The name of the register.
+        """
         async with aclosing(self._changes("registers", name)) as changes:
             async for document in changes:
                 yield Register.of(name, document)
 
     async def watch_lease(self, name: str) -> AsyncGenerator[LeaseInfo, None]:
-        """Yields a lease, then each change. Changes within half a second may be merged."""
+        """Yields a lease, then each change. Changes within half a second may be merged.
+
+        Args:
+            name: The name of the lease.
+        """
         async with aclosing(self._changes("leases", name)) as changes:
             async for document in changes:
                 yield LeaseInfo.of(name, document)

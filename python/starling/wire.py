@@ -13,10 +13,11 @@ import math
 import re
 from collections import deque
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Any, TypeAlias, cast
 from urllib.parse import quote
 
-from .errors import Error, error_of
+from .errors import Error, Invalid, error_of
 from .named_errors import NodeUnreachable, TimedOut
 from .values import from_json, to_json
 
@@ -25,6 +26,10 @@ Event: TypeAlias = tuple[str, Any]  # its name and its document
 
 EVENTS_MAX = 256  # that wait for whoever takes them; then the node waits
 
+_NOUNS = {
+    **dict.fromkeys(("state", "history", "acts"), "key"),
+    **dict.fromkeys(("tasks", "dead-letters", "mail"), "id"),
+}
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 _PLAIN = re.compile(r"[\w.~-]*", re.ASCII).fullmatch  # quote() would change nothing
 
@@ -39,7 +44,35 @@ class Unsent(Broken):
 
 def path_of(*parts: str) -> str:
     """A path with its parts percent-encoded: a slash inside a name is none of the path."""
-    return "/v1/" + "/".join(part if _PLAIN(part) else quote(part, safe="") for part in parts)
+    try:
+        return "/v1/" + "/".join([part if _PLAIN(part) else quote(part, safe="") for part in parts])
+    except TypeError:
+        wrong = next(part for part in parts if not isinstance(part, str))
+        raise not_a_string(_NOUNS.get(parts[0], "name"), wrong) from None
+
+
+def not_a_string(noun: str, value: object) -> TypeError:
+    return TypeError(
+        f"the {noun} must be a string, but {value!r:.60} has the type {type(value).__name__}"
+    )
+
+
+def milliseconds(keyword: str, seconds: float) -> int:
+    """Converts a duration that the caller passed as `keyword`."""
+    try:
+        return round(seconds * 1000)
+    except TypeError:
+        hint = "; use its total_seconds()" if isinstance(seconds, timedelta) else ""
+        raise TypeError(
+            f"{keyword} must be a number of seconds, but it is {seconds!r:.60}{hint}"
+        ) from None
+    except (OverflowError, ValueError):
+        raise Invalid(f"invalid {keyword}={seconds!r}", "use a finite number of seconds") from None
+
+
+def given(**fields: Any) -> dict[str, Any]:
+    """The fields that are not None. The node has defaults for the others."""
+    return {name: value for name, value in fields.items() if value is not None}
 
 
 def query_of(fields: dict[str, Any]) -> str:

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import math
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import aclosing, suppress
-from typing import Any, Literal, TypeAlias, overload
+from types import UnionType
+from typing import Any, Literal, TypeAlias, TypedDict, Unpack, overload
 
 from .bids import BidEntry
-from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
+from .decoding import decoded, shape_of
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of, timeout_of
+from .generics import T
 from .local_node import log
 from .named_errors import DeadLettered, TaskCancelled, TimedOut, TooManyConnections
 from .records import TaskInfo
 from .runs import lending_slot
 from .session import Session
+from .shapes import Shape
 from .tracing import fresh_id, handled
-from .wire import path_of, query_of
+from .wire import given, milliseconds, not_a_string, path_of, query_of
 
 WAITING_MAX = 64  # offers that have a connection each until they end; further ones ask now and then
 LOOK_FIRST = 0.05  # seconds between two looks for the end of a task; doubles up to LOOK_LAST
@@ -27,6 +32,30 @@ ENDED = ("done", "dead", "cancelled")
 FIRST_OFFER_COUNTS = "an id that was offered before retains its first require= and within="
 
 Prefer: TypeAlias = str | Mapping[str, float] | None
+
+
+class OfferOptions(TypedDict, total=False):
+    """The keywords that all overloads of offer() share."""
+
+    within: float | None
+    id: str | None
+    require: str | None
+    prefer: Prefer
+    bid_within: float | None
+    priority: int | None
+    attempts: int | None
+    run_limit_ms: int | None
+    backoff_min_ms: int | None
+    backoff_max_ms: int | None
+    estimate_ms: int | None
+    agent: str | None
+    trace: str | None
+    timeout_ms: int | None
+    key: str | None
+    payload: Any
+    deadline_ms: int | None
+    bid_within_ms: int | None
+    reason: None
 
 
 class Work(Session):
@@ -43,74 +72,103 @@ class Work(Session):
         skill: str,
         data: Any = None,
         *,
-        within: float | None = None,
-        id: str | None = None,
-        require: str | None = None,
-        prefer: Prefer = None,
-        bid_within: float | None = None,
+        returns: type[T] | UnionType | None = None,
         wait: Literal[True] = True,
-        **more: Any,
-    ) -> Any: ...
+        **options: Unpack[OfferOptions],
+    ) -> T: ...
 
     @overload
     async def offer(
-        self,
-        skill: str,
-        data: Any = None,
-        *,
-        within: float | None = None,
-        id: str | None = None,
-        require: str | None = None,
-        prefer: Prefer = None,
-        bid_within: float | None = None,
-        wait: Literal[False],
-        **more: Any,
+        self, skill: str, data: Any = None, *, wait: Literal[False], **options: Unpack[OfferOptions]
     ) -> TaskInfo: ...
+
+    @overload
+    async def offer(
+        self, skill: str, data: Any = None, *, wait: bool, **options: Unpack[OfferOptions]
+    ) -> Any: ...
 
     async def offer(
         self,
         skill: str,
         data: Any = None,
         *,
+        returns: Any = None,
+        wait: bool = True,
         within: float | None = None,
         id: str | None = None,
         require: str | None = None,
         prefer: Prefer = None,
         bid_within: float | None = None,
-        wait: bool = True,
-        **more: Any,
+        priority: int | None = None,
+        attempts: int | None = None,
+        run_limit_ms: int | None = None,
+        backoff_min_ms: int | None = None,
+        backoff_max_ms: int | None = None,
+        estimate_ms: int | None = None,
+        agent: str | None = None,
+        trace: str | None = None,
+        timeout_ms: int | None = None,
+        key: str | None = None,
+        payload: Any = None,
+        deadline_ms: int | None = None,
+        bid_within_ms: int | None = None,
+        reason: None = None,
     ) -> Any:
-        """Submits a task and returns its result. With wait=False, returns once the task is
-        stored.
+        """Submits a task and returns its result.
 
-        The task is dead-lettered if it is unfinished after `within` seconds. `id` is an idempotency
-        key: for a day, it refers to the same task for every client. Other keyword arguments, such
-        as priority=9 or attempts=3, are passed to the node. Raises DeadLettered or TaskCancelled if
-        the task ends without a result.
+        Args:
+            skill: The skill that a worker needs.
+            data: The payload: a JSON value, bytes, or a typed value such as a dataclass.
+            returns: A class such as a dataclass, into which the result is decoded.
+            wait: If False, return as soon as the task is stored.
+            within: Dead-letter the task if it is unfinished after this many seconds.
+            id: An idempotency key. For a day, it refers to the same task for every client, and that
+                task retains the deadline and the other options of its first offer.
+            require: A condition on a worker's labels and bid, such as '.gpu >= 16 and .bid.cost <=
+                5'.
+            prefer: "cheapest", "fastest", "confident", "reliable", or weights such as {"cost": 1,
+                "seconds": 0.1}.
+            bid_within: The seconds that bid functions have to answer, 1 by default.
+            priority: 0 to 9, where 9 is the highest.
+            attempts: Dead-letter the task after this many failures.
+            run_limit_ms: The timeout of each attempt.
+            backoff_min_ms, backoff_max_ms: The first and the longest delay after a failure.
+            estimate_ms: The expected run time, for bidding.
+            agent, trace: The agent and trace id to record, instead of those of the caller.
+            timeout_ms: Raise TimedOut after this time. The task continues.
+            key, payload, deadline_ms, bid_within_ms: The HTTP names of `id`, `data`, `within` and
+                `bid_within`.
+            reason: Not supported, because a task stores no reason.
 
-        An existing task retains the deadline and the other options of its first offer. If it has
-        not ended after `within` plus the timeout of connect(), the call raises TimedOut with the
-        reason.
+        Returns:
+            The result, or with wait=False a TaskInfo.
 
-        `require` is a condition on a worker's labels and bid, such as '.gpu >= 16 and .bid.cost <=
-        5'. `prefer` is "cheapest", "fastest", "confident", "reliable", or weights such as {"cost":
-        1, "seconds": 0.1}. Bid functions have `bid_within` seconds to answer, 1 by default.
+        Raises:
+            DeadLettered: The task failed permanently. If its deadline passed, the error is also a
+                TimeoutError.
+            TaskCancelled: The task was cancelled.
+            ValueMismatch: The task is done, but its result does not fit `returns`.
+            TimedOut: The task has not ended after `within` plus the timeout of connect().
         """
-        if more.get("reason"):
-            raise Invalid(
-                f"offer({skill!r}): reason= is not supported, because a task stores no reason",
-                "put it in the task's data",
-            )
-        if (id and "key" in more) or (data is not None and "payload" in more):
-            raise Invalid(
-                f"offer({skill!r}): key= is the same as id=, and payload= the same as data",
-                "pass only one of each",
-            )
+        if reason or key is not None or payload is not None:
+            _check_offer(skill, reason, bool(id and key), data is not None and payload is not None)
+            id, data = id or key, payload if data is None else data
+        if id and not isinstance(id, str):
+            raise not_a_string("id", id)
+        shape = None if returns is None else _result_shape(skill, returns, wait)
         fresh = fresh_id()
-        fields = {"skill": skill, "payload": data, "key": id or fresh, **more}
-        fields |= _auction_fields(require, prefer, bid_within)
+        fields = {"skill": skill, "payload": data, "key": id or fresh}
+        if (priority, attempts, agent, trace, timeout_ms, deadline_ms) != (None,) * 6:
+            fields |= given(priority=priority, attempts=attempts, agent=agent, trace=trace)
+            fields |= given(timeout_ms=timeout_ms, deadline_ms=deadline_ms)
+        if (run_limit_ms, backoff_min_ms, backoff_max_ms, estimate_ms) != (None,) * 4:
+            fields |= given(run_limit_ms=run_limit_ms, estimate_ms=estimate_ms)
+            fields |= given(backoff_min_ms=backoff_min_ms, backoff_max_ms=backoff_max_ms)
+        if (require, prefer, bid_within, bid_within_ms) != (None,) * 4:
+            fields |= given(bid_within_ms=bid_within_ms)
+            fields |= _auction_fields(require, prefer, bid_within)
         if within is not None:
-            fields["deadline_ms"] = max(1, round(within * 1000))
+            fields["deadline_ms"] = max(1, milliseconds("within", within))
         self._signed(None, fields).pop("reason", None)
         fields.setdefault("trace", fresh)
         if not wait:
@@ -121,10 +179,11 @@ class Work(Session):
             hint = asyncio.create_task(self._tell_if_it_waits(fields), name=f"hint {skill}")
         try:
             with lending_slot():
-                return _result_of(await self._ended(fields, math.inf if within is None else within))
+                task = await self._ended(fields, math.inf if within is None else within)
         finally:
             if hint is not None:
                 hint.cancel()
+        return _result_of(task, shape)
 
     async def _tell_if_it_waits(self, fields: dict[str, Any]) -> None:
         """A misspelt skill looks like a program that hangs: says so, once a skill."""
@@ -193,9 +252,13 @@ class Work(Session):
         prefer: Prefer = None,
         bid_within: float | None = None,
     ) -> list[BidEntry]:
-        """Collects the bids for a task without creating it, and returns them best first.
+        """Collects the bids for a task without creating it.
 
-        The parameters are those of offer(). The worker that would win has the outcome "won".
+        Args:
+            skill, data, require, prefer, bid_within: As for offer().
+
+        Returns:
+            The bids, best first. The worker that would win has the outcome "won".
         """
         fields = {"skill": skill, "payload": data, **_auction_fields(require, prefer, bid_within)}
         self._signed(None, fields).pop("reason", None)
@@ -206,28 +269,57 @@ class Work(Session):
         return [BidEntry.of(each) for each in table["items"]]
 
     async def task(self, id: str) -> TaskInfo:
-        """Returns a task with its worker, bids and result.
+        """Reads a task.
 
-        Like every method that takes a task, it accepts the `id` of its TaskInfo or the `id=` that
-        it was offered with.
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+
+        Returns:
+            The task with its worker, bids and result.
+
+        Raises:
+            NotFound: The mesh has no such task.
         """
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
 
-    async def result(self, id: str, *, within: float | None = None) -> Any:
-        """Waits for a task to end, and returns its result.
+    async def result(
+        self, id: str, *, within: float | None = None, returns: type[T] | UnionType | None = None
+    ) -> T:
+        """Waits for a task to end.
 
-        Raises DeadLettered or TaskCancelled if it ends without one. After `within` seconds the call
-        raises TimedOut, and the task continues.
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+            within: How many seconds to wait. The default is no limit.
+            returns: A class such as a dataclass, into which the result is decoded.
+
+        Returns:
+            The result.
+
+        Raises:
+            DeadLettered: The task failed permanently. If its deadline passed, the error is also a
+                TimeoutError.
+            TaskCancelled: The task was cancelled.
+            ValueMismatch: The task is done, but its result does not fit `returns`.
+            TimedOut: `within` has passed. The task continues.
         """
-        timeout_ms = None if within is None else max(1, round(within * 1000))
+        shape = None if returns is None else shape_of(returns)
+        timeout_ms = None if within is None else max(1, milliseconds("within", within))
         path = path_of("tasks", id, "result") + query_of({"timeout_ms": timeout_ms})
         waits = math.inf if within is None else within + self._node.timeout
-        return _result_of(TaskInfo.of(await self._node.call("GET", path, waits=waits)))
+        task = TaskInfo.of(await self._node.call("GET", path, waits=waits))
+        result: T = _result_of(task, shape)
+        return result
 
     async def watch_task(self, id: str) -> AsyncGenerator[TaskInfo, None]:
         """Yields a task, and then again whenever its state, worker or progress note changes.
 
         It ends after the task is done, dead or cancelled. Changes in quick succession are merged.
+
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+
+        Raises:
+            NotFound: The mesh has no such task.
         """
         async with aclosing(self._node.events(path_of("tasks", id, "watch"))) as events:
             async for name, document in events:
@@ -239,11 +331,30 @@ class Work(Session):
                         return
 
     async def tasks(self, state: str | None = None) -> list[TaskInfo]:
-        """Returns the stored tasks, optionally only those in one state, without their results."""
+        """Lists the stored tasks.
+
+        Args:
+            state: Only tasks in this state: "waiting", "open", "awarded", "running", "done", "dead"
+                or "cancelled".
+
+        Returns:
+            The tasks, without their results.
+        """
         return await self._listed("/v1/tasks", state=state)
 
     async def cancel(self, id: str, reason: str = "") -> TaskInfo:
-        """Cancels a task. The returned value shows how the task actually ended."""
+        """Cancels a task.
+
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+            reason: Why it is cancelled.
+
+        Returns:
+            The task as it actually ended, which may be done.
+
+        Raises:
+            NotFound: The mesh has no such task.
+        """
         path = path_of("tasks", id) + query_of({"reason": reason})
         return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
 
@@ -252,15 +363,42 @@ class Work(Session):
         return await self._listed("/v1/dead-letters")
 
     async def dead_letter(self, id: str) -> TaskInfo:
-        """Returns one dead-lettered task, with its history in `document`."""
+        """Returns one dead-lettered task, with its history in `document`.
+
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+
+        Raises:
+            NotFound: The mesh has no such dead letter.
+        """
         return TaskInfo.of(await self._node.call("GET", path_of("dead-letters", id)))
 
     async def requeue_dead_letter(self, id: str) -> TaskInfo:
-        """Retries a dead-lettered task with all its attempts. It keeps its id and history."""
+        """Retries a dead-lettered task with all its attempts. It keeps its id and history.
+
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+
+        Returns:
+            The requeued task.
+
+        Raises:
+            NotFound: The mesh has no such dead letter.
+        """
         return TaskInfo.of(await self._node.call("POST", path_of("dead-letters", id, "requeue")))
 
     async def drop_dead_letter(self, id: str) -> TaskInfo:
-        """Discards a dead-lettered task, so that it is not listed again."""
+        """Discards a dead-lettered task, so that it is not listed again.
+
+        Args:
+            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
+
+        Returns:
+            The discarded task.
+
+        Raises:
+            NotFound: The mesh has no such dead letter.
+        """
         return TaskInfo.of(await self._node.call("DELETE", path_of("dead-letters", id)))
 
     async def _listed(self, path: str, **query: Any) -> list[TaskInfo]:
@@ -268,6 +406,28 @@ class Work(Session):
         async for page in self._pages(path, "last", **query):
             tasks += map(TaskInfo.of, page["items"])
         return tasks
+
+
+def _check_offer(skill: str, reason: object, has_two_ids: bool, has_two_payloads: bool) -> None:
+    if reason:
+        raise Invalid(
+            f"offer({skill!r}): reason= is not supported, because a task stores no reason",
+            "put it in the task's data",
+        )
+    if has_two_ids or has_two_payloads:
+        raise Invalid(
+            f"offer({skill!r}): key= is the same as id=, and payload= the same as data",
+            "pass only one of each",
+        )
+
+
+def _result_shape(skill: str, returns: Any, wait: bool) -> Shape:
+    if not wait:
+        raise Invalid(
+            f"offer({skill!r}): returns= has no effect with wait=False",
+            "pass it to mesh.result() instead",
+        )
+    return shape_of(returns)
 
 
 def _auction_fields(
@@ -284,9 +444,10 @@ def _auction_fields(
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _result_of(task: TaskInfo) -> Any:
+def _result_of(task: TaskInfo, shape: Shape | None) -> Any:
     if task.state == "dead":
-        raise DeadLettered(
+        is_late = task.why.startswith("deadline: no result")
+        raise (functools.partial(timeout_of, DeadLettered) if is_late else DeadLettered)(
             f"task {task.id} ({task.skill}) was dead-lettered: {task.why}",
             f"await mesh.dead_letter({task.id!r}) has its history",
             code="E509",
@@ -301,4 +462,6 @@ def _result_of(task: TaskInfo) -> Any:
             changed="yes",
             current=task.document,
         )
-    return task.result
+    if shape is None:
+        return task.result
+    return decoded(shape, task.result, "result", f"task {task.id} ({task.skill})", changed="yes")

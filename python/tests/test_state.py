@@ -100,7 +100,7 @@ async def test_counters_and_sets_take_what_all_add(dev: DevMesh) -> None:
         assert (await mesh.get("state/set")).value == ["y"]
         with pytest.raises(starling.ElementMissing):
             await mesh.remove("state/set", "x")
-        with pytest.raises(starling.Invalid, match="no step of a write"):
+        with pytest.raises(starling.Invalid, match="not a valid step of a write"):
             await mesh.write([("put", "state/set", "x")])
 
 
@@ -152,11 +152,13 @@ async def test_a_watch_that_is_left_closes_its_connection(dev: DevMesh) -> None:
             await asyncio.sleep(0)
 
 
-async def test_fields_that_this_package_does_not_know_reach_the_node(dev: DevMesh) -> None:
+async def test_unknown_keyword_is_refused_and_request_reaches_any_field(dev: DevMesh) -> None:
     async with starling.connect() as mesh:
         await mesh.set("state/copies", 1, copies=2)
-        with pytest.raises(starling.QueryMalformed, match="colour"):
+        with pytest.raises(TypeError, match="colour"):
             await mesh.set("state/copies", 1, colour="red")
+        with pytest.raises(starling.QueryMalformed, match="colour"):
+            await mesh.request("PUT", "/v1/state/copies", {"value": 1, "colour": "red"})
         assert "mesh_file" in await mesh.request("GET", "/v1/mesh")
 
 

@@ -1,0 +1,125 @@
+"""Turns typed values, such as dataclasses and datetimes, into the plain values that a node stores.
+
+The forms are those that pydantic writes. `values.to_json` calls this module only for a value that
+JSON has no form for, so plain values never get here.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import importlib
+from collections import deque
+from collections.abc import Mapping, Set
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from pathlib import PurePath
+from typing import Any
+from uuid import UUID
+
+LEVELS = 32  # more than a node accepts
+
+_PLAIN = {str, int, float, bool, bytes, type(None)}
+_SCALARS = (Enum, date, time, timedelta, UUID, Decimal, PurePath)
+
+
+class TooDeep(Exception):
+    """The value contains itself, or has more than LEVELS levels."""
+
+
+def is_model(kind: type) -> bool:
+    """Whether this is a pydantic model or a pydantic dataclass. It does not import pydantic."""
+    return hasattr(kind, "__pydantic_validator__")
+
+
+def is_typed(value: object) -> bool:
+    """Whether plain() converts this value as a whole."""
+    kind = type(value)
+    return isinstance(value, _SCALARS) or dataclasses.is_dataclass(kind) or is_model(kind)
+
+
+@functools.lru_cache(maxsize=1024)
+def adapter_of(kind: Any) -> Any:
+    """The TypeAdapter of a type that pydantic made, so pydantic is installed."""
+    return importlib.import_module("pydantic").TypeAdapter(kind)
+
+
+def plain(value: Any, levels: int = LEVELS) -> Any:
+    """Converts a typed value and all that it contains. It leaves unsupported parts unchanged.
+
+    Sets become lists, and keys such as integers and UUIDs become strings: the annotation of their
+    field restores them.
+    """
+    kind = type(value)
+    if kind in _PLAIN:
+        return value
+    if levels == 0:
+        raise TooDeep
+    levels -= 1
+    if is_model(kind):
+        return _dumped(value, levels)
+    if isinstance(value, Enum):
+        return plain(value.value, levels)
+    if dataclasses.is_dataclass(kind):
+        fields = dataclasses.fields(kind)
+        return {each.name: plain(getattr(value, each.name), levels) for each in fields}
+    if isinstance(value, list | tuple | deque):
+        return [plain(item, levels) for item in value]
+    if isinstance(value, Mapping):
+        found = {_key_of(key): plain(item, levels) for key, item in value.items()}
+        return found if len(found) == len(value) else value  # such as 1 beside "1"
+    if isinstance(value, Set):
+        return _in_order([plain(item, levels) for item in value])
+    return _text_of(value)
+
+
+def _dumped(model: Any, levels: int) -> Any:
+    kind: Any = type(model)
+    dump = functools.partial(adapter_of(kind).dump_python, by_alias=True, round_trip=True)
+    with suppress(ValueError):  # pydantic has no JSON for bytes that are not UTF-8
+        return dump(model, mode="json")
+    try:
+        fields = dump(model)
+    except ValueError as error:
+        raise TypeError(f"pydantic cannot serialize {type(model).__name__}: {error}") from error
+    return plain(fields, levels)
+
+
+def _in_order(items: list[Any]) -> list[Any]:
+    """Equal sets must give equal values, or a repetition with the same id would be refused."""
+    try:
+        return sorted(items)
+    except TypeError:
+        return sorted(items, key=repr)
+
+
+def _key_of(key: Any) -> Any:
+    text = plain(key)
+    return str(text) if type(text) is int else text if isinstance(text, str) else key
+
+
+def _text_of(value: Any) -> Any:
+    match value:
+        case datetime() | time():
+            offset = value.utcoffset()
+            if offset and offset % timedelta(minutes=1) and isinstance(value, datetime):
+                value = value.astimezone(UTC)  # RFC 3339 has no seconds in an offset
+            text = value.isoformat()
+            return text.removesuffix("+00:00") + "Z" if text.endswith("+00:00") else text
+        case date():
+            return value.isoformat()
+        case timedelta():
+            return _duration_of(value)
+        case UUID() | Decimal() | PurePath():
+            return str(value)
+    return value
+
+
+def _duration_of(value: timedelta) -> str:
+    """An ISO 8601 duration, such as P2DT1.5S."""
+    sign, value = "-" if value < timedelta() else "", abs(value)
+    days = f"{value.days}D" if value.days else ""
+    seconds = f"{value.seconds}.{value.microseconds:06}".rstrip("0").rstrip(".")
+    return f"{sign}P{days}T{seconds}S"

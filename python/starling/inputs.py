@@ -1,0 +1,179 @@
+"""Decodes the input of a handler as its annotations say.
+
+    def quote(order: Order)                     the payload
+    def quote(task: Task[Order])                task.data
+    def paid(event: Event[Order])               event.data; list[Event[Order]] for a batch
+    def read(message: Message[Order])           message.data
+
+A typed handler is wrapped once, when it is registered. An untyped one is called as it is.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Callable
+from typing import Any, Literal, TypeAlias, get_args, get_origin
+
+from .bids import Bid
+from .decoding import decoded, has_class, is_record, shape_of
+from .errors import Invalid, Reject, ValueMismatch
+from .handlers import carrier_of, is_async, name_of, parameters_of, task_places
+from .local_node import log
+from .scopes import evaluated
+from .shapes import Shape
+
+Kind: TypeAlias = Literal["task", "event", "message"]
+_Step: TypeAlias = Callable[[Any], Any]  # makes one argument of the handler
+
+
+class Undecodable(Reject):
+    """The input does not match the handler's annotation, so a retry would not help."""
+
+
+def decoding(handler: Callable[..., Any], kind: Kind, validate: bool = False) -> Callable[..., Any]:
+    """Returns the handler, or a wrapper with its signature that decodes the input first.
+
+    The wrapper raises Reject on a mismatch. This function raises Invalid for an annotation that
+    must be checked but cannot be.
+    """
+    steps = _steps_of(handler, kind, validate)
+    if not any(steps):
+        return handler
+
+    def prepared(arguments: tuple[Any, ...]) -> list[Any]:
+        try:
+            return [f(each) if f else each for f, each in zip(steps, arguments, strict=False)]
+        except ValueMismatch as mismatch:
+            raise Undecodable(mismatch.message) from mismatch
+
+    async def call_async(*arguments: Any) -> Any:
+        return await handler(*prepared(arguments))
+
+    def call(*arguments: Any) -> Any:
+        return handler(*prepared(arguments))
+
+    return functools.wraps(handler, updated=())(call_async if is_async(handler) else call)
+
+
+def decoding_bid(bid: Any, handler: Callable[..., Any], validate: bool) -> Any:
+    """Decodes the input of a bid function.
+
+    If the skill's handler would reject the payload too, the worker bids without terms. The task
+    then reaches the handler and is dead-lettered, instead of waiting for a bid for ever.
+    """
+    if not callable(bid):
+        return bid
+    is_annotated = any(each.annotation is not each.empty for each in parameters_of(bid) or ())
+    function = decoding(bid, "task", validate and is_annotated)
+    if function is bid:
+        return bid
+    shapes = _payload_shapes(handler, validate)
+
+    def fallback(error: Undecodable) -> Bid:
+        for shape in shapes:
+            try:
+                decoded(shape, getattr(error.__cause__, "value", None), "payload")
+            except ValueMismatch:
+                return Bid(reason=error.why)
+        raise error
+
+    async def call_async(*arguments: Any) -> Any:
+        try:
+            return await function(*arguments)
+        except Undecodable as error:
+            return fallback(error)
+
+    def call(*arguments: Any) -> Any:
+        try:
+            return function(*arguments)
+        except Undecodable as error:
+            return fallback(error)
+
+    return functools.wraps(bid, updated=())(call_async if is_async(bid) else call)
+
+
+def _payload_shapes(handler: Callable[..., Any], validate: bool) -> list[Shape]:
+    return [shape for _, _, shape in _inputs_of(handler, "task", validate) if shape is not None]
+
+
+def _steps_of(handler: Callable[..., Any], kind: Kind, validate: bool) -> list[_Step | None]:
+    inputs = _inputs_of(handler, kind, validate)
+    if validate and not any(shape for _, _, shape in inputs):
+        example = "data: Order" if kind == "task" else f"{kind}: {kind.title()}[Order]"
+        raise Invalid(
+            f"validate=True has no effect, because {name_of(handler)} does not annotate its data",
+            f"annotate the parameter, as in `{example}`, or remove validate=",
+        )
+    name = "payload" if kind == "task" else "data"
+    return [
+        functools.partial(_in_carrier if is_carrier else _bare, shape, name, parameter)
+        if shape
+        else None
+        for parameter, is_carrier, shape in inputs
+    ]
+
+
+def _inputs_of(
+    handler: Callable[..., Any], kind: Kind, validate: bool
+) -> list[tuple[inspect.Parameter, bool, Shape | None]]:
+    """Each parameter that gets an argument, whether that has the data in `.data`, and its shape."""
+    carriers = task_places(handler) if kind == "task" else [True]
+    found = []
+    for parameter, is_carrier in zip(parameters_of(handler) or (), carriers, strict=False):
+        annotation = _annotation_of(parameter, handler, validate)
+        if is_carrier:
+            annotation = _carried(annotation, handler, kind)
+        shape = None
+        if annotation is not parameter.empty and (validate or has_class(annotation)):
+            try:
+                shape = shape_of(annotation)
+            except TypeError as error:
+                what, _, hint = str(error).rpartition(": ")
+                raise Invalid(f"{name_of(handler)}({parameter.name}): {what}", hint) from error
+        found.append((parameter, is_carrier, shape))
+    return found
+
+
+def _annotation_of(parameter: inspect.Parameter, handler: Any, validate: bool) -> Any:
+    if parameter.annotation is parameter.empty:
+        return parameter.empty
+    try:
+        return evaluated(parameter.annotation, handler)
+    except Exception as error:
+        problem = f"{name_of(handler)}: cannot evaluate the annotation of {parameter.name}: {error}"
+        hint = "define or import the name before the handler, outside `if TYPE_CHECKING`"
+        if validate:
+            raise Invalid(problem, hint) from error
+        log.warning("%s. The handler gets plain data; %s", problem, hint)
+        return parameter.empty
+
+
+def _carried(annotation: Any, handler: Callable[..., Any], kind: Kind) -> Any:
+    """The T of Task[T], Event[T], Message[T] or a list of events."""
+    if carrier_of(annotation):
+        return next(iter(get_args(annotation)), inspect.Parameter.empty)
+    if kind != "task" and is_record(annotation):
+        name, carrier = annotation.__name__, kind.title()
+        raise Invalid(
+            f"{name_of(handler)} is annotated to take {name}, but it receives the {kind}",
+            f"annotate it as starling.{carrier}[{name}], and read {kind}.data",
+        )
+    if kind == "event" and get_origin(annotation) and len(get_args(annotation)) == 1:
+        return _carried(get_args(annotation)[0], handler, kind)
+    return inspect.Parameter.empty
+
+
+def _bare(shape: Shape, name: str, parameter: inspect.Parameter, data: Any) -> Any:
+    try:
+        return decoded(shape, data, name)
+    except ValueMismatch:
+        if data is None and parameter.default is not parameter.empty:
+            return parameter.default
+        raise
+
+
+def _in_carrier(shape: Shape, name: str, _parameter: inspect.Parameter, given: Any) -> Any:
+    for each in given if isinstance(given, list) else [given]:
+        each.data = decoded(shape, each.data, name)
+    return given

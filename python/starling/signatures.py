@@ -1,0 +1,57 @@
+"""The types of handlers and of option sets, for type checkers.
+
+A decorator returns its function unchanged, so each handler type is a bounded type variable. The
+option sets serve the overloads of a method; a test compares them with its parameters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypedDict, TypeVar
+
+from .bidding import BidFunction
+from .bids import Bid
+from .events import Event, Since
+from .mail import Message
+from .skills import BlockingTask, Task
+
+SkillHandler = TypeVar(
+    "SkillHandler",
+    bound=Callable[[], Any]
+    | Callable[[Any], Any]
+    | Callable[[Any, Task[Any]], Any]
+    | Callable[[Task[Any], Any], Any]
+    | Callable[[Any, BlockingTask[Any]], Any]
+    | Callable[[BlockingTask[Any], Any], Any],
+)
+EventHandler = TypeVar("EventHandler", bound=Callable[[Event[Any]], Any])
+BatchHandler = TypeVar("BatchHandler", bound=Callable[[list[Event[Any]]], Any])
+MailHandler = TypeVar("MailHandler", bound=Callable[[Message[Any]], Any])
+
+
+class SkillOptions(TypedDict, total=False):
+    slots: int
+    description: str
+    labels: Mapping[str, Any] | None
+    bid: Bid | BidFunction | None
+    validate: bool
+
+
+class EventOptions(TypedDict, total=False):
+    group: str
+    out: str
+    since: Since
+    limit: float | None
+    attempts: int | None
+    backoff: float | None
+    slots: int | None
+    ordered: bool
+    validate: bool
+    replace: bool
+
+
+class MailOptions(TypedDict, total=False):
+    attempts: int | None
+    backoff: float | None
+    validate: bool
+    replace: bool

@@ -1,0 +1,169 @@
+"""Reads of the shared state, from this node's replica."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator
+from types import UnionType
+from typing import Any, overload
+
+from .decoding import decoded, shape_of
+from .generics import T
+from .named_errors import KeyMissing
+from .records import Record
+from .session import Session
+from .shapes import Shape
+from .values import to_json
+from .wire import path_of, query_of
+
+
+def _typed(record: Record[Any], shape: Shape | None) -> Record[Any]:
+    if shape is not None and record:
+        record.value = decoded(shape, record.value, "value", f"key {record.key}")
+    return record
+
+
+def _contents(entry: dict[str, Any]) -> Any:
+    """Equal for equal contents. A version alone says that only of an entry with a single value."""
+    version = entry["version"]
+    alone = entry.get("type") in ("lww", "strict")
+    return version if alone else to_json([version, entry["value"], entry.get("siblings")])
+
+
+class StateReads(Session):
+    """Reads, listings and watches of keys."""
+
+    @overload
+    async def get(
+        self, /, key: str, *, type: type[T], latest: bool = False, timeout_ms: int | None = None
+    ) -> Record[T | None]: ...
+
+    @overload
+    async def get(
+        self,
+        /,
+        key: str,
+        *,
+        type: str | UnionType | None = None,
+        latest: bool = False,
+        timeout_ms: int | None = None,
+    ) -> Record[Any]: ...
+
+    async def get(
+        self, /, key: str, *, type: Any = None, latest: bool = False, timeout_ms: int | None = None
+    ) -> Record[Any]:
+        """Reads a key from this node's replica.
+
+        Args:
+            key: The key.
+            type: A class such as a dataclass, into which the value is decoded. A string selects the
+                kind of entry instead: "lww", "mv", "counter", "set" or "strict".
+            latest: For a strict key, include every write that was committed before this call.
+            timeout_ms: How long `latest` waits for a quorum.
+
+        Returns:
+            The record. If the key has no value, the record is falsy and its `value` is None.
+
+        Raises:
+            ValueMismatch: A value does not fit `type`.
+            NoQuorum: With `latest`, too few voters are reachable.
+        """
+        path, shape = path_of("state", key), None
+        if type is not None and not isinstance(type, str):
+            shape, type = shape_of(type), None
+        if type or latest or timeout_ms:
+            path += query_of({"type": type, "latest": latest, "timeout_ms": timeout_ms})
+        try:
+            page = await self._node.call("GET", path)
+        except KeyMissing:
+            return Record(key)
+        return _typed(Record.of(page["items"][0], page.get("as_of_ms")), shape)
+
+    async def ls(
+        self, prefix: str = "", *, type: type[T] | UnionType | None = None
+    ) -> list[Record[T]]:
+        """Lists all keys with this prefix, in key order.
+
+        Args:
+            prefix: The beginning of the keys.
+            type: A class into which each value is decoded.
+
+        Returns:
+            A record for each key.
+
+        Raises:
+            ValueMismatch: A value does not fit `type`.
+        """
+        shape = None if type is None else shape_of(type)
+        records: list[Record[T]] = []
+        async for page in self._pages("/v1/state", "key", prefix=prefix):
+            as_of = page.get("as_of_ms")
+            records += [_typed(Record.of(item, as_of), shape) for item in page["items"]]
+        return records
+
+    async def history(self, key: str) -> list[Record]:
+        """Returns the changes to a key that this node retains, oldest first.
+
+        Args:
+            key: The key.
+
+        Returns:
+            A record for each change.
+        """
+        changes: list[Record] = []
+        async for page in self._pages(path_of("history", key), "last"):
+            for item in page["items"]:
+                value = item["amount"] if item.get("action") == "add" else item.get("value")
+                changes.append(Record.of({**item, "key": key, "value": value}))
+        return changes[::-1]
+
+    @overload
+    def watch(
+        self, prefix: str = "", *, type: type[T]
+    ) -> AsyncGenerator[Record[T | None], None]: ...
+
+    @overload
+    def watch(
+        self, prefix: str = "", *, type: UnionType | None = None
+    ) -> AsyncGenerator[Record[Any], None]: ...
+
+    async def watch(self, prefix: str = "", *, type: Any = None) -> AsyncGenerator[Record, None]:
+        """Yields the records under a prefix, then each change, indefinitely.
+
+        A deleted key is yielded as a record without a value. After the node restarts, the watch
+        resumes with what changed in the meantime. Intermediate changes to a key may be skipped, but
+        never the latest.
+
+        Args:
+            prefix: The beginning of the keys.
+            type: A class into which each value is decoded.
+
+        Raises:
+            ValueMismatch: A value does not fit `type`. This ends the watch.
+        """
+        shape = None if type is None else shape_of(type)
+        shown: dict[tuple[str, str], Any] = {}  # what was handed out
+        present: set[tuple[str, str]] = set()  # since the stream, or its listing, began again
+        events = self._node.events("/v1/watch" + query_of({"prefix": prefix}))
+        try:
+            async for name, document in events:
+                phase = document.get("phase") if name == "state" else name
+                if phase in ("opened", "lagged"):
+                    present = set()
+                elif phase == "caught_up":
+                    for slot in shown.keys() - present:
+                        del shown[slot]
+                        yield Record(slot[0])
+                elif phase in ("current", "change"):
+                    entry = document["entry"]
+                    slot = (entry["key"], entry.get("type", ""))
+                    if document.get("removed"):
+                        shown.pop(slot, None)
+                        yield Record.of({**entry, "value": None, "version": None})
+                        continue
+                    present.add(slot)
+                    contents = _contents(entry)
+                    if shown.get(slot) != contents:
+                        shown[slot] = contents
+                        yield _typed(Record.of(entry), shape)
+        finally:
+            await events.aclose()
