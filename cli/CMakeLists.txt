@@ -44,6 +44,9 @@ target_sources(starling_cli PRIVATE
   dev/dev.cpp
   dev/files.cpp
   dev/links.cpp
+  dev/reservations.cpp
+  dev/reset.cpp
+  dev/selection.cpp
   dev/supervisor.cpp
   door.cpp
   exec/bid_program.cpp

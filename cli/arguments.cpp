@@ -408,7 +408,7 @@ Result<Invocation> parse(std::span<const std::string> arguments, const Environme
         if (words.empty() || is_half) return parse_help(rest, environment);
         return tl::unexpected(unknown_command(words));
     }
-    // "dev stop" is not the command "dev" with an argument.
+    // "dev down" is not the command "dev" with an argument.
     if (used == 1 && words.size() > 1 && guess_for(words[0] + " " + words[1]) != nullptr) {
         return tl::unexpected(unknown_command(words));
     }

@@ -1,5 +1,5 @@
 #include "cli/commands.hpp"
-#include "cli/dev/files.hpp"
+#include "cli/dev/reservations.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
@@ -22,9 +22,9 @@ const Command& node_command() {
 
 Result<std::uint16_t> port_for_node() {
     if (is_free(usual_port)) return usual_port;
-    const auto ports = free_ports(1);
-    if (!ports) return tl::unexpected(ports.error());
-    return ports->front();
+    const auto port = reserve_any_port();
+    if (!port) return tl::unexpected(port.error());
+    return port->number;
 }
 
 // Where the node will listen and where others dial it.  Only the way to the inviter shows the

@@ -1,4 +1,6 @@
 #include "cli/commands.hpp"
+#include "cli/dev/reset.hpp"
+#include "cli/dev/selection.hpp"
 #include "cli/dev/supervisor.hpp"
 #include "cli/local_nodes.hpp"
 #include "server/common/json.hpp"
@@ -9,6 +11,8 @@
 #include <fmt/format.h>
 
 #include <csignal>
+#include <filesystem>
+#include <thread>
 
 namespace starling::cli {
 namespace {
@@ -23,7 +27,9 @@ Error already_running(const DevMesh& mesh) {
     return Error{ErrorCode::failed, "dev_running",
                  fmt::format("a dev mesh of {} nodes is already running (process {}, data in {})",
                              mesh.nodes.size(), mesh.pid, mesh.directory),
-                 "starling members", Changed::no};
+                 fmt::format("stop it with starling dev stop{}, or start another one with --name",
+                             dev_name_flag(mesh.name)),
+                 Changed::no};
 }
 
 Value::Map dev_document(const DevMesh& mesh, milliseconds took) {
@@ -32,36 +38,58 @@ Value::Map dev_document(const DevMesh& mesh, milliseconds took) {
         items.emplace_back(
             Value::Map{{"name", node.name}, {"address", node.address}, {"socket", node.socket}});
     }
-    return {{"items", std::move(items)},
-            {"directory", mesh.directory},
-            {"pid", std::int64_t{mesh.pid}},
-            {"control", mesh.control},
-            {"ready_ms", std::int64_t{took.count()}}};
+    return {{"items", std::move(items)},   {"name", mesh.name},
+            {"directory", mesh.directory}, {"pid", std::int64_t{mesh.pid}},
+            {"control", mesh.control},     {"ready_ms", std::int64_t{took.count()}}};
 }
 
 std::string summary_text(const DevMesh& mesh, milliseconds took) {
+    const std::string first = mesh.name == detail::default_dev_name
+                                  ? "starling members"
+                                  : fmt::format("export STARLING_DEV={}", mesh.name);
     return fmt::format(
-        "mesh \"dev\" up: {} nodes in {}.{:02} s    data {}\n"
-        "next: starling members · starling status --node dev-1 · starling members --watch "
+        "mesh \"{}\" up: {} nodes in {}.{:02} s    data {}\n"
+        "next: {} · starling status --node dev-1 · starling members --watch "
         "· Ctrl-C stops all\n",
-        mesh.nodes.size(), took.count() / 1000, took.count() % 1000 / 10, mesh.directory);
+        mesh.name, mesh.nodes.size(), took.count() / 1000, took.count() % 1000 / 10, mesh.directory,
+        first);
+}
+
+// The path is absolute, because commands in other directories read it.
+Result<std::string> dev_data_directory(const Invocation& call, const std::string& name,
+                                       std::uint64_t count) {
+    if (call.has("dir")) {
+        std::error_code cause;
+        const std::string path = std::filesystem::absolute(call.text("dir"), cause);
+        if (!cause) return path;
+        return tl::unexpected(system_error("--dir", call.text("dir"), cause.value()));
+    }
+    if (name == detail::default_dev_name) return state_dir(fmt::format("dev-{}", count));
+    return state_dir(fmt::format("dev-{}-{}", name, count));
 }
 
 Result<Exit> dev(const Invocation& call, Terminal& terminal) {
     const auto began = Clock::now();
     const auto count = call.number("nodes", 1, nodes_max);
     if (!count) return tl::unexpected(count.error());
+    const auto name = select_dev(call);
+    if (!name) return tl::unexpected(name.error());
     if (const auto mesh = running_dev()) return tl::unexpected(already_running(*mesh));
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP, SIGCHLD});
     if (!signals) return tl::unexpected(signals.error());
     const auto sockets = runtime_dir();
     if (!sockets) return tl::unexpected(sockets.error());
-    const auto directory =
-        call.has("dir") ? call.text("dir") : state_dir(fmt::format("dev-{}", *count));
+    const auto directory = dev_data_directory(call, *name, *count);
     if (!directory) return tl::unexpected(directory.error());
+    const auto name_lock = lock_dev_directory(*sockets);
+    if (!name_lock) return tl::unexpected(name_lock.error());
+    const auto data_lock = lock_dev_directory(*directory);
+    if (!data_lock) return tl::unexpected(data_lock.error());
+    const auto reset = call.has("reset") ? reset_dev(*directory) : Result<void>();
+    if (!reset) return tl::unexpected(reset.error());
     auto files = prepare_dev(*directory, *count);
     if (!files) return tl::unexpected(files.error());
-    Supervisor supervisor(std::move(*files), *sockets, terminal);
+    Supervisor supervisor(*name, std::move(*files), *sockets, terminal);
     const auto started = supervisor.start(ready_within);
     if (!started) return tl::unexpected(started.error());
     return supervisor.run(*signals, [&](const DevMesh& mesh) {
@@ -71,9 +99,53 @@ Result<Exit> dev(const Invocation& call, Terminal& terminal) {
 }
 
 Result<HttpClient> control_of(const Invocation& call) {
-    const auto mesh = running_dev();
-    if (mesh) return HttpClient(mesh->control, call.timeout);
-    return failure(ErrorCode::failed, "dev_not_running", "no dev mesh is running", "starling dev");
+    const auto mesh = selected_running_dev(call);
+    if (!mesh) return tl::unexpected(mesh.error());
+    return HttpClient(mesh->control, call.timeout);
+}
+
+Value::Map dev_list_item(const DevMesh& mesh) {
+    return {{"name", mesh.name},
+            {"nodes", static_cast<std::int64_t>(mesh.nodes.size())},
+            {"pid", std::int64_t{mesh.pid}},
+            {"directory", mesh.directory}};
+}
+
+Result<Exit> dev_stop(const Invocation& call, Terminal& terminal) {
+    const auto deadline = Clock::now() + call.timeout;
+    const auto mesh = selected_running_dev(call);
+    if (!mesh) return tl::unexpected(mesh.error());
+    // The supervisor removes this file when its nodes have exited.
+    const std::string pointer = std::filesystem::path(mesh->control).replace_filename("dev.json");
+    const auto mark = mark_of(pointer);
+    const auto answer = HttpClient(mesh->control, call.timeout).post("/v1/dev/stop", Value::Map{});
+    if (!answer) return tl::unexpected(answer.error());
+    while (mark && mark_of(pointer) == mark) {
+        if (Clock::now() >= deadline) {
+            return tl::unexpected(
+                Error{ErrorCode::unknown, "timed_out",
+                      fmt::format("the dev mesh (process {}) is still stopping", mesh->pid),
+                      "wait for that process to exit, or raise --timeout", Changed::unknown});
+        }
+        std::this_thread::sleep_for(milliseconds(2));
+    }
+    terminal.result(dev_list_item(*mesh), [&] {
+        return fmt::format("mesh \"{}\" stopped; its data remains in {}", mesh->name,
+                           mesh->directory);
+    });
+    return Exit::ok;
+}
+
+Result<Exit> dev_list(const Invocation& /*call*/, Terminal& terminal) {
+    Value::List items;
+    std::vector<std::vector<std::string>> rows{{"NAME", "NODES", "PROCESS", "DATA"}};
+    for (const DevMesh& mesh : detail::running_devs()) {
+        items.emplace_back(dev_list_item(mesh));
+        rows.push_back({mesh.name, std::to_string(mesh.nodes.size()), std::to_string(mesh.pid),
+                        mesh.directory});
+    }
+    terminal.result({{"items", std::move(items)}}, [&] { return table_text(rows); });
+    return Exit::ok;
 }
 
 std::string nodes_text(const Value::List& nodes) {
@@ -121,23 +193,44 @@ Result<Exit> dev_restart(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> dev_table{
     {.name = "dev",
      .group = "run",
-     .summary = "run a local development mesh until Ctrl-C",
+     .summary = "run a local development mesh until it is stopped",
      .options = {{"nodes", "N", "number of nodes", "3", 'n'},
-                 {"dir", "DIR", "persistent data directory (default STATE/starling/dev-N)"}},
-     .examples = {"starling dev", "starling dev -n 5 --dir /tmp/mesh"},
+                 {"dir", "DIR",
+                  "persistent data directory (default STATE/starling/dev-N, or dev-NAME-N)"},
+                 dev_name_option,
+                 {.name = "reset",
+                  .value = "",
+                  .help = "delete the data of this dev mesh first; other files are kept",
+                  .only_flag = true}},
+     .examples = {"starling dev", "starling dev -n 5 --dir /tmp/mesh",
+                  "starling dev --name shop --reset"},
      .notes = "Other commands find a running dev mesh automatically. Select a node with --node "
-              "dev-2 or --node 2.",
+              "dev-2 or --node 2. Meshes with different names run side by side: select one with "
+              "STARLING_DEV=shop, or one of its nodes with --node 2@shop.",
      .run = dev},
+    {.name = "dev stop",
+     .group = "run",
+     .summary = "stop a dev mesh and keep its data",
+     .options = {dev_name_option},
+     .examples = {"starling dev stop", "starling dev stop --name shop"},
+     .notes = "It returns when all nodes of the mesh have exited.",
+     .run = dev_stop},
+    {.name = "dev ls",
+     .group = "run",
+     .summary = "list your running dev meshes",
+     .examples = {"starling dev ls"},
+     .run = dev_list},
     {.name = "dev nodes",
      .group = "run",
      .summary = "list the processes of the running dev mesh",
+     .options = {dev_name_option},
      .examples = {"starling dev nodes --json | jq -r '.items[].pid'"},
      .run = dev_nodes},
     {.name = "dev restart",
      .group = "run",
      .summary = "kill -9 a node of the dev mesh and restart it",
      .usage = "NODE",
-     .options = {{"after", "TIME", "how long the node stays offline", "0s"}},
+     .options = {{"after", "TIME", "how long the node stays offline", "0s"}, dev_name_option},
      .examples = {"starling dev restart dev-2 --after 1s"},
      .run = dev_restart},
 };

@@ -6,13 +6,17 @@
 // Not thread safe.
 #pragma once
 
+#include "cli/dev/reservations.hpp"
 #include <starling/error.hpp>
 
-#include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace starling::cli {
+
+// The name in the mesh file of every dev mesh, whatever its --name.
+inline constexpr std::string_view dev_mesh_name = "dev";
 
 struct DevMember {
     std::string name;  // dev-1
@@ -25,16 +29,10 @@ struct DevFiles {
     std::string directory;
     std::string mesh_file;  // path
     std::vector<DevMember> members;
+    std::vector<ReservedPort> ports{};
 };
 
 // Makes what is missing.  mesh_malformed: the directory holds a mesh of another size.
 [[nodiscard]] Result<DevFiles> prepare_dev(const std::string& directory, std::size_t count);
-
-// Whether nobody listens on this port of 127.0.0.1.
-[[nodiscard]] bool is_free(std::uint16_t port);
-
-// Ports of 127.0.0.1 that nobody uses, below those that the system hands out to outgoing
-// connections: a node that starts again finds its port free.
-[[nodiscard]] Result<std::vector<std::uint16_t>> free_ports(std::size_t count);
 
 }  // namespace starling::cli

@@ -1,5 +1,5 @@
 #include "cli/commands.hpp"
-#include "cli/local_nodes.hpp"
+#include "cli/dev/selection.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -23,11 +23,8 @@ struct TrialNode {
 };
 
 Result<std::vector<TrialNode>> nodes_that_run(const Invocation& call) {
-    const auto mesh = running_dev();
-    if (!mesh) {
-        return failure(ErrorCode::failed, "dev_not_running", "no dev mesh is running",
-                       "starling dev");
-    }
+    const auto mesh = selected_running_dev(call);
+    if (!mesh) return tl::unexpected(mesh.error());
     const auto answer = HttpClient(mesh->control, call.timeout).get("/v1/dev/nodes");
     if (!answer) return tl::unexpected(answer.error());
     std::vector<TrialNode> nodes;
@@ -151,7 +148,8 @@ const std::vector<Command> dev_link_table{
      .group = "run",
      .summary = "partition a dev node from all other nodes, or from one",
      .usage = "NODE [NODE]",
-     .options = {{"for", "TIME", "how long the fault lasts (default until starling dev heal)"}},
+     .options = {{"for", "TIME", "how long the fault lasts (default until starling dev heal)"},
+                 dev_name_option},
      .examples = {"starling dev cut dev-5 --for 7s", "starling dev cut dev-1 dev-2"},
      .notes = "The nodes keep running but drop all traffic between them. Root privileges are not "
               "required.",
@@ -160,13 +158,15 @@ const std::vector<Command> dev_link_table{
      .group = "run",
      .summary = "add latency between two nodes of the dev mesh",
      .usage = "NODE NODE TIME",
-     .options = {{"for", "TIME", "how long the fault lasts (default until starling dev heal)"}},
+     .options = {{"for", "TIME", "how long the fault lasts (default until starling dev heal)"},
+                 dev_name_option},
      .examples = {"starling dev slow dev-1 dev-2 30ms"},
      .notes = "The delay applies in each direction, so a round trip takes twice as long.",
      .run = dev_slow},
     {.name = "dev heal",
      .group = "run",
      .summary = "undo all dev cut and dev slow faults",
+     .options = {dev_name_option},
      .examples = {"starling dev heal"},
      .run = dev_heal},
 };

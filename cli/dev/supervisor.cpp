@@ -1,5 +1,6 @@
 #include "cli/dev/supervisor.hpp"
 
+#include "cli/dev/selection.hpp"
 #include "cli/door.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -24,8 +25,11 @@ constexpr std::uint64_t pause_max_ms = 3'600'000;
 
 }  // namespace
 
-Supervisor::Supervisor(DevFiles files, std::string sockets, Terminal& terminal)
-    : files_(std::move(files)), sockets_(std::move(sockets)), terminal_(terminal) {
+Supervisor::Supervisor(std::string name, DevFiles files, std::string sockets, Terminal& terminal)
+    : name_(std::move(name)),
+      files_(std::move(files)),
+      sockets_(std::move(sockets)),
+      terminal_(terminal) {
     for (const DevMember& member : files_.members) {
         members_.push_back({member, fmt::format("{}/{}.sock", sockets_, member.name),
                             fmt::format("{}/{}.log", files_.directory, member.name)});
@@ -36,9 +40,9 @@ Supervisor::~Supervisor() {
     end_all();
     std::error_code ignored;
     for (const Member& member : members_) std::filesystem::remove(member.socket, ignored);
-    std::filesystem::remove(sockets_ + "/dev.json", ignored);
     forget_killed_nodes();
-    std::filesystem::remove(sockets_, ignored);  // when nobody else's socket is in it
+    std::filesystem::remove(sockets_ + "/dev.json", ignored);  // `dev stop` waits for this
+    std::filesystem::remove(sockets_, ignored);                // when nobody else's socket is in it
 }
 
 Result<void> Supervisor::start(Member& member) {
@@ -96,7 +100,7 @@ Result<void> Supervisor::start(std::chrono::milliseconds timeout) {
 }
 
 DevMesh Supervisor::mesh() const {
-    DevMesh mesh{::getpid(), files_.directory, sockets_ + "/dev.sock", {}};
+    DevMesh mesh{::getpid(), files_.directory, sockets_ + "/dev.sock", {}, name_};
     for (const Member& member : members_) {
         mesh.nodes.push_back({member.files.name, member.socket, member.files.address});
     }
@@ -164,6 +168,11 @@ std::vector<Route> Supervisor::routes() {
              restart(request, to);
          },
          {{"after_ms", "how long the node stays offline", Field::duration}}},
+        {"POST", "/v1/dev/stop", "stops all nodes and this process",
+         [this](const Served&, const HttpRequest&, const Exchange& to) {
+             is_stopping_ = true;
+             to.reply(Value(Value::Map{}));
+         }},
     };
 }
 
@@ -176,7 +185,8 @@ void Supervisor::reap() {
         if (member.pause)
             member.start_at = Clock::now() + *std::exchange(member.pause, std::nullopt);
         else
-            terminal_.note("  start it again: starling dev restart " + member.files.name);  // I2
+            terminal_.note("  start it again: starling dev restart " + member.files.name +
+                           dev_name_flag(name_));  // I2
     }
 }
 
@@ -204,11 +214,10 @@ Result<Exit> Supervisor::run(const Signals& signals, const Up& up) {
     const auto pointer = write_pointer(mesh());
     if (!pointer) return tl::unexpected(pointer.error());
     up(mesh());
-    bool stopping = false;
     server->watch(signals.fd(), [&] {
-        while (const auto number = signals.take()) stopping = stopping || *number != SIGCHLD;
+        while (const auto number = signals.take()) is_stopping_ |= *number != SIGCHLD;
     });
-    while (!stopping) {
+    while (!is_stopping_) {
         reap();
         start_due();
         keep_sockets(*server);
@@ -216,6 +225,7 @@ Result<Exit> Supervisor::run(const Signals& signals, const Up& up) {
             members_, [](const Member& each) { return each.start_at.has_value(); });
         server->turn(due ? 10ms : 1000ms);
     }
+    server->turn(0ms);  // sends the response to a request to stop
     return Exit::ok;
 }
 

@@ -1,7 +1,7 @@
 // Keeps the processes of a mesh of `dev`: starts them, waits until they are ready, restarts them
 // when asked, and ends them all.
 //
-//   start ──all /readyz are 200──> running ──signal──> ended
+//   start ──all /readyz are 200──> running ──signal or request──> ended
 //
 // routes() tells what its control socket answers.
 //
@@ -31,7 +31,7 @@ namespace starling::cli {
 
 class Supervisor {
 public:
-    Supervisor(DevFiles files, std::string sockets, Terminal& terminal);
+    Supervisor(std::string name, DevFiles files, std::string sockets, Terminal& terminal);
     ~Supervisor();
     Supervisor(const Supervisor&) = delete;
     Supervisor& operator=(const Supervisor&) = delete;
@@ -39,8 +39,8 @@ public:
     // Starts every node and waits until all are ready.  dev_failed names the node and its log.
     [[nodiscard]] Result<void> start(std::chrono::milliseconds timeout);
 
-    // Opens the control socket, writes the pointer file, calls `up`, and goes on until a signal to
-    // stop comes.
+    // Opens the control socket, writes the pointer file, calls `up`, and goes on until a signal or
+    // a request to stop comes.
     using Up = std::function<void(const DevMesh& mesh)>;
     [[nodiscard]] Result<Exit> run(const Signals& signals, const Up& up);
 
@@ -70,10 +70,12 @@ private:
     void keep_sockets(HttpServer& server);
     void end_all();
 
+    std::string name_;
     DevFiles files_;
     std::string sockets_;  // their directory
     Terminal& terminal_;
     std::vector<Member> members_;
+    bool is_stopping_ = false;
 };
 
 }  // namespace starling::cli

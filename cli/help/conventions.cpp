@@ -21,6 +21,7 @@ constexpr auto exits = std::to_array<ExitMeaning>({
 
 constexpr auto read_variables = std::to_array<Variable>({
     {"STARLING_NODE", "the node to connect to, like --node"},
+    {"STARLING_DEV", "the name of the dev mesh to use, as given to starling dev --name"},
     {"STARLING_TIMEOUT", "how long to wait for a response, like --timeout"},
     {"STARLING_OPTION",
      "sets any option: STARLING_LOG_FILE sets --log-file; flags take precedence"},

@@ -4,6 +4,9 @@
 //   starling node ──> RUNTIME/node-PID.json ──┬──find_node()──> the path of a socket
 //   starling dev  ──> RUNTIME/dev.json ───────┘
 //
+// RUNTIME is the user's runtime directory, or its subdirectory mesh-NAME if STARLING_DEV names a
+// dev mesh. Each name therefore has its own sockets, and its nodes are found only under that name.
+//
 // A node is listed only while its socket accepts connections. Files in a directory that other users
 // may enter are not read. Thread safe while the environment does not change.
 #pragma once
@@ -13,6 +16,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace starling {
@@ -21,7 +25,18 @@ class Node;
 
 namespace detail {
 
-// Returns the directory for sockets, and creates it (0700) if needed. Error: runtime_dir_unsafe.
+inline constexpr std::string_view default_dev_name = "dev";
+
+// Fails with bad_option unless the name has 1 to 32 letters, digits, - or _. The message says that
+// it came from `option`.
+[[nodiscard]] STARLING_EXPORT Result<void> check_dev_name(const std::string& name,
+                                                          const std::string& option);
+
+// Returns STARLING_DEV, or the default name. Error: bad_option.
+[[nodiscard]] STARLING_EXPORT Result<std::string> selected_dev_name();
+
+// Returns the directory for sockets, and creates it (0700) if needed. Errors: runtime_dir_unsafe,
+// bad_option.
 [[nodiscard]] STARLING_EXPORT Result<std::string> runtime_dir();
 
 struct DevNode {
@@ -36,10 +51,17 @@ struct DevMesh {
     std::string directory;
     std::string control;  // the socket of the supervisor
     std::vector<DevNode> nodes;
+    std::string name{};
 };
 
-// Returns the mesh of `starling dev`, if it is running.
+// Returns the selected mesh of `starling dev`, if it is running.
 [[nodiscard]] STARLING_EXPORT std::optional<DevMesh> running_dev();
+
+// Returns all running meshes of `starling dev`, sorted by name.
+[[nodiscard]] STARLING_EXPORT std::vector<DevMesh> running_devs();
+
+// The error for a dev mesh that is not running. It names those that are.
+[[nodiscard]] STARLING_EXPORT Error dev_not_running(const std::string& name);
 
 // Removes the files that killed nodes left behind.
 STARLING_EXPORT void forget_killed_nodes();

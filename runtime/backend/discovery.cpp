@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <iterator>
+#include <set>
 #include <system_error>
 
 namespace starling::detail {
@@ -62,14 +63,23 @@ std::string own_runtime_path() {
     return base ? *base + "/starling" : temporary_runtime_path();
 }
 
+constexpr std::string_view dev_folder_prefix = "mesh-";
+
+std::string dev_subdirectory(std::string_view dev_name) {
+    return dev_name == default_dev_name ? "" : fmt::format("/{}{}", dev_folder_prefix, dev_name);
+}
+
 // A login has an XDG_RUNTIME_DIR, but processes started by editors, cron and services have none, so
 // each looks in the other's directory too. A directory that the user chose is used alone.
-std::vector<std::string> runtime_dirs() {
+std::vector<std::string> runtime_dirs(std::string_view dev_name) {
     const auto chosen = variable_called("XDG_RUNTIME_DIR");
     std::vector<std::string> places{own_runtime_path()};
     if (!chosen) places.push_back(login_runtime_path() + "/starling");
     if (chosen == login_runtime_path()) places.push_back(temporary_runtime_path());
-    std::erase_if(places, [](const std::string& each) { return !is_private_dir(each); });
+    const auto is_unusable = [](const std::string& each) { return !is_private_dir(each); };
+    std::erase_if(places, is_unusable);
+    for (std::string& place : places) place += dev_subdirectory(dev_name);
+    std::erase_if(places, is_unusable);
     return places;
 }
 
@@ -129,14 +139,39 @@ void add_if_running(FoundNodes& nodes, FoundNode node) {
     }
 }
 
+std::optional<DevMesh> running_dev_called(const std::string& name) {
+    for (const std::string& directory : runtime_dirs(name)) {
+        const Value told = announcement_in(directory + "/dev.json");
+        DevMesh mesh{announced<std::int64_t>(told, "pid"),
+                     announced(told, "directory"),
+                     announced(told, "control"),
+                     {},
+                     name};
+        for (const Value& node : announced<Value::List>(told, "nodes")) {
+            mesh.nodes.push_back(
+                {announced(node, "name"), announced(node, "socket"), announced(node, "address")});
+        }
+        // The socket tells the supervisor from a process that reused its id.
+        if (is_live_process(mesh.pid) && io::dial_node(mesh.control)) return mesh;
+    }
+    return std::nullopt;
+}
+
+// The end of a hint for a user whose selected mesh is not running.
+std::string other_devs_hint() {
+    std::string names;
+    for (const DevMesh& mesh : running_devs()) names += (names.empty() ? "" : ", ") + mesh.name;
+    return names.empty() ? "" : "; or set STARLING_DEV to a running dev mesh: " + printable(names);
+}
+
 // The nodes of `starling dev` come first, in their order.
-FoundNodes running_nodes() {
+FoundNodes running_nodes(const std::string& dev_name) {
     FoundNodes nodes;
-    const auto dev = running_dev();
+    const auto dev = running_dev_called(dev_name);
     for (const DevNode& node : dev ? dev->nodes : std::vector<DevNode>{}) {
         nodes.push_back({node.name, "", node.socket, true});
     }
-    const auto places = runtime_dirs();
+    const auto places = runtime_dirs(dev_name);
     for (const std::string& place : places) {
         for (FoundNode& node : nodes_in(place, ".json")) {
             // The nodes of `starling dev` announce themselves before their mesh is ready.
@@ -184,10 +219,10 @@ Error ambiguous_node(const std::string& what, const FoundNodes& nodes, const std
             fmt::format("select one with {}STARLING_NODE={}", by_option, word), Changed::no};
 }
 
-Result<std::string> socket_of_named(const std::string& wanted, const std::string& option) {
+Result<std::string> socket_of_named(const std::string& wanted, const FoundNodes& nodes,
+                                    const std::string& option) {
     const bool is_number = wanted.find_first_not_of("0123456789") == std::string::npos;
     const std::string name = is_number ? "dev-" + wanted : wanted;
-    const FoundNodes nodes = running_nodes();
     FoundNodes found;
     std::ranges::copy_if(nodes, std::back_inserter(found),
                          [&](const FoundNode& each) { return each.name == name; });
@@ -204,7 +239,8 @@ Result<std::string> socket_of_named(const std::string& wanted, const std::string
         return failure(ErrorCode::failed, "dev_not_running",
                        fmt::format("{} {} selects a node{}, but none is running on this machine",
                                    option, shown, means_dev ? " of starling dev" : ""),
-                       "run starling dev or starling node, or give the socket as unix:PATH");
+                       "run starling dev or starling node, or give the socket as unix:PATH" +
+                           other_devs_hint());
     }
     return failure(ErrorCode::not_found, "node_not_found",
                    fmt::format("no node on this machine is called {}; there are {}", shown,
@@ -212,35 +248,86 @@ Result<std::string> socket_of_named(const std::string& wanted, const std::string
                    option + " takes one of these; a client cannot use a node on another machine");
 }
 
+// NODE@NAME, or @NAME for the first node.
+Result<std::string> socket_in_named_dev(const std::string& wanted, const std::string& option) {
+    const std::size_t at = wanted.rfind('@');
+    const std::string name = wanted.substr(at + 1);
+    if (auto valid = check_dev_name(name, option); !valid) return tl::unexpected(valid.error());
+    if (!running_dev_called(name)) return tl::unexpected(dev_not_running(name));
+    return socket_of_named(at == 0 ? "1" : wanted.substr(0, at), running_nodes(name), option);
+}
+
 }  // namespace
 
+Result<void> check_dev_name(const std::string& name, const std::string& option) {
+    constexpr std::size_t longest = 32;
+    constexpr std::string_view allowed =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+    const bool is_plain = name.find_first_not_of(allowed) == std::string::npos;
+    if (is_plain && !name.empty() && name.size() <= longest) return {};
+    return failure(
+        ErrorCode::invalid, "bad_option",
+        fmt::format("{}: \"{}\" is not a valid name for a dev mesh", option, printable(name)),
+        "use 1 to 32 letters, digits, - or _");
+}
+
+Result<std::string> selected_dev_name() {
+    const std::string name =
+        variable_called("STARLING_DEV").value_or(std::string(default_dev_name));
+    const auto valid = check_dev_name(name, "STARLING_DEV");
+    if (!valid) return tl::unexpected(valid.error());
+    return name;
+}
+
 Result<std::string> runtime_dir() {
+    auto name = selected_dev_name();
+    if (!name) return name;
     auto directory = made_private_dir(own_runtime_path());
     // The system removes the directory of a login when its last session ends.
-    if (directory || variable_called("XDG_RUNTIME_DIR") != login_runtime_path()) return directory;
-    return made_private_dir(temporary_runtime_path());
+    if (!directory && variable_called("XDG_RUNTIME_DIR") == login_runtime_path()) {
+        directory = made_private_dir(temporary_runtime_path());
+    }
+    if (!directory || *name == default_dev_name) return directory;
+    return made_private_dir(*directory + dev_subdirectory(*name));
 }
 
 std::optional<DevMesh> running_dev() {
-    for (const std::string& directory : runtime_dirs()) {
-        const Value told = announcement_in(directory + "/dev.json");
-        DevMesh mesh{announced<std::int64_t>(told, "pid"),
-                     announced(told, "directory"),
-                     announced(told, "control"),
-                     {}};
-        for (const Value& node : announced<Value::List>(told, "nodes")) {
-            mesh.nodes.push_back(
-                {announced(node, "name"), announced(node, "socket"), announced(node, "address")});
+    const auto name = selected_dev_name();
+    return name ? running_dev_called(*name) : std::nullopt;
+}
+
+std::vector<DevMesh> running_devs() {
+    std::set<std::string> names{std::string(default_dev_name)};
+    std::error_code ignored;
+    for (const std::string& place : runtime_dirs(default_dev_name)) {
+        for (const auto& entry : std::filesystem::directory_iterator(place, ignored)) {
+            const std::string folder = entry.path().filename();
+            if (!folder.starts_with(dev_folder_prefix)) continue;
+            names.insert(folder.substr(dev_folder_prefix.size()));
         }
-        // The socket tells the supervisor from a process that reused its id.
-        if (is_live_process(mesh.pid) && io::dial_node(mesh.control)) return mesh;
     }
-    return std::nullopt;
+    std::vector<DevMesh> meshes;
+    for (const std::string& name : names) {
+        if (auto mesh = running_dev_called(name)) meshes.push_back(std::move(*mesh));
+    }
+    return meshes;
+}
+
+Error dev_not_running(const std::string& name) {
+    const bool is_default = name == default_dev_name;
+    const std::string start = is_default ? "starling dev" : "starling dev --name " + name;
+    const std::string others = other_devs_hint();
+    return {ErrorCode::failed, "dev_not_running",
+            is_default && others.empty() ? "no dev mesh is running"
+                                         : fmt::format("no dev mesh called {} is running", name),
+            start + others, Changed::no};
 }
 
 void forget_killed_nodes() {
+    const auto name = selected_dev_name();
+    if (!name) return;
     std::error_code ignored;
-    for (const std::string& place : runtime_dirs()) {
+    for (const std::string& place : runtime_dirs(*name)) {
         for (const FoundNode& node : nodes_in(place, ".json")) {
             if (is_live_process(node.pid) || io::dial_node(node.socket)) continue;
             std::filesystem::remove(node.file, ignored);
@@ -257,12 +344,19 @@ Result<std::string> find_node(const std::string& wanted, const std::string& opti
                                    option, printable(wanted)),
                        option + " unix:PATH, with the path that starling node printed");
     }
-    if (!wanted.empty()) return socket_of_named(wanted, option);
-    const FoundNodes nodes = running_nodes();
+    auto name = selected_dev_name();
+    if (!name) return name;
+    const FoundNodes nodes = running_nodes(*name);
+    const bool is_own_name = std::ranges::count(nodes, wanted, &FoundNode::name) > 0;
+    if (wanted.find('@') != std::string::npos && !is_own_name) {
+        return socket_in_named_dev(wanted, option);
+    }
+    if (nodes.empty() && *name != default_dev_name) return tl::unexpected(dev_not_running(*name));
+    if (!wanted.empty()) return socket_of_named(wanted, nodes, option);
     if (nodes.empty()) {
-        return failure(ErrorCode::failed, "no_node",
-                       "none of your nodes is running on this machine",
-                       "start a mesh with starling dev, or one node with starling node");
+        return failure(
+            ErrorCode::failed, "no_node", "none of your nodes is running on this machine",
+            "start a mesh with starling dev, or one node with starling node" + other_devs_hint());
     }
     if (nodes.size() == 1 || nodes.front().is_dev) return nodes.front().socket;
     return tl::unexpected(ambiguous_node("are running on this machine", nodes, option));

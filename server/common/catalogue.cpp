@@ -59,7 +59,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The response is not from a Starling node, or uses another API version.",
      "compare the output of starling version with the node's version"},
     {"E210", "dev_running", Exit::failed, "A starling dev mesh is already running.",
-     "stop it with Ctrl-C in its terminal, or use another XDG_RUNTIME_DIR"},
+     "stop it with starling dev stop, or start another one with starling dev --name NAME"},
     {"E211", "dev_not_running", Exit::unreachable,
      "No starling dev mesh is running, or there is no running node for --node to select.",
      "start a mesh with starling dev"},

@@ -25,8 +25,8 @@ starling_cluster_program(slow_member
 starling_cluster_program(garbage_peer SOURCES garbage_peer.cpp LIBRARIES ${io_libraries})
 starling_cluster_program(blocked_program SOURCES blocked_program.cpp LIBRARIES starling)
 
-foreach(topic detection calm life dev restart load registers bad_input full_disk put_back namespaces
-    networks far invite results soak retention)
+foreach(topic detection calm life dev dev_meshes restart load registers bad_input full_disk put_back
+    namespaces networks far invite results soak retention)
   starling_script_test(cluster_${topic} LABELS cluster TIMEOUT 300
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   # Their processes fill both cores and their timeouts are real.

@@ -13,13 +13,15 @@ from mesh import PATIENCE, await_true, end, group_of, lives, must, program, star
 class Dev:
     """A running `starling dev -n N` with a runtime and a data directory of its own."""
 
-    def __init__(self, count=5, root=None):
+    def __init__(self, count=5, root=None, options=()):
+        self.options = options
         self.count = count
         self.root = root or tempfile.mkdtemp(prefix="starling-dev-")
         os.makedirs(self.root + "/run", mode=0o700, exist_ok=True)
         self.environment = {**os.environ, "XDG_RUNTIME_DIR": self.root + "/run",
                             "XDG_STATE_HOME": self.root + "/state"}
         self.environment.pop("STARLING_NODE", None)
+        self.environment.pop("STARLING_DEV", None)
         self.process = None
 
     def __enter__(self):
@@ -32,7 +34,8 @@ class Dev:
     def start(self):
         began = time.monotonic()
         with open(self.root + "/dev.err", "a", encoding="utf-8") as errors:
-            self.process = start([program(), "dev", "-n", str(self.count), "--output", "json"],
+            self.process = start([program(), "dev", "-n", str(self.count), "--output", "json",
+                                  *self.options],
                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors,
                                  text=True, env=self.environment)
         self.up = self.read_document()
