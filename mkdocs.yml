@@ -35,6 +35,8 @@ nav:
       - guides/contracts.md
       - guides/patterns.md
       - guides/python.md
+      - guides/agents.md
+      - guides/testing.md
       - guides/http.md
       - guides/mcp.md
       - guides/embedding.md

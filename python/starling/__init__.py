@@ -10,10 +10,12 @@
     asyncio.run(main())
 
 `starling dev` starts a mesh of three nodes on this machine. `starling.connect_sync` is the same for
-scripts and notebooks, without `await`. `python -m starling new agent.py` writes an agent that runs.
+scripts and notebooks, without `await`. `starling.Agent` holds the handlers of a long-running agent;
+`python -m starling new agent.py` writes one, and `starling.testing` tests it.
 """
 
 from .acts import Act as Act
+from .agent import Agent as Agent
 from .bids import Bid as Bid
 from .bids import BidEntry as BidEntry
 from .bids import BidRequest as BidRequest
@@ -49,7 +51,6 @@ from .mail import Note as Note
 from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
-from .records import Agent as Agent
 from .records import AgentInfo as AgentInfo
 from .records import Decision as Decision
 from .records import Member as Member

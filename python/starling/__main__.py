@@ -1,11 +1,18 @@
-"""python -m starling new agent.py: writes an agent that runs."""
+"""Creates and runs Python agents."""
 
 from __future__ import annotations
 
 import argparse
 import json
 import sys
+import traceback
 from pathlib import Path
+
+from . import program
+from .errors import Error
+from .launcher import load_agent, split_target
+from .reloader import CHANNEL_OPTION, Reloader
+from .watched_imports import ImportReporter
 
 AGENT = Path(__file__).with_name("new_agent.txt")  # `starling new` has the same text
 
@@ -18,12 +25,7 @@ def write_agent(path: Path) -> None:
         file.write(text)
 
 
-def main(words: list[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(prog="python -m starling", description=__doc__)
-    commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
-    new = commands.add_parser("new", help="create a runnable agent")
-    new.add_argument("path", type=Path, help="the file to write, such as agent.py")
-    path: Path = parser.parse_args(words).path
+def _new(path: Path) -> int:
     try:
         write_agent(path)
     except OSError as cause:
@@ -31,8 +33,71 @@ def main(words: list[str] | None = None) -> int:
         print("  try: choose another name; files are never overwritten", file=sys.stderr)
         return 1
     print(f"wrote {path}")
-    print(f"next: starling dev, in another terminal; then python {path}")
+    print("next: " + program.hint(f"starling dev, in another terminal; then python {path}"))
     return 0
+
+
+def _run(target: str, node: str | None, channel: int | None) -> int:
+    reporter = None if channel is None else ImportReporter(channel)
+    sys.argv[1:] = []  # the options are not meant for the module
+    agent = load_agent(target)
+    if reporter is not None:
+        reporter.report(grace=agent.grace)
+    agent.run(node=node)
+    return 0
+
+
+def _reload(target: str, node: str | None) -> int:
+    split_target(target)  # no edit could fix this
+    flags = sys.orig_argv[1 : sys.orig_argv.index("-m")] if "-m" in sys.orig_argv else []
+    options = [] if node is None else [f"--node={node}"]
+    return Reloader([sys.executable, *flags, "-m", "starling", "run", target, *options]).run()
+
+
+def _print_error(error: Error) -> None:
+    """An error that passed through the user's code needs its traceback."""
+    frames = traceback.extract_tb(error.__traceback__)
+    if any(frame.name in ("<module>", "_call_hook") for frame in frames):
+        traceback.print_exception(error)
+    else:
+        print(f"error: {error.message}\n  try: {error.hint}", file=sys.stderr)
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="python -m starling", description=__doc__)
+    commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
+    new = commands.add_parser("new", help="create a runnable agent")
+    new.add_argument("path", type=Path, help="the file to write, such as agent.py")
+    run = commands.add_parser("run", help="run an agent until Ctrl-C or SIGTERM")
+    run.add_argument(
+        "target",
+        metavar="MODULE[:NAME]",
+        help="a module or a .py file, and its variable that holds the agent if it has several",
+    )
+    run.add_argument("--node", help="the node to connect to, instead of the agent's own")
+    run.add_argument(
+        "--reload",
+        action="store_true",
+        help="drain and restart the agent when a file that it imports changes",
+    )
+    run.add_argument(CHANNEL_OPTION, dest="channel", type=int, help=argparse.SUPPRESS)
+    run.allow_abbrev = False
+    return parser
+
+
+def main(words: list[str] | None = None) -> int:
+    given = _parser().parse_args(words)
+    if given.command == "new":
+        return _new(given.path)
+    try:
+        if given.reload:
+            return _reload(given.target, given.node)
+        return _run(given.target, given.node, given.channel)
+    except Error as error:
+        _print_error(error)
+        return 1
+    except KeyboardInterrupt:  # during the import
+        return 130
 
 
 if __name__ == "__main__":

@@ -4,19 +4,22 @@
     neither: the first node of `starling dev`, else the one that runs ─────────────────┴──> a socket
 
 Each node leaves a file in the runtime directory that says its name, id and socket, and so does
-`starling dev` for its own.
+`starling dev` for its own. A named dev mesh has the subdirectory mesh-NAME, which STARLING_DEV or
+NODE@NAME selects.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import stat
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from . import program
+from .errors import Invalid
 from .named_errors import (
     AddressUnsupported,
     DevNotRunning,
@@ -24,6 +27,8 @@ from .named_errors import (
     NoNode,
     SeveralNodes,
 )
+
+DEFAULT_DEV = "dev"
 
 
 class Place(NamedTuple):
@@ -46,13 +51,21 @@ def node_place(node: str | int | None = None) -> Place:
             "node='unix:PATH', with the path that starling node printed",
             code="E205",
         )
-    nodes = _running_nodes()
+    dev = _checked_name(os.environ.get("STARLING_DEV") or DEFAULT_DEV, "STARLING_DEV")
+    nodes = _running_nodes(dev)
+    if "@" in wanted and all(each.name != wanted for each in nodes):
+        wanted, _, dev = wanted.rpartition("@")
+        nodes = _running_nodes(_checked_name(dev, "node"))
+        if not nodes or not nodes[0].is_dev:
+            raise _not_running(dev)
+    if not nodes and dev != DEFAULT_DEV:
+        raise _not_running(dev)
     if wanted:
         return _named(wanted, nodes)
     if not nodes:
         raise NoNode(
             "none of your nodes is running on this machine",
-            program.hint("run starling dev in another terminal"),
+            program.hint("run starling dev in another terminal") + _other_devs_hint(),
             code="E201",
         )
     if len(nodes) > 1 and not nodes[0].is_dev:
@@ -97,6 +110,31 @@ def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
     )
 
 
+def _checked_name(dev: str, source: str) -> str:
+    if not re.fullmatch(r"[A-Za-z0-9_-]{1,32}", dev):
+        raise Invalid(
+            f"{source}: {dev!r} is not a valid name for a dev mesh",
+            "use 1 to 32 letters, digits, - or _",
+        )
+    return dev
+
+
+def _not_running(dev: str) -> DevNotRunning:
+    return DevNotRunning(
+        f"no dev mesh called {dev} is running",
+        program.hint(f"run starling dev --name {dev} in another terminal") + _other_devs_hint(),
+        code="E211",
+    )
+
+
+def _other_devs_hint() -> str:
+    names = {DEFAULT_DEV}
+    for place in _runtime_dirs(DEFAULT_DEV):
+        names.update(each.name.removeprefix("mesh-") for each in place.glob("mesh-*"))
+    running = ", ".join(name for name in sorted(names) if any(map(_dev_nodes, _runtime_dirs(name))))
+    return f"; or set STARLING_DEV to a running dev mesh: {running}" if running else ""
+
+
 def _several(what: str, nodes: list[_LocalNode]) -> SeveralNodes:
     return SeveralNodes(
         f"{len(nodes)} nodes {what}: {', '.join(map(str, nodes))}",
@@ -105,7 +143,7 @@ def _several(what: str, nodes: list[_LocalNode]) -> SeveralNodes:
     )
 
 
-def _runtime_dirs() -> list[Path]:
+def _runtime_dirs(dev: str) -> list[Path]:
     """A directory of somebody's own choice stands alone; what logins and services have does not."""
     of_login = f"/run/user/{os.geteuid()}"
     chosen = os.environ.get("XDG_RUNTIME_DIR")
@@ -115,13 +153,14 @@ def _runtime_dirs() -> list[Path]:
         places.append(Path(of_login) / "starling")
     if chosen == of_login:
         places.append(temporary)
-    return [place for place in places if _is_private(place)]
+    folder = "" if dev == DEFAULT_DEV else f"mesh-{dev}"
+    return [each / folder for each in places if _is_private(each) and _is_private(each / folder)]
 
 
-def _running_nodes() -> list[_LocalNode]:
+def _running_nodes(dev: str) -> list[_LocalNode]:
     """Those of the running dev mesh first, then others by themselves."""
-    nodes = next(filter(None, map(_dev_nodes, _runtime_dirs())), [])
-    for place in _runtime_dirs():
+    nodes = next(filter(None, map(_dev_nodes, _runtime_dirs(dev))), [])
+    for place in _runtime_dirs(dev):
         for path in sorted(place.glob("node-*.json")):
             try:
                 told: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))

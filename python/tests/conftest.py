@@ -8,7 +8,10 @@ import os
 from collections.abc import Iterator
 
 import pytest
-from dev_mesh import PATIENCE, DevMesh
+
+from starling.testing import PrivateMesh
+
+PATIENCE = 60.0  # seconds for something that must happen, however slow the machine is
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -32,12 +35,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 @pytest.fixture(scope="session")
-def dev() -> Iterator[DevMesh]:
+def dev() -> Iterator[PrivateMesh]:
     """The mesh; the package finds it by the environment."""
-    mesh = DevMesh()
-    before = dict(os.environ)
-    os.environ.update(mesh.environment)
-    yield mesh
-    os.environ.clear()
-    os.environ.update(before)
-    mesh.close()
+    with PrivateMesh() as mesh, mesh.as_default():
+        yield mesh
