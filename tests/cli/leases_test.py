@@ -82,6 +82,13 @@ class Leases(unittest.TestCase):
         status, error = self.place.http("POST", path, {"holder": "ann", "term_ms": 60000})
         self.assertEqual((status, error["name"]), (412, "not_applied"))
 
+    def test_a_term_out_of_range_is_refused_with_its_value(self):
+        for action, more in (("acquire", {}), ("renew", {"fence": 1})):
+            status, error = self.place.http("POST", f"/v1/leases/brief/{action}",
+                                            {"term_ms": 50, **more})
+            self.assertEqual((status, error["name"]), (400, "invalid"))
+            self.assertIn("'brief': 50 ms, expected 100 ms to 1 h", error["message"])
+
     def test_who_waits_gets_it_when_it_comes_free(self):
         fence = self.place.json("lease", "acquire", "printer", "--term", "1m")["fence"]
         waiting = self.place.begin("lease", "acquire", "printer", "--wait", "1m", "--json")

@@ -197,6 +197,15 @@ Result<quorum::SessionId> session_of(const std::string& text) {
                    "pass 32 random hexadecimal digits");
 }
 
+std::optional<Error> fault_in_term(const std::string& lease, Duration term) {
+    if (quorum::is_term(term)) return std::nullopt;
+    const auto ms = std::chrono::floor<std::chrono::milliseconds>(term).count();
+    return Error{ErrorCode::invalid, "invalid",
+                 "invalid duration of lease '" + lease + "': " + std::to_string(ms) +
+                     " ms, expected 100 ms to 1 h",
+                 "pass a term in that range, such as --term 10s", Changed::no};
+}
+
 Error error_of(Reason reason, Outcome outcome, const std::string& name,
                const quorum::Registers& registers) {
     if (reason == Reason::no_quorum) return quorum_error(name, outcome, registers);
@@ -244,6 +253,9 @@ void AgreementService::on(CallId call, const RegisterSettleAsk& ask, const Turn&
 void AgreementService::on(CallId call, const LeaseAcquireAsk& ask, const Turn& turn) {
     const auto session = session_of(ask.session);
     if (!session) return turn.out.answer(call, Failed{session.error()});
+    if (const auto fault = fault_in_term(ask.name, ask.term)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
     const Duration wait = std::clamp(ask.wait, Duration{0}, limits::operation_lifetime);
     const quorum::AcquireRequest request{ask.holder, {}, ask.term, wait, *session};
     quorum::Caller from = caller(call, ask.name, ask.timeout, turn);
@@ -253,6 +265,9 @@ void AgreementService::on(CallId call, const LeaseAcquireAsk& ask, const Turn& t
 
 void AgreementService::on(CallId call, const LeaseRenewAsk& ask, const Turn& turn) {
     const auto term = ask.term > Duration{0} ? std::optional(ask.term) : std::nullopt;
+    if (const auto fault = term ? fault_in_term(ask.name, *term) : std::nullopt) {
+        return turn.out.answer(call, Failed{*fault});
+    }
     quorum_.renew(caller(call, ask.name, ask.timeout, turn), ask.fence, term, turn.now, turn.out);
 }
 

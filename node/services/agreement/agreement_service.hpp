@@ -127,6 +127,9 @@ private:
 // Zero for an empty text.  session_malformed.
 [[nodiscard]] Result<quorum::SessionId> session_of(const std::string& text);
 
+// The error for a lease duration that is out of range.
+[[nodiscard]] std::optional<Error> fault_in_term(const std::string& lease, Duration term);
+
 // The error of a reason, for a call about `name`.
 [[nodiscard]] Error error_of(quorum::Reason reason, quorum::Outcome outcome,
                              const std::string& name, const quorum::Registers& registers);

@@ -80,16 +80,12 @@ void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
     const Key key{ask.name, named->is_zero() ? session_for(self_, boot_, program) : *named};
     const auto known = holds_.find(key);
     const bool full = known == holds_.end() && holds_.size() >= limits::leases_observed;
-    if (full || !quorum::is_term(options.term)) {
-        const Reason why = full ? Reason::overloaded : Reason::invalid;
-        Error error = error_of(why, Outcome::not_applied, ask.name, quorum_.registers());
-        if (!full) {
-            error.message = "invalid duration of lease '" + ask.name +
-                            "': " + std::to_string(options.term / 1ms) +
-                            " ms, expected 100 ms to 1 h";
-            error.hint = "pass a term in that range";
-        }
-        return turn.out.answer(program, Failed{std::move(error)});
+    if (full) {
+        return turn.out.answer(program, Failed{error_of(Reason::overloaded, Outcome::not_applied,
+                                                        ask.name, quorum_.registers())});
+    }
+    if (const auto fault = fault_in_term(ask.name, options.term)) {
+        return turn.out.answer(program, Failed{*fault});
     }
     const bool goes_on = options.fence != 0;
     const bool is_held = known != holds_.end() && known->second.stage == Stage::held;
