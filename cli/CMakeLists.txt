@@ -52,6 +52,7 @@ target_sources(starling_cli PRIVATE
   exec/bid_program.cpp
   exec/child_end.cpp
   exec/event_runner.cpp
+  exec/group_guard.cpp
   exec/kept_program.cpp
   exec/last_words.cpp
   exec/lease_keeper.cpp

@@ -34,20 +34,11 @@ bool KeptProgram::start() {
     auto in = make_pipe();
     auto out = make_pipe();
     if (!in || !out) return false;
-    std::vector<std::string> words = words_;
-    std::vector<std::string> environment = environment_with(variables_);
-    const auto arguments = pointers_to(words);
-    const auto variables = pointers_to(environment);
-    pid_ = ::fork();
-    if (pid_ == 0) {
-        become_program(arguments.data(), variables.data(), in->out.get(), out->in.get(),
-                       STDERR_FILENO);
-    }
+    pid_ = start_program(words_, variables_, {in->out.get(), out->in.get(), STDERR_FILENO});
     if (pid_ < 0) {
         pid_ = 0;
         return false;
     }
-    ::setpgid(pid_, pid_);
     to_ = std::move(in->in);
     from_ = std::move(out->out);
     // A pipe of one page is writable only when it is empty, which shows that the program has read.
@@ -143,8 +134,7 @@ ProgramEnd KeptProgram::reap() {
         if (end.has_ended(awaited)) break;
     }
     ::kill(-pid_, SIGKILL);  // before it is reaped: its number is still its own
-    int status = 0;
-    ::waitpid(pid_, &status, 0);
+    const int status = reap_program(pid_);
     pid_ = 0;
     if (WIFSIGNALED(status)) return {ProgramEnd::How::signalled, WTERMSIG(status)};
     return {ProgramEnd::How::exited, WEXITSTATUS(status)};
@@ -162,7 +152,7 @@ ProgramEnd KeptProgram::ask(const std::string& line, std::chrono::milliseconds l
                             "result may be wrong; restarting it"
                           : "the program printed a line before it read its input; ignoring it");
     }
-    // What it did after its previous answer says nothing about this input.
+    // Output or an exit that followed the previous answer is not the fault of this input.
     if (has_answered_ && (had_lines || stopped == ProgramEnd::How::exited)) {
         static_cast<void>(reap());
         return ask(line, limit);

@@ -1,6 +1,7 @@
 #include "cli/exec/leased_child.hpp"
 
 #include "cli/exec/child_end.hpp"
+#include "cli/exec/group_guard.hpp"
 #include "cli/exec/programs.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/common/words.hpp"
@@ -82,43 +83,6 @@ private:
     ChildEnd ended_;
 };
 
-// A process that kills the program's group if this process dies. PR_SET_PDEATHSIG reaches only the
-// program itself. The guard inherits the lease's connection, so the node releases the lease only
-// after the kill.
-class GroupGuard {
-public:
-    explicit GroupGuard(pid_t group) : pipe_(make_pipe()) {
-        if (group == 0 || !pipe_) return;
-        pid_ = ::fork();
-        if (pid_ == 0) guard(group, *pipe_);
-        if (pid_ > 0) ::setpgid(pid_, pid_);  // it must survive a signal to this process's group
-    }
-
-    GroupGuard(const GroupGuard&) = delete;
-    GroupGuard& operator=(const GroupGuard&) = delete;
-
-    ~GroupGuard() {
-        if (pid_ <= 0) return;
-        ::kill(pid_, SIGKILL);
-        while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-        }
-    }
-
-private:
-    // Runs after fork, so it makes only async-signal-safe calls.
-    [[noreturn]] static void guard(pid_t group, const Pipe& ends) {
-        ::close(ends.in.get());
-        char nothing = 0;
-        while (::read(ends.out.get(), &nothing, 1) < 0 && errno == EINTR) {
-        }
-        ::kill(-group, SIGKILL);
-        ::_exit(0);
-    }
-
-    std::optional<Pipe> pipe_;
-    pid_t pid_ = -1;
-};
-
 // Until the program ended.
 TenantEnd watch_over(const Tenant& tenant, const LeaseKeeper& keeper, const Signals& signals) {
     TenantEnd end;
@@ -167,7 +131,9 @@ Result<TenantEnd> run_tenant(const std::vector<std::string>& words,
                              const Signals& signals) {
     const auto tenant = Tenant::start(words, environment_with(variables));
     if (!tenant) return tl::unexpected(tenant.error());
-    const GroupGuard guard(tenant->group());
+    // The guard inherits the connection, so the node releases the lease only after the kill.
+    std::optional<GroupGuard> guard;
+    if (tenant->group() != 0) guard.emplace(GroupGuard::Files::inherited).add(tenant->group());
     return watch_over(*tenant, keeper, signals);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/exec/programs.hpp"
 
 #include "cli/exec/child_end.hpp"
+#include "cli/exec/group_guard.hpp"
 #include "cli/exec/last_words.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/common/places.hpp"
@@ -32,6 +33,14 @@ void unblock(int fd) {
 
 bool is_executable(const std::string& path) {
     return ::access(path.c_str(), X_OK) == 0;
+}
+
+// Waits until it has ended, and leaves it to be reaped, so that its id stays reserved.
+void await_program(pid_t pid) {
+    siginfo_t info{};
+    while (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT) < 0 &&
+           errno == EINTR) {
+    }
 }
 
 enum class Pause : std::uint8_t { ended, over, late, halted };
@@ -114,22 +123,50 @@ private:
     std::string output_;
 };
 
-}  // namespace
+// One guard serves all programs of this process. It starts with the first of them.
+const GroupGuard& program_guard() {
+    static const GroupGuard guard(GroupGuard::Files::closed);
+    return guard;
+}
 
-// Only calls that are safe there.
-void become_program(char* const* words, char* const* variables, int input, int output, int errors) {
+// Runs between fork and exec, so it makes only async-signal-safe calls.
+[[noreturn]] void become_program(char* const* words, char* const* variables,
+                                 const std::array<int, 3>& files, const GroupGuard& guard) {
     constexpr int cannot_start = 127;
+    ::setpgid(0, 0);
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    guard.add(::getpid());  // here, because the parent may be killed before it runs again
     sigset_t none{};
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
     ::signal(SIGPIPE, SIG_DFL);
-    ::setpgid(0, 0);
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    ::dup2(input, STDIN_FILENO);
-    ::dup2(output, STDOUT_FILENO);
-    ::dup2(errors, STDERR_FILENO);
+    ::dup2(files[0], STDIN_FILENO);
+    ::dup2(files[1], STDOUT_FILENO);
+    ::dup2(files[2], STDERR_FILENO);
     ::execvpe(words[0], words, variables);
     ::_exit(cannot_start);
+}
+
+}  // namespace
+
+pid_t start_program(std::vector<std::string> words, const std::vector<std::string>& variables,
+                    const std::array<int, 3>& files) {
+    std::vector<std::string> environment = environment_with(variables);
+    const auto arguments = pointers_to(words);
+    const auto variable_list = pointers_to(environment);
+    const GroupGuard& guard = program_guard();
+    const pid_t pid = ::fork();
+    if (pid == 0) become_program(arguments.data(), variable_list.data(), files, guard);
+    if (pid > 0) ::setpgid(pid, pid);  // before anybody signals the group
+    return pid;
+}
+
+int reap_program(pid_t pid) {
+    await_program(pid);
+    program_guard().remove(pid);
+    int status = 0;
+    ::waitpid(pid, &status, 0);
+    return status;
 }
 
 std::vector<std::string> environment_with(const std::vector<std::string>& variables) {
@@ -151,12 +188,6 @@ std::vector<char*> pointers_to(std::vector<std::string>& words) {
     pointers.push_back(nullptr);
     return pointers;
 }
-
-struct Programs::Pipes {
-    Descriptor child_input;
-    Descriptor child_output;
-    Descriptor child_errors;
-};
 
 Halt::Halt() : wake_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
@@ -184,32 +215,19 @@ Result<std::vector<std::string>> Programs::check(std::vector<std::string> words)
                    "check the path and its permissions");
 }
 
-pid_t Programs::start(const Pipes& pipes, const std::vector<std::string>& variables) {
-    std::vector<std::string> words = words_;
-    std::vector<std::string> environment = environment_with(variables);
-    const auto arguments = pointers_to(words);
-    const auto variable_list = pointers_to(environment);
+pid_t Programs::start(const std::array<int, 3>& files, const std::vector<std::string>& variables) {
     const std::scoped_lock held(lock_);
     if (stopped_) return -1;
-    const pid_t pid = ::fork();
-    if (pid == 0) {
-        become_program(arguments.data(), variable_list.data(), pipes.child_input.get(),
-                       pipes.child_output.get(), pipes.child_errors.get());
-    }
-    if (pid > 0) ::setpgid(pid, pid);  // before anybody signals the group
+    const pid_t pid = start_program(words_, variables, files);
     if (pid > 0) running_.insert(pid);
     return pid;
 }
 
 ProgramEnd Programs::reap(pid_t pid) {
-    siginfo_t info{};
-    while (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT) < 0 &&
-           errno == EINTR) {
-    }
+    await_program(pid);
     const std::scoped_lock held(lock_);  // the number is free for others once it is reaped
     running_.erase(pid);
-    int status = 0;
-    ::waitpid(pid, &status, 0);
+    const int status = reap_program(pid);
     if (WIFSIGNALED(status)) return {ProgramEnd::How::signalled, WTERMSIG(status)};
     return {ProgramEnd::How::exited, WEXITSTATUS(status)};
 }
@@ -223,12 +241,9 @@ ProgramEnd Programs::run(const std::string& input, const std::vector<std::string
     LastWords last_words(std::move(errors->out));
     std::optional<Clock::time_point> deadline;
     if (limit.count() > 0) deadline = Clock::now() + limit;
-    pid_t pid = 0;
-    {
-        const Pipes pipes{std::move(in->out), std::move(out->in), std::move(errors->in)};
-        pid = start(pipes, variables);
-    }
+    const pid_t pid = start({in->out.get(), out->in.get(), errors->in.get()}, variables);
     if (pid <= 0) return {ProgramEnd::How::not_started, errno};
+    for (Descriptor* childs : {&in->out, &out->in, &errors->in}) *childs = Descriptor();
     const ChildEnd child(pid);
     Conversation conversation(std::move(in->in), std::move(out->out), input, output_max_,
                               last_words);

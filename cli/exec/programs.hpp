@@ -5,8 +5,8 @@
 //
 // Invariants:
 //   I1  No shell: the words are the program and its arguments as they stand.
-//   I2  A child dies with the thread that runs it, and so with this process; stop() kills all with
-//       what they started in their groups.
+//   I2  A child dies with the thread that runs it. If this process dies, or calls stop(), the whole
+//       process group of each child is killed.
 //
 // REQUIRES: SIGPIPE is ignored; a program need not read its input.  Thread safe.
 #pragma once
@@ -16,6 +16,7 @@
 
 #include <sys/types.h>
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -32,10 +33,14 @@ namespace starling::cli {
 // As exec takes them: a null pointer behind the last.  They live as long as the words.
 [[nodiscard]] std::vector<char*> pointers_to(std::vector<std::string>& words);
 
-// In a child between fork and exec: with these descriptors as its standard ones, in a group of its
-// own, and dead when the thread that forked is.
-[[noreturn]] void become_program(char* const* words, char* const* variables, int input, int output,
-                                 int errors);
+// Starts a program with these descriptors as its standard input, output and error, in a process
+// group of its own (I2). Returns its id, or -1 with errno set.
+[[nodiscard]] pid_t start_program(std::vector<std::string> words,
+                                  const std::vector<std::string>& variables,
+                                  const std::array<int, 3>& files);
+
+// Waits for a program of start_program(), and returns its status as waitpid does.
+[[nodiscard]] int reap_program(pid_t pid);
 
 struct ProgramEnd {
     enum class How : std::uint8_t {
@@ -88,9 +93,8 @@ public:
     void stop();
 
 private:
-    struct Pipes;
-
-    [[nodiscard]] pid_t start(const Pipes& pipes, const std::vector<std::string>& variables);
+    [[nodiscard]] pid_t start(const std::array<int, 3>& files,
+                              const std::vector<std::string>& variables);
     [[nodiscard]] ProgramEnd reap(pid_t pid);
 
     const std::vector<std::string> words_;

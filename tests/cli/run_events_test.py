@@ -5,6 +5,7 @@ import contextlib
 import http.server
 import json
 import os
+import select
 import socketserver
 import subprocess
 import sys
@@ -186,12 +187,29 @@ def node_is_not_asked_to_time_out_a_slow_program(place):
     assert "limit_ms" not in queries[0], queries
 
 
+def sigkill_also_ends_what_the_program_started(place):
+    for name, options in (("killed-kept", ["--keep"]), ("killed-spawned", [])):
+        place.json("send", name, "start", "--as", "ann")
+        # The grandchild holds this pipe, so the pipe ends only when the grandchild does.
+        reading, writing = os.pipe()
+        script = f"(echo started; exec sleep 100) > /dev/fd/{writing} & wait"
+        words = place.words("run", "--on-mail", "--as", name, *options, "--", "sh", "-c", script)
+        with subprocess.Popen(words, env=place.env, pass_fds=[writing]) as process:
+            os.close(writing)
+            is_started = select.select([reading], [], [], PATIENCE)[0] and os.read(reading, 100)
+            process.kill()
+        assert is_started, name
+        assert select.select([reading], [], [], PATIENCE)[0], f"{name}: the grandchild survived"
+        os.close(reading)
+
+
 PARTS = (redelivery_waits_for_a_busy_program, program_over_its_limit_is_killed_and_retried,
          kept_program_that_exits_between_events_fails_none, extra_line_is_not_the_next_answer,
          output_without_an_event_restarts_the_program,
          output_before_the_event_is_read_is_not_its_answer,
          stray_line_does_not_shift_later_results, lines_before_the_first_read_are_ignored,
-         oversized_output_is_dead_lettered, node_is_not_asked_to_time_out_a_slow_program)
+         oversized_output_is_dead_lettered, node_is_not_asked_to_time_out_a_slow_program,
+         sigkill_also_ends_what_the_program_started)
 
 if __name__ == "__main__":
     with Place() as one:
