@@ -73,12 +73,14 @@ const std::vector<Command> backup_table{
      .group = "run",
      .summary = "check the integrity of a stopped node's journal",
      .options = {{"dir", "DIR", "data directory of the node (default STATE/starling/node)"},
-                 {"mend", "", "accept changes made by another program, such as sqlite3"}},
+                 {"mend", "",
+                  "rewrite the page checksums after a program such as sqlite3 opened the file"}},
      .examples = {"starling journal check",
                   "starling journal check --mend --dir /var/lib/starling"},
      .notes = "A node refuses to open a journal that another program has modified. After a crash, "
               "even reading the file with another program modifies it. A journal that fails "
-              "SQLite's own integrity check is never accepted.",
+              "SQLite's own integrity check cannot be repaired. Otherwise --mend makes the node "
+              "accept the file as it is, including any values that the disk has corrupted.",
      .run = check},
 };
 

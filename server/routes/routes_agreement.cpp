@@ -133,7 +133,8 @@ void acquire_lease(Node& node, const HttpRequest& request, const Exchange& excha
     if (const auto error = in.error()) return exchange.fail(*error);
     node.lease_await(name, options).then([&node, exchange, name](const Result<Lease>& lease) {
         const bool granted = lease && lease->outcome == RegisterOutcome::applied;
-        if (granted && !exchange.is_open()) {  // nobody would know that it has the lease
+        // Only this server knows that the response cannot be sent, so it has to undo the grant.
+        if (granted && !exchange.is_open()) {
             static_cast<void>(node.lease_release(name, lease->fence));
         }
         answer_lease(exchange, name, lease,

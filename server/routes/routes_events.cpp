@@ -54,6 +54,7 @@ void answer_batch(const std::vector<Result<Published>>& results, const Exchange&
     exchange.fail(*first);
 }
 
+// One call for each event, because each has its own idempotency key and trace, and a write has one.
 void publish_batch(Node& node, const std::vector<Publication>& events, const Exchange& exchange) {
     if (events.empty()) return answer_batch({}, exchange);
     const auto results = std::make_shared<std::vector<Result<Published>>>(events.size());
