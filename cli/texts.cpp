@@ -264,9 +264,11 @@ std::string mailbox_text(const Value& page) {
 
 std::string message_text(const Value& mail) {
     const std::string answers = text_at(mail, "reply_to");
-    return fmt::format("{} to {}, {} ago, {}{}\n{}", printable(text_at(mail, "sender")),
+    const std::string failure = text_at(mail, "failure");
+    return fmt::format("{} to {}, {} ago, {}{}{}\n{}", printable(text_at(mail, "sender")),
                        printable(text_at(mail, "to")), age_at(mail, "age_ms"),
                        text_at(mail, "state"),
+                       failure.empty() ? "" : " (" + printable(failure) + ")",
                        answers.empty() ? "" : ", in reply to " + printable(answers),
                        printable(text_at(mail, "text")));
 }

@@ -318,6 +318,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "running_tasks_stay"},
     {274, "auction/quote_round.cpp", "concurrent rounds do not count the free slots down",
      "quotes_are_counted_down"},
+    {275, "node/services/groups/mail_service.cpp", "a message is given up one attempt early",
+     "mail_is_read"},
 });
 
 }  // namespace starling::sim

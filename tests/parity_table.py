@@ -171,8 +171,9 @@ TABLE = [
     row("Acknowledge a message by its id", "MailReadAsk", "acknowledge_message",
         "POST /v1/mail/{id}/read", "mail read", "acknowledge", "mail_ack"),
     row("Receive messages", "MailReceiveAsk MailReportAsk",
-        "receive_messages, acknowledge_delivery, redeliver", "GET /v1/inbox, POST /v1/inbox/done",
-        "run --on-mail", "mail, Message.done, Message.reply", NO_STREAMS),
+        "receive_messages, report_delivery, acknowledge_delivery, redeliver",
+        "GET /v1/inbox, POST /v1/inbox/done",
+        "run --on-mail", "mail, on_mail, Message.done, Message.reply", NO_STREAMS),
 
     # ---- tasks
     row("Offer a task", "TaskOfferAsk", "offer, offer_and_wait",

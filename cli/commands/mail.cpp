@@ -97,7 +97,7 @@ const std::vector<Command> mail_table{
      .options = {owner_option, {"unread", "", "only messages that have not been acknowledged"}},
      .examples = {"starling mail ls --as reviewer", "starling mail ls --as reviewer --unread"},
      .notes = "STATE is kept (stored), delivered (a client is processing it), read, answered or "
-              "undeliverable.",
+              "undeliverable (it expired, or its handler gave it up; mail show says why).",
      .run = mail_ls},
     {.name = "mail read",
      .group = "events",

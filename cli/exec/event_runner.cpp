@@ -88,25 +88,21 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
     return {{"end", "done"}, {"output", printed_value(std::move(end.output)).value}};
 }
 
-// The same for a message, which is never given up.
-Value::Map mail_report(const Value::Map& report) {
-    constexpr std::int64_t again_ms = 5000;
-    const Value whole(report);
-    if (text_at(whole, "end") == "done") {
-        Value::Map done;
-        if (report.contains("output")) done["reply"] = report.at("output");
-        return done;
+// The same report with the fields of a mailbox. A rejected message could not be requeued, so a
+// program's error is a failed attempt instead.
+Value::Map mail_report(Value::Map report) {
+    for (const auto& [from, to] :
+         {std::pair("output", "reply"), std::pair("after_ms", "again_ms")}) {
+        if (auto field = report.extract(from)) report[to] = std::move(field.mapped());
     }
-    return {{"again_ms", report.contains("after_ms") ? report.at("after_ms") : Value(again_ms)}};
+    if (report["end"] == Value("reject")) report["end"] = "failed";
+    return report;
 }
 
 }  // namespace
 
 EventRunner::EventRunner(const HttpClient& client, Setup setup, Terminal& terminal)
-    : client_(client),
-      setup_(std::move(setup)),
-      programs_(setup_.words, printed_max),
-      terminal_(terminal) {}
+    : Runner(client, setup.words, printed_max, terminal), setup_(std::move(setup)) {}
 
 EventRunner::~EventRunner() {
     kill();
@@ -119,12 +115,6 @@ void EventRunner::halt() {
     waiting_.clear();
     for (Slot& slot : slots_) slot.halt.ask();
     changed_.notify_all();
-}
-
-void EventRunner::kill() {
-    is_killed_ = true;
-    halt();
-    programs_.stop();
 }
 
 void EventRunner::take(std::string_view event, const Value& document) {
@@ -199,7 +189,7 @@ void EventRunner::drain(const HttpClient& client) {
     const std::deque<Delivery> unstarted = std::exchange(waiting_, {});
     const std::string consumer = consumer_;
     held.unlock();
-    if (setup_.is_mail || consumer.empty()) return;  // a message has no attempts to lose
+    if (setup_.is_mail || consumer.empty()) return;  // a stop costs a message no attempt
     if (!client.post(setup_.path + "/drain", Value::Map{{"consumer", consumer}})) return;
     for (const Delivery& each : unstarted) give_back(each, {{"end", "released"}});
 }
@@ -208,11 +198,6 @@ std::size_t EventRunner::running() const {
     const std::scoped_lock held(lock_);
     return static_cast<std::size_t>(
         std::ranges::count_if(slots_, [](const Slot& slot) { return slot.delivery.has_value(); }));
-}
-
-void EventRunner::note(std::string_view text) {
-    const std::scoped_lock held(lock_);
-    terminal_.note(text);
 }
 
 bool EventRunner::is_blocked(const Delivery& delivery) const {
@@ -268,7 +253,7 @@ ProgramEnd EventRunner::run(const Slot& slot, KeptProgram& kept) {
 }
 
 Result<Value> EventRunner::post(const std::string& id, Value::Map report) const {
-    if (setup_.is_mail) report = mail_report(report);
+    if (setup_.is_mail) report = mail_report(std::move(report));
     report[setup_.is_mail ? "work" : "id"] = id;
     return client_.post(setup_.path + (setup_.is_mail ? "/done" : "/report"), report);
 }
@@ -303,7 +288,8 @@ void EventRunner::handle(Slot& slot, KeptProgram& kept) {
     }
     const bool counts = answer && flag_at(*answer, "counts");
     held.lock();
-    if (counts && setup_.is_mail && !mail_report(report).contains("again_ms")) {
+    if (setup_.is_mail) report = mail_report(std::move(report));
+    if (counts && setup_.is_mail && report["end"] == Value("done")) {
         // A node that restarted during the run has delivered the message again.
         std::erase_if(waiting_, [&](const Delivery& each) {
             return std::ranges::all_of(

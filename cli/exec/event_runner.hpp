@@ -18,13 +18,10 @@
 #include "server/http/client.hpp"
 #include <starling/value.hpp>
 
-#include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <list>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -56,9 +53,7 @@ public:
     void on_node_lost() override;
     void drain(const HttpClient& client) override;
     void halt() override;
-    void kill() override;
     [[nodiscard]] std::size_t running() const override;
-    void note(std::string_view text) override;
 
 private:
     struct Delivery {
@@ -85,15 +80,9 @@ private:
     [[nodiscard]] Result<Value> post(const std::string& id, Value::Map report) const;
     [[nodiscard]] Result<Value> deliver(const std::string& id, const Value::Map& report) const;
 
-    const HttpClient& client_;
     const Setup setup_;
-    Programs programs_;
-    Terminal& terminal_;
-    std::atomic<bool> ending_{false};
-    std::atomic<bool> is_killed_{false};
 
-    mutable std::mutex lock_;  // guards everything below, and the terminal
-    std::condition_variable changed_;
+    // Guarded by lock_.
     std::deque<Delivery> waiting_;
     std::list<Slot> slots_;
     std::string consumer_;  // the node's id of the stream

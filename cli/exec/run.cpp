@@ -198,12 +198,13 @@ const std::vector<Command> run_table{
            .only_flag = true},
           {.name = "attempts",
            .value = "N",
-           .help = "with --on: dead-letter an event after N failed attempts; 0: never (default 8)",
+           .help =
+               "give up after N failed attempts; 0: never (default 8 with --on, 0 with --on-mail)",
            .only_flag = true},
           {.name = "backoff",
            .value = "TIME",
            .help =
-               "with --on: the delay after the first failed attempt; it doubles (default 200ms)",
+               "the first retry delay, which doubles (default 200ms with --on, 5s with --on-mail)",
            .only_flag = true},
           {"unordered", "", "with --on: spread events without a subject over all consumers"},
           {"grace", "TIME", "how long SIGTERM waits for running programs", "30s"},
@@ -224,7 +225,8 @@ const std::vector<Command> run_table{
          "the delay that the program prints, such as 30s, or else after the task's backoff. Exit "
          "code 69 declines a task, also in --bid-with: it goes to another worker. Any "
          "other code dead-letters it, with the last line of standard error as the reason; with "
-         "--on and --attempts, it is a failed attempt instead. A task gets its attempts from "
+         "--on and --attempts, and with --on-mail, it is a failed attempt instead. A task gets "
+         "its attempts from "
          "starling task offer --attempts. Death by a signal is a failed attempt. The "
          "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "
          "STARLING_BEHIND=1 if the node is still missing state that the task depends on. While the "

@@ -28,16 +28,21 @@ Result<std::string> milliseconds_of(const Invocation& call, std::string_view opt
     });
 }
 
-Result<std::string> group_stream(const Invocation& call, const std::string& path) {
-    const auto limit = milliseconds_of(call, "limit", false);
-    if (!limit) return tl::unexpected(limit.error());
+Result<std::string> stream_target(const Invocation& call, const EventRunner::Setup& setup) {
     const auto backoff = milliseconds_of(call, "backoff", true);
     if (!backoff) return tl::unexpected(backoff.error());
     if (call.has("attempts")) {
         const auto attempts = call.number("attempts", 0, std::numeric_limits<std::uint32_t>::max());
         if (!attempts) return tl::unexpected(attempts.error());
     }
-    return path + "/serve" +
+    if (setup.is_mail) {
+        return setup.path + query_of({{"agent", call.text("as")},
+                                      {"max_attempts", call.text("attempts")},
+                                      {"backoff_ms", *backoff}});
+    }
+    const auto limit = milliseconds_of(call, "limit", false);
+    if (!limit) return tl::unexpected(limit.error());
+    return setup.path + "/serve" +
            query_of({{"type", call.text("on")},
                      {"out", call.text("out")},
                      {"agent", call.text("as")},
@@ -82,9 +87,7 @@ Result<Exit> run_events(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     auto setup = runner_setup(call);
     if (!setup) return tl::unexpected(setup.error());
-    const Result<std::string> target = setup->is_mail
-                                           ? setup->path + query_of({{"agent", call.text("as")}})
-                                           : group_stream(call, setup->path);
+    const auto target = stream_target(call, *setup);
     if (!target) return tl::unexpected(target.error());
     const auto grace = duration_option(call, "grace", true);
     if (!grace) return tl::unexpected(grace.error());

@@ -123,7 +123,23 @@ private:
 
 }  // namespace
 
-Runner::Runner() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+Runner::Runner(const HttpClient& client, std::vector<std::string> words, std::size_t output_max,
+               Terminal& terminal)
+    : client_(client),
+      programs_(std::move(words), output_max),
+      terminal_(terminal),
+      bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+
+void Runner::kill() {
+    is_killed_ = true;
+    halt();
+    programs_.stop();
+}
+
+void Runner::note(std::string_view text) {
+    const std::scoped_lock held(lock_);
+    terminal_.note(text);
+}
 
 void Runner::ring() const {
     static_cast<void>(::eventfd_write(bell_.get(), 1));

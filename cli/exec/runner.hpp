@@ -3,29 +3,36 @@
 //   serving ──SIGTERM──> draining ──grace period over──> halting ──programs have ended──> exit
 //      └─────────────────────┴──SIGINT, SIGHUP or a second SIGTERM: programs are killed──> exit
 //
-// The node is told before every such exit, so that unfinished work costs no attempt.
+// The loop notifies the node before every such exit, so that unfinished work costs no attempt.
 //
 // Not thread safe.
 #pragma once
 
 #include "cli/command.hpp"
+#include "cli/exec/programs.hpp"
 #include "cli/signals.hpp"
+#include "cli/terminal.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/http/client.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
+#include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace starling::cli {
 
 // Runs a program for each piece of work. serve_with() calls all of these from one thread.
 class Runner {
 public:
-    Runner();
+    Runner(const HttpClient& client, std::vector<std::string> words, std::size_t output_max,
+           Terminal& terminal);
     Runner(const Runner&) = delete;
     Runner& operator=(const Runner&) = delete;
     virtual ~Runner() = default;
@@ -41,15 +48,23 @@ public:
 
     // After either, a program that ends unsuccessfully is not reported.
     virtual void halt() = 0;  // SIGTERM, then SIGKILL
-    virtual void kill() = 0;
+    void kill();
 
     [[nodiscard]] virtual std::size_t running() const = 0;  // including those being reported
-    virtual void note(std::string_view text) = 0;
+    void note(std::string_view text);
 
     [[nodiscard]] int ended_fd() const { return bell_.get(); }  // readable when running() fell
 
 protected:
     void ring() const;
+
+    const HttpClient& client_;
+    Programs programs_;
+    Terminal& terminal_;
+    std::atomic<bool> ending_{false};  // set by halt(), under the lock
+    std::atomic<bool> is_killed_{false};
+    mutable std::mutex lock_;  // guards the terminal and the work of the derived class
+    std::condition_variable changed_;
 
 private:
     Descriptor bell_;

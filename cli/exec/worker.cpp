@@ -33,12 +33,10 @@ Report stopped_report(const char* why) {
 }  // namespace
 
 Worker::Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal)
-    : client_(client),
+    : Runner(client, work.words, work.output_max, terminal),
       work_(work),
-      programs_(work.words, work.output_max),
       bidder_(client, work.bid_words),
-      results_(std::move(results)),
-      terminal_(terminal) {}
+      results_(std::move(results)) {}
 
 Worker::~Worker() {
     kill();
@@ -55,24 +53,10 @@ void Worker::halt() {
     changed_.notify_all();
 }
 
-void Worker::kill() {
-    {
-        const std::scoped_lock held(lock_);
-        ending_ = true;
-    }
-    changed_.notify_all();
-    programs_.stop();
-}
-
 void Worker::take(std::string_view event, const Value& document) {
     if (event == "task") begin(document);
     if (event == "stop") end(document);
     if (event == "bid") bidder_.begin(document);
-}
-
-void Worker::note(std::string_view text) {
-    const std::scoped_lock held(lock_);
-    terminal_.note(text);
 }
 
 void Worker::begin(const Value& task) {

@@ -24,16 +24,14 @@
 #include <starling/value.hpp>
 
 #include <chrono>
-#include <condition_variable>
 #include <list>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
 namespace starling::cli {
 
-// The end of an attempt, as the node and people are told.
+// The end of an attempt: the request to the node, and the line that is printed.
 struct Report {
     std::string action;  // finish, fail or decline
     Value::Map body;
@@ -55,8 +53,6 @@ public:
     };
 
     Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal);
-    Worker(const Worker&) = delete;
-    Worker& operator=(const Worker&) = delete;
     ~Worker() override;  // kills what runs
 
     void take(std::string_view event, const Value& document) override;
@@ -65,9 +61,7 @@ public:
     // A report that fails is repeated for a few seconds more; then its file is enough.
     void drain(const HttpClient& client) override;
     void halt() override;
-    void kill() override;
     [[nodiscard]] std::size_t running() const override;
-    void note(std::string_view text) override;
 
 private:
     struct Run {
@@ -95,19 +89,14 @@ private:
     void keep(const Run& run, const Report& report);
     void tell(const Run& run, const Report& report, const Result<Value>& answer);
 
-    const HttpClient& client_;
     const Work work_;
-    Programs programs_;
     BidProgram bidder_;
     const Results results_;
-    Terminal& terminal_;
 
-    mutable std::mutex lock_;  // of everything below, and of the terminal
-    std::condition_variable changed_;
+    // Guarded by lock_.
     std::list<Run> runs_;
     std::size_t taken_ = 0;  // slots
     bool leaving_ = false;
-    bool ending_ = false;
 };
 
 }  // namespace starling::cli

@@ -43,7 +43,7 @@ enum class MailState : std::uint8_t {
     delivered,      // a program of the agent has it
     read,           // and has done with it
     answered,       // with a reply
-    undeliverable,  // nobody read it in time
+    undeliverable,  // it expired unread, or its recipient gave it up
 };
 
 struct STARLING_EXPORT Mail {
@@ -58,6 +58,7 @@ struct STARLING_EXPORT Mail {
     std::string trace;
     std::string place;  // in this node's log of events
     MailState state{};
+    std::string failure{};  // why its recipient gave it up; otherwise empty
 };
 
 // Selects a message. Ids are unique per sender only: if several messages match, the oldest unread
@@ -86,14 +87,33 @@ struct STARLING_EXPORT MailDelivery {
     std::string work;  // opaque; empty in the first item, which says that the reader has joined
     Mail message;
     std::uint32_t attempt = 1;
+    std::uint32_t failures = 0;  // earlier attempts that count against max_attempts
 };
 
-// Says that a message was delivered, read or answered.
+// How the node treats the failures that one reader reports.
+struct MailOptions {
+    // A message is undeliverable after this many failed attempts; zero: only when it expires.
+    std::uint32_t max_attempts = 0;
+
+    // The delay after the first failed attempt. It doubles with each further one, up to a minute.
+    std::chrono::nanoseconds backoff = std::chrono::seconds(5);
+};
+
+// The outcome of a delivery. WorkEnd::reject makes the message undeliverable at once.
+struct MailReport {
+    WorkEnd end{};
+    std::optional<Value> reply{};      // done
+    std::string reason{};              // reject and failed: 128 bytes of it become Mail::failure
+    std::chrono::nanoseconds after{};  // retry: the delay
+};
+
+// Says that a message was delivered, read, answered or given up.
 struct MailReceipt {
     std::string id;
     std::string sender;
     std::string to;
     MailState state{};
+    std::string failure{};  // as in Mail
 };
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(MailState state);
@@ -131,9 +151,16 @@ namespace calls {
 // Lists a mailbox without acknowledging anything.
 [[nodiscard]] STARLING_EXPORT Request<MailPage> list_messages(const MailQuery& query);
 
-// Delivers an agent's messages one at a time: the next one follows acknowledge_delivery() or
-// redeliver(). Several readers of one mailbox share its senders.
-[[nodiscard]] STARLING_EXPORT Stream<MailDelivery> receive_messages(const std::string& agent);
+// Delivers an agent's messages one at a time: the next one follows report_delivery(), or one of its
+// two short forms. Several readers of one mailbox share its senders.
+[[nodiscard]] STARLING_EXPORT Stream<MailDelivery> receive_messages(
+    const std::string& agent, const MailOptions& options = {});
+
+// Ends a delivery. A report that ends the message waits for a quorum, as acknowledge_delivery()
+// does. Any other has `counts` false if the node no longer has the delivery. After an error with
+// Changed::no the delivery is still in flight. Error: mail_malformed.
+[[nodiscard]] STARLING_EXPORT Request<WorkReported> report_delivery(const std::string& work,
+                                                                    const MailReport& report);
 
 // Waits until a quorum has the acknowledgement. It also works after the stream has ended or the
 // node has restarted. If the message was acknowledged before, only that first reply is sent.

@@ -73,6 +73,7 @@ public:
     using EventHandler = std::function<void(const CloudEvent&)>;
     using WorkHandler = std::function<void(const Result<GroupWork>&)>;
     using GroupHandler = std::function<WorkReport(const GroupWork&)>;
+    using MailHandler = std::function<MailReport(const MailDelivery&)>;
     using TaskHandler = std::function<void(Task&&)>;
     using ErrorHandler = std::function<void(const Error&)>;
     using StopHandler = std::function<void(const Award& award, TaskStop why)>;
@@ -281,6 +282,12 @@ public:
     // Sends a message in the name of options.agent.  It is answered once two nodes have it; error
     // copies_missing: this node is alone, and keeps it.
     [[nodiscard]] Pending<Published> send(const Letter& letter, const WriteOptions& options);
+
+    // Handles an agent's messages, one at a time, until the Watch ends. An exception is a failed
+    // attempt, and leaves poll(). A report that the node refuses, such as a reply that is too long,
+    // is a failed attempt too. `refused` receives the errors of the reader and of its reports.
+    [[nodiscard]] Result<Watch> on_mail(const std::string& agent, MailHandler handler,
+                                        const MailOptions& options = {}, ErrorHandler refused = {});
 
     // ---- agreement: register.hpp, decision.hpp.  Error no_quorum: too few voters were reached
     // within `timeout` (at most 60 s).  When the outcome is `unknown`, or the error says

@@ -14,11 +14,14 @@ constexpr MailState last_of(MailState) {
 }
 
 STARLING_DESCRIBE(Letter, to, data, id, reply_to, keep)
-STARLING_DESCRIBE(Mail, id, sender, to, data, reply_to, sent_ms, age, keep, trace, place, state)
+STARLING_DESCRIBE(Mail, id, sender, to, data, reply_to, sent_ms, age, keep, trace, place, state,
+                  failure)
 STARLING_DESCRIBE(MailName, id, to, sender)
 STARLING_DESCRIBE(MailQuery, agent, unread, after, max, wait)
 STARLING_DESCRIBE(MailPage, messages, last, more)
-STARLING_DESCRIBE(MailDelivery, work, message, attempt)
+STARLING_DESCRIBE(MailDelivery, work, message, attempt, failures)
+STARLING_DESCRIBE(MailOptions, max_attempts, backoff)
+STARLING_DESCRIBE(MailReport, end, reply, reason, after)
 
 }  // namespace starling
 
@@ -58,20 +61,20 @@ struct MailReceiveAsk {
     using Answer = MailDelivery;
 
     std::string agent;
+    MailOptions options{};
 
-    STARLING_FIELDS(agent)
+    STARLING_FIELDS(agent, options)
 };
 
-// Acknowledges a delivery or, with `again_after`, has the message redelivered.
+// Ends a delivery.
 struct MailReportAsk {
     static constexpr Call call{209, Effect::some};
     using Answer = WorkReported;
 
     std::string work;
-    std::optional<Value> reply{};
-    std::optional<Duration> again_after{};
+    MailReport report{};
 
-    STARLING_FIELDS(work, reply, again_after)
+    STARLING_FIELDS(work, report)
 };
 
 // Acknowledges a message by its id.

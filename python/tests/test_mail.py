@@ -178,6 +178,24 @@ async def test_a_reply_that_the_node_cannot_commit_raises() -> None:
         await mail.aclose()
 
 
+async def test_a_sender_sees_why_a_failing_handler_gave_up(dev: DevMesh) -> None:
+    attempts = []
+    async with starling.connect("quin", node=1) as quin, starling.connect("rae", node=2) as rae:
+        with pytest.raises(starling.Invalid, match="attempts=-1"):
+            rae.on_mail(attempts=-1)
+
+        @rae.on_mail(attempts=3, backoff=0)
+        async def parse(message: starling.Message) -> int:
+            attempts.append(message.text)
+            return int(message.text)
+
+        bad, good = await quin.send("rae", "seven"), await quin.send("rae", "7")
+        await until(lambda: (bad.state, good.state) == ("undeliverable", "answered"), good)
+        assert bad.failure.startswith("ValueError: invalid literal")
+        assert (await quin.message(bad.id))["failure"] == bad.failure
+    assert attempts == ["seven"] * 3 + ["7"]
+
+
 async def test_a_handler_may_call_reply(dev: DevMesh) -> None:
     async def awaits(message: starling.Message) -> None:
         await message.reply("one")

@@ -2,7 +2,80 @@
 #include "runtime/api/node_inside.hpp"
 #include <starling/mail.hpp>
 
+#include <exception>
+#include <memory>
+#include <optional>
+#include <utility>
+
 namespace starling {
+namespace {
+
+// Runs the handler of Node::on_mail inside poll(), and reports every way in which it ends.
+class MailReader : public std::enable_shared_from_this<MailReader> {
+public:
+    using Ask = std::function<std::optional<Pending<WorkReported>>(calls::Request<WorkReported>)>;
+
+    MailReader(Node::MailHandler handler, Node::ErrorHandler refused, Ask ask)
+        : handler_(std::move(handler)), refused_(std::move(refused)), ask_(std::move(ask)) {}
+
+    void take(const Result<MailDelivery>& delivery) {
+        if (!delivery && refused_) refused_(delivery.error());
+        if (!delivery || delivery->work.empty()) return;
+        MailReport report;
+        try {
+            report = handler_(*delivery);
+        } catch (const std::exception& error) {
+            fail(delivery->work, error.what());
+            throw;
+        } catch (...) {
+            fail(delivery->work, "the handler threw");
+            throw;
+        }
+        send(delivery->work, report, true);
+    }
+
+private:
+    void fail(const std::string& work, std::string_view reason) {
+        constexpr std::size_t reason_bytes = 1024;  // more than the node stores
+        const std::string shortened(reason.substr(0, reason_bytes));
+        send(work, {.end = WorkEnd::failed, .reason = shortened}, false);
+    }
+
+    // A delivery that is never reported would block the reader. `may_fail`: if the node refuses
+    // this report, a failure is reported instead.
+    void send(const std::string& work, const MailReport& report, bool may_fail) {
+        auto sent = ask_(calls::report_delivery(work, report));
+        if (!sent) return;
+        sent->then([self = shared_from_this(), work, report,
+                    may_fail](const Result<WorkReported>& answer) {
+            if (answer) return;
+            const Error& error = answer.error();
+            if (error.name == "calls_waiting") return self->send(work, report, may_fail);
+            if (may_fail && error.changed == Changed::no) self->fail(work, error.message);
+            if (self->refused_) self->refused_(error);
+        });
+    }
+
+    const Node::MailHandler handler_;
+    const Node::ErrorHandler refused_;
+    const Ask ask_;
+};
+
+}  // namespace
+
+Result<Watch> Node::on_mail(const std::string& agent, MailHandler handler,
+                            const MailOptions& options, ErrorHandler refused) {
+    const std::weak_ptr<Inside> weak = inside_;
+    const auto reader = std::make_shared<MailReader>(
+        std::move(handler), std::move(refused),
+        [weak](calls::Request<WorkReported> request) -> std::optional<Pending<WorkReported>> {
+            const auto inside = weak.lock();
+            if (!inside) return std::nullopt;
+            return inside->ask(std::move(request));
+        });
+    return follow(calls::receive_messages(agent, options),
+                  [reader](const Result<MailDelivery>& delivery) { reader->take(delivery); });
+}
 
 Pending<Published> Node::send(const Letter& letter, const WriteOptions& options) {
     return ask(calls::send(letter, options));

@@ -1,3 +1,4 @@
+#include "node/calls/mail.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/documents.hpp"
 #include "server/documents/mail.hpp"
@@ -100,17 +101,20 @@ void read_message(Node& node, const HttpRequest& request, const Exchange& exchan
 void serve_mail(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const std::string agent = in.required("agent");
+    MailOptions options;
+    read_into(in, options);
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    auto watch =
-        node.follow(calls::receive_messages(agent), [exchange](const Result<MailDelivery>& next) {
-            if (!next) return exchange.end_stream(next.error());
-            if (next->work.empty()) return exchange.push("member", "{}");
-            Value::Map document = document_of(next->message);
-            document["work"] = next->work;
-            document["attempt"] = number_value(next->attempt);
-            exchange.push("mail", json_text(document));
-        });
+    auto watch = node.follow(calls::receive_messages(agent, options),
+                             [exchange](const Result<MailDelivery>& next) {
+                                 if (!next) return exchange.end_stream(next.error());
+                                 if (next->work.empty()) return exchange.push("member", "{}");
+                                 Value::Map document = document_of(next->message);
+                                 document["work"] = next->work;
+                                 document["attempt"] = number_value(next->attempt);
+                                 document["failures"] = number_value(next->failures);
+                                 exchange.push("mail", json_text(document));
+                             });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); });
@@ -131,12 +135,13 @@ void push_receipts(Node& node, const HttpRequest& request, const Exchange& excha
 void finish_mail(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const std::string work = in.required("work");
-    const auto reply = reply_in(in);
-    if (reply && in.has("again_ms")) in.fault("reply has no effect with again_ms");
-    auto call = in.has("again_ms") ? calls::redeliver(work, in.duration("again_ms", {}))
-                                   : calls::acknowledge_delivery(work, reply);
+    MailReport report{.end = in.has("again_ms") ? WorkEnd::retry : WorkEnd::done};
+    read_into(in, report, {{.field = "after", .called = "again_ms"}});
+    if (in.has("again_ms") && report.end != WorkEnd::retry) {
+        in.fault("again_ms has no effect unless end is retry");
+    }
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(std::move(call)), exchange, shown_document);
+    answer_with(node.ask(calls::report_delivery(work, report)), exchange, shown_document);
 }
 
 const std::vector<Route> mail_route_table{
@@ -196,17 +201,22 @@ const std::vector<Route> mail_route_table{
      "/v1/inbox",
      "delivers an agent's messages to its client, one at a time",
      serve_mail,
-     {{"agent", "the receiving agent", Field::text, Field::required}},
+     {{"agent", "the receiving agent", Field::text, Field::required},
+      {"max_attempts", "a message is undeliverable after this many failures (default 0: no limit)",
+       Field::number},
+      {"backoff_ms", "the delay after the first failure; it doubles (default 5 s)",
+       Field::duration}},
      Answer::events},
     {"POST",
      "/v1/inbox/done",
-     "acknowledges a message, so that the next one is delivered",
+     "reports the outcome of a delivery, so that the next message is delivered",
      finish_mail,
      {{"work", "the `work` value that was delivered with the message", Field::text,
        Field::required},
-      {"reply", "a reply to the sender", Field::value},
-      {"again_ms", "redeliver the message after this delay instead of acknowledging it",
-       Field::duration}},
+      {"end", "done (default), retry, failed (uses an attempt), reject or released"},
+      {"reply", "with done: a reply to the sender", Field::value},
+      {"reason", "with failed or reject: the sender sees it if the message becomes undeliverable"},
+      {"again_ms", "redeliver the message after this delay; implies retry", Field::duration}},
      Answer::late},
 };
 

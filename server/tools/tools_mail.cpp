@@ -18,6 +18,7 @@ Value::Map message_head(const Mail& mail) {
                      {"age", duration_text(mail.age)},
                      {"state", std::string(name_of(mail.state))}};
     if (!mail.reply_to.empty()) shown["reply_to"] = mail.reply_to;
+    if (!mail.failure.empty()) shown["failure"] = mail.failure;
     return shown;
 }
 

@@ -18,6 +18,7 @@ constexpr std::uint64_t mail_pace_stream = 0x6d61696cULL << 32U;
 constexpr std::uint64_t mail_choice_stream = 0x6d61696dULL << 32U;
 constexpr std::uint64_t reader_stream = 0x6d61696eULL << 32U;
 constexpr std::uint32_t agents = 2;
+constexpr std::uint32_t mail_attempts = 2;
 constexpr Duration reader_missed = 200ms;  // between two looks
 
 std::string agent_name(std::uint32_t number) {
@@ -35,7 +36,8 @@ std::uint64_t number_in(const std::string& id) {
 }
 
 bool is_over(const std::string& state) {
-    return state == name_of(MailState::read) || state == name_of(MailState::answered);
+    return state == name_of(MailState::read) || state == name_of(MailState::answered) ||
+           state == name_of(MailState::undeliverable);
 }
 
 std::string message_of(const CloudEvent& receipt) {
@@ -91,7 +93,7 @@ void MailLoad::look_for_members(Clients& clients) {
 void MailLoad::join(const Member& member, Clients& clients) {
     std::optional<CallId>& call = members_[member];
     if (call) return;
-    const node::MailReceiveAsk ask{agent_name(member.first)};
+    const node::MailReceiveAsk ask{agent_name(member.first), {mail_attempts, 20ms}};
     call = clients.call(member.second, node::request_bytes(ask));
 }
 
@@ -137,8 +139,8 @@ void MailLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool la
     if (written) sent_[waiting.mapped()].version = written->version;
 }
 
-// A reader answers some messages. Now and then it retries later, acknowledges by id, acknowledges
-// twice, or disconnects with the message in flight and perhaps acknowledges it afterwards.
+// A reader answers some messages. Now and then it fails, rejects, retries later, acknowledges by id
+// or twice, or disconnects with the message in flight and perhaps acknowledges it afterwards.
 void MailLoad::on_message(const Member& member, const MailDelivery& delivery, Duration now) {
     Rng choice(setup_.seed, reader_stream + works_++);
     const std::uint64_t kind = choice.below(20);
@@ -148,13 +150,21 @@ void MailLoad::on_message(const Member& member, const MailDelivery& delivery, Du
         handled_.emplace(now + choice.between(Duration{0}, most),
                          Handled{member.second, node::request_bytes(ask)});
     };
-    const node::MailReportAsk acknowledgement{delivery.work, reply};
+    const node::MailReportAsk acknowledgement{delivery.work, {.reply = reply}};
     if (kind <= 1 && now < setup_.healed_at) {  // a disconnect is a fault
         leaving_.insert(member);
         if (kind == 1) after(2 * reader_missed, acknowledgement);
         return;
     }
-    if (kind == 2) return after(20ms, node::MailReportAsk{delivery.work, std::nullopt, 50ms});
+    if (kind == 2) {
+        return after(20ms,
+                     node::MailReportAsk{delivery.work, {.end = WorkEnd::retry, .after = 50ms}});
+    }
+    if (kind >= 5 && kind <= 7) {
+        const WorkEnd end = kind == 7 ? WorkEnd::reject : WorkEnd::failed;
+        sent_[message.id].failures += end == WorkEnd::reject ? mail_attempts : 1;
+        return after(20ms, node::MailReportAsk{delivery.work, {.end = end, .reason = "bad"}});
+    }
     if (kind == 3) after(10ms, node::MailReadAsk{{message.id, message.to, message.sender}, reply});
     if (kind == 4) after(500ms, acknowledgement);
     after(20ms, acknowledgement);
@@ -243,6 +253,11 @@ void MailLoad::check_receipts(std::uint32_t host, const Replica& replica, Durati
 void MailLoad::check_read(std::uint32_t host, const Replica& replica,
                           const std::set<std::string>& read, Duration now) {
     if (setup_.retention != nullptr && setup_.retention->may_expire_mail()) return;
+    for (const auto& [id, state] : replica.receipts) {
+        if (state != name_of(MailState::undeliverable) || sent_[id].failures >= mail_attempts)
+            continue;
+        findings_.violated(mail_read, {now, host, id + " was given up before its last attempt"});
+    }
     for (const auto& [id, sent] : sent_) {
         if (!setup_.must_be_handled(sent.at) || !replica.messages.contains(id)) continue;
         findings_.looked(mail_read);

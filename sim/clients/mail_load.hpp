@@ -7,8 +7,8 @@
 //   mail_is_kept            in the end every node has each message that was acknowledged, once
 //   mail_is_read_once       no message has two receipts of its end, at any node
 //   mail_is_read_in_order   an agent reads what one host sent in the order of sending
-//   mail_is_read            each message that was acknowledged was read, if there was time for it
-//                           after the last fault
+//   mail_is_read            each stored message was read, if there was time for it after the last
+//                           fault, unless a reader rejected it or it failed its last attempt
 //   mail_is_answered        a receipt says `answered` exactly when there is one reply
 //
 // Not thread safe.
@@ -41,8 +41,9 @@ public:
 private:
     struct Sent {
         Duration at{};
-        std::string stream;   // the sending host and the recipient
-        std::string version;  // empty: nobody knows whether it is there
+        std::string stream;          // the sending host and the recipient
+        std::string version;         // empty: nobody knows whether it is there
+        std::uint32_t failures = 0;  // that readers reported; a rejection counts as all attempts
     };
 
     // An acknowledgement that is due.

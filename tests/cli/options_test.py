@@ -56,6 +56,8 @@ REJECTED_FIELDS = [
     ("reason", "POST", "/v1/groups/g/report", {"id": "1", "reason": "bad"}),
     ("after_ms", "POST", "/v1/groups/g/report", {"id": "1", "after_ms": 5}),
     ("reply", "POST", "/v1/inbox/done", {"work": "1", "reply": 1, "again_ms": 5}),
+    ("reason", "POST", "/v1/inbox/done", {"work": "1", "reason": "bad"}),
+    ("again_ms", "POST", "/v1/inbox/done", {"work": "1", "end": "failed", "again_ms": 5}),
     ("root_signature", "POST", "/v1/state",
      {"steps": [{"key": "k", "value": 1}], "root_signature": "00"}),
     ("within_ms", "POST", "/v1/events", {"type": "a", "within_ms": 5}),

@@ -3,7 +3,7 @@
 
     handlers_test.py CPP_WORKER [WORD...]    runs the cells whose names contain all the words
 
-Every task and event has a single attempt. An ending that costs an attempt therefore makes a dead
+Every item has a single attempt. An ending that costs an attempt therefore makes a dead
 letter, and one that is free makes a second run. After each item comes an ordinary one for the same
 slot or subject, which shows that the worker goes on, and that the two runs do not overlap.
 """
@@ -28,26 +28,25 @@ import starling  # noqa: E402
 CLIENTS = ("cpp", "asyncio", "blocking", "run")
 KINDS = ("skill", "group", "mail", "subscriber")
 
-# done: one run succeeds. again: a later run succeeds. dead: a dead letter. skipped: one run, and
-# no result. A subscriber has no results: each item runs once, and the next one follows.
+# done: one run succeeds. again: a later run succeeds. dead: a dead letter, or an undeliverable
+# message. A subscriber has no results: each item runs once, and the next one follows.
 EXPECTED = {
-    # way         skill    group    mail
-    "returns":   ("done",  "done",  "done"),
-    "wrapped":   ("done",  "done",  "done"),     # it returns a coroutine
-    "forks":     ("done",  "done",  "done"),     # its child calls sys.exit()
-    "raises":    ("dead",  "dead",  "again"),    # a program dies of a signal
-    "cancelled": ("dead",  "dead",  "again"),
-    "exits":     ("dead",  "dead",  "again"),
-    "unfit":     ("dead",  "dead",  "again"),    # its result cannot be stored
-    "retry":     ("again", "again", "again"),
-    "reject":    ("dead",  "dead",  "skipped"),
-    "timeout":   ("dead",  "dead",  "again"),    # it takes a while to stop
-    "stuck":     ("dead",  "dead",  "again"),    # it times out, and never stops
-    "sigterm":   ("done",  "done",  "done"),
-    "grace":     ("again", "again", "again"),    # SIGTERM, and it outlasts the grace period
-    "twice":     ("again", "again", "again"),    # a second SIGTERM
-    "close":     ("again", "again", "again"),    # Ctrl-C, in more workers than crashes are forgiven
-    "killed":    ("again", "again", "again"),
+    "returns":   "done",
+    "wrapped":   "done",   # it returns a coroutine
+    "forks":     "done",   # its child calls sys.exit()
+    "raises":    "dead",   # a program dies of a signal
+    "cancelled": "dead",
+    "exits":     "dead",
+    "unfit":     "dead",   # its result cannot be stored
+    "retry":     "again",
+    "reject":    "dead",
+    "timeout":   "dead",   # it takes a while to stop
+    "stuck":     "dead",   # it times out, and never stops
+    "sigterm":   "done",
+    "grace":     "again",  # SIGTERM, and it outlasts the grace period
+    "twice":     "again",  # a second SIGTERM
+    "close":     "again",  # Ctrl-C, in more workers than crashes are forgiven
+    "killed":    "again",
 }
 SHARING = tuple(EXPECTED)[:9]  # these ways need no worker of their own
 CLOSES = 4
@@ -55,7 +54,6 @@ CLOSES = 4
 IMPOSSIBLE = (
     # clients, kinds, ways, reason
     (("run",), ("subscriber",), EXPECTED, "starling run --on needs a group"),
-    (("cpp",), ("mail",), EXPECTED, "C++ has a stream of messages, which the program acknowledges"),
     (("cpp", "run"), KINDS, ("wrapped", "cancelled"), "only Python has coroutines"),
     (("cpp", "run"), KINDS, ("forks",), "only the Python runner outlives a fork in a handler"),
     (("cpp",), KINDS, ("exits",), "exit() ends the process, which is the way `killed`"),
@@ -64,7 +62,7 @@ IMPOSSIBLE = (
     (("run",), KINDS, ("reject",), "an exit code rejects, which is the way `exits`"),
     (("cpp",), ("subscriber",), ("unfit", "retry", "reject"), "the handler returns nothing"),
     (CLIENTS, ("subscriber",), ("timeout", "stuck"), "a subscriber has no timeout"),
-    (("asyncio", "blocking"), ("mail",), ("timeout", "stuck"), "on_mail has no timeout"),
+    (("cpp", "asyncio", "blocking"), ("mail",), ("timeout", "stuck"), "on_mail has no timeout"),
 )
 
 
@@ -104,7 +102,8 @@ class Stage:
             return [sys.argv[1], *common]
         if self.client != "run":
             return [sys.executable, "-B", HERE / "worker.py", self.client, *common, str(self.grace)]
-        options = {"skill": ["--skill", self.name], "mail": ["--on-mail", "--as", self.name],
+        options = {"skill": ["--skill", self.name],
+                   "mail": ["--on-mail", "--as", self.name, "--attempts", "1"],
                    "group": ["--on", self.name, "--group", self.name, "--out", self.name + ".out",
                              "--attempts", "1", "--slots", "2"]}[self.kind]
         if self.limit:
@@ -151,8 +150,10 @@ class Stage:
             await mesh.send(self.name, data, id=id, agent=subject)
 
             async def probe():
-                state = (await mesh.request("GET", f"/v1/mail/{id}?agent={self.name}"))["state"]
-                return {"answered": "ok", "read": "none"}.get(state)
+                message = await mesh.message(id, to=self.name)
+                assert bool(message["failure"]) == (message["state"] == "undeliverable"), message
+                return {"answered": "ok", "read": "none", "undeliverable": "dead"}.get(
+                    message["state"])
         else:
             id = await mesh.publish(self.name, data, subject=subject)
 
@@ -206,8 +207,8 @@ class Stage:
         if self.kind == "subscriber":
             assert runs == 1 or way not in SHARING, f"{runs} runs"
             return
-        found = {"dead": "dead", "none": "skipped", "ok": "done" if runs == 1 else "again"}
-        expected = EXPECTED[way][KINDS.index(self.kind)]
+        found = {"dead": "dead", "ok": "done" if runs == 1 else "again"}
+        expected = EXPECTED[way]
         assert found.get(results[0]) == expected, f"{results[0]} after {runs} runs, not {expected}"
 
     async def play(self, places):

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -50,6 +51,13 @@ Value result_of(const std::string& way) {
     return result;
 }
 
+std::optional<WorkEnd> unsuccessful_end(const std::string& way) {
+    if (way == "retry") return WorkEnd::retry;
+    if (way == "reject") return WorkEnd::reject;
+    if (way == "close") return WorkEnd::released;
+    return std::nullopt;
+}
+
 starling::Result<starling::Watch> serve(starling::Node& node,
                                         const std::vector<std::string>& words) {
     const std::string& name = words.at(2);
@@ -70,6 +78,14 @@ starling::Result<starling::Watch> serve(starling::Node& node,
                                                 : task.finish(result_of(way)));
         });
     }
+    if (words.at(1) == "mail") {
+        const auto handler = [log](const starling::MailDelivery& each) -> starling::MailReport {
+            const std::string way = behave(log, each.message.data, [] { return false; });
+            if (const auto end = unsuccessful_end(way)) return {.end = *end};
+            return {.reply = result_of(way)};
+        };
+        return node.on_mail(name, handler, {.max_attempts = 1});
+    }
     const starling::GroupOptions options{.group = name,
                                          .type = name,
                                          .out = name + ".out",
@@ -78,9 +94,7 @@ starling::Result<starling::Watch> serve(starling::Node& node,
                                          .max_attempts = 1};
     return node.on(options, [log](const starling::GroupWork& work) -> starling::WorkReport {
         const std::string way = behave(log, work.events.at(0).data, starling::is_delivery_stopped);
-        if (way == "retry") return {.end = WorkEnd::retry};
-        if (way == "reject") return {.end = WorkEnd::reject, .reason = "no"};
-        if (way == "close") return {.end = WorkEnd::released};
+        if (const auto end = unsuccessful_end(way)) return {.end = *end};
         return {.output = result_of(way)};
     });
 }

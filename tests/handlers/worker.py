@@ -89,7 +89,7 @@ def register(mesh, handler):
         mesh.on(NAME, group=NAME, out=NAME + ".out", since="start", attempts=1, slots=slots,
                 limit=LIMIT or None)(handler)
     else:
-        mesh.on_mail(handler)
+        mesh.on_mail(attempts=1)(handler)
 
 
 async def main():

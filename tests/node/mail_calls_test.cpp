@@ -48,6 +48,10 @@ struct Mailroom : CallingVillage {
 
     MailState state(const std::string& id) { return value(0, MailFindAsk{{id}}).state; }
 
+    void fail(const MailDelivery& each, WorkEnd end = WorkEnd::failed) {
+        CHECK(value(0, MailReportAsk{each.work, {.end = end, .reason = "bad input"}}).counts);
+    }
+
     void restart(std::size_t index) {
         kill(index);
         start(index);
@@ -133,9 +137,9 @@ TEST_CASE("readers acknowledge after restarts without a redelivery", "[node][mai
     const MailDelivery second = room.delivery(other, 1);
     room.restart(1);
     room.restart(2);
-    CHECK(room.value(1, MailReportAsk{first.work, Value("yes")}).counts);
+    CHECK(room.value(1, MailReportAsk{first.work, {.reply = "yes"}}).counts);
     CHECK(room.value(2, MailReportAsk{second.work}).counts);
-    CHECK(room.value(1, MailReportAsk{first.work, Value("again")}).counts);
+    CHECK(room.value(1, MailReportAsk{first.work, {.reply = "again"}}).counts);
     std::set<std::string> seen{first.message.id, second.message.id};
     const CallId next = room.call(1, MailReceiveAsk{"bob"});
     for (std::size_t number = 1; number <= 10; ++number) {
@@ -169,6 +173,57 @@ TEST_CASE("a redelivery is dropped when the first delivery is acknowledged", "[n
     room.run(200ms);
     CHECK(room.value(1, MailReportAsk{first.work}).counts);
     CHECK(room.delivery(reader, 2).message.id == "second");
+}
+
+TEST_CASE("a failing message backs off, and is undeliverable after its last attempt",
+          "[node][mail]") {
+    Mailroom room(1);
+    room.send("first");
+    room.send("second");
+    const CallId reader = room.call(0, MailReceiveAsk{"bob", {.max_attempts = 3, .backoff = 1s}});
+    room.fail(room.delivery(reader, 1));
+    room.run(500ms);
+    CHECK(room.answers(reader).size() == 2);
+    room.value(0, MailReportAsk{room.delivery(reader, 2).work, {.end = WorkEnd::retry}});
+    CHECK(room.delivery(reader, 3).failures == 1);  // a retry costs no attempt
+    room.fail(room.delivery(reader, 3));
+    room.run(1500ms);
+    CHECK(room.answers(reader).size() == 4);
+    CHECK(room.state("first") == MailState::delivered);
+    room.fail(room.delivery(reader, 4));
+    CHECK(room.delivery(reader, 5).message.id == "second");
+    room.restart(0);
+    const Mail first = room.value(0, MailListAsk{{"bob"}}).messages.at(0);
+    CHECK(first.state == MailState::undeliverable);
+    CHECK(first.failure == "bad input");
+    CHECK(room.error(0, MailReadAsk{{"first", "bob"}, Value("late")}).name == "conflict");
+    CHECK(room.delivery(room.call(0, MailReceiveAsk{"bob"}), 1).message.id == "second");
+}
+
+TEST_CASE("without a limit on attempts, a failing message is given up when it expires",
+          "[node][mail]") {
+    Mailroom room(1);
+    room.value(0, MailSendAsk{{"bob", "text", "first", "", 10s}, {.agent = "ann"}});
+    room.send("second");
+    const CallId reader = room.call(0, MailReceiveAsk{"bob", {.backoff = 0s}});
+    for (std::size_t number = 1; number < 12; ++number) room.fail(room.delivery(reader, number));
+    room.run(10s);
+    room.fail(room.delivery(reader, 12));
+    CHECK(room.delivery(reader, 13).message.id == "second");
+    CHECK(room.value(0, MailFindAsk{{"first"}}).failure ==
+          "it expired, and last failed with: bad input");
+}
+
+TEST_CASE("a rejection is committed even after the node has restarted", "[node][mail]") {
+    Mailroom room(1);
+    room.send("first");
+    const MailDelivery first = room.delivery(room.call(0, MailReceiveAsk{"bob"}), 1);
+    room.restart(0);
+    const MailReport with_reply{WorkEnd::reject, Value("no")};
+    CHECK(room.error(0, MailReportAsk{first.work, with_reply}).name == "mail_malformed");
+    room.fail(first, WorkEnd::reject);
+    CHECK(room.value(0, MailFindAsk{{"first"}}).failure == "bad input");
+    CHECK(room.ids({.agent = "bob", .unread = true}).empty());
 }
 
 TEST_CASE("a mailbox without a reader takes any number of acknowledgements", "[node][mail]") {

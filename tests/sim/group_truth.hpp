@@ -63,9 +63,7 @@ private:
             answer(load, asked, Published{send->letter.id, 2, "w" + send->letter.id});
         } else if (const auto done =
                        node::request_from<node::MailReportAsk>(decoder, asked.request)) {
-            end(load, {.id = done->work,
-                       .end = done->again_after ? WorkEnd::retry : WorkEnd::done,
-                       .output = done->reply});
+            end(load, {.id = done->work, .end = done->report.end, .output = done->report.reply});
         } else if (const auto write = node::request_from<node::WriteAsk>(decoder, asked.request)) {
             const WriteStep& step = write->steps.front();
             add(load, step.key, *detail::packed(step.value), write->options.agent);
@@ -148,7 +146,7 @@ private:
             groups_, [&](const auto& each) { return each.second.work == report.id; });
         if (found == groups_.end()) return;  // the group began anew
         Group& group = found->second;
-        if (report.end == WorkEnd::retry) return give(load, group);
+        if (report.end == WorkEnd::retry || report.end == WorkEnd::failed) return give(load, group);
         const std::vector<std::optional<CloudEvent>> events{group.waiting.front()};
         const node::HandledEvents handled{group.options.group, group.reset, events};
         group.waiting.pop_front();
@@ -158,10 +156,11 @@ private:
                 state_[key] = *value.as<std::int64_t>() + miscounts;
         }
         const bool is_mailbox = node::is_mail(group.options.type);
-        const auto outputs =
-            is_mailbox ? node::mail_outputs(report.output, handled, group.options, WallTime{})
-                       : std::vector{node::output_of(report.output.value_or(Value()), handled,
-                                                     group.options, WallTime{})};
+        const auto outputs = is_mailbox
+                                 ? node::mail_outputs({report.end, report.output}, handled,
+                                                      group.options, WallTime{})
+                                 : std::vector{node::output_of(report.output.value_or(Value()),
+                                                               handled, group.options, WallTime{})};
         for (const auto& output : outputs) add(load, output.type, output.contents, output.agent);
         give(load, group);
     }

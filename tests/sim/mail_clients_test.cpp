@@ -52,6 +52,12 @@ TEST_CASE("a message that is read twice, or never, is told", "[sim][mail_load]")
           Names{"mail_is_read"});
 }
 
+TEST_CASE("a message that is given up early violates mail_is_read", "[sim][mail_load]") {
+    CHECK(broken_by([](Events& events) {
+              first_receipt(events, "read")->data = "undeliverable";
+          }) == Names{"mail_is_read"});
+}
+
 TEST_CASE("messages that are read in another order are told", "[sim][mail_load]") {
     CHECK(broken_by([](Events& events) {
               const CloudEvent first = *first_receipt(events, "read");

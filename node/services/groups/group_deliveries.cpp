@@ -16,20 +16,9 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t why_bytes = 128;
 constexpr Duration contract_awaited = std::chrono::seconds{1};  // its replica is on its way here
 constexpr Duration idle_awaited = std::chrono::seconds{5};      // then a suspect runs beside others
 constexpr Duration group_delay_max = std::chrono::hours{24 * 3650};
-
-// Cuts a reason between two characters.
-std::string why_of(std::string_view reason) {
-    std::size_t size = std::min(reason.size(), why_bytes);
-    const auto is_inside = [&] {
-        return size < reason.size() && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U;
-    };
-    while (size > 0 && is_inside()) --size;
-    return std::string(reason.substr(0, size));
-}
 
 BootTime time_after(Duration delay, const Turn& turn) {
     return turn.now.boot_time + std::clamp(delay, Duration{}, group_delay_max);
@@ -39,6 +28,7 @@ BootTime time_after(Duration delay, const Turn& turn) {
 std::optional<Error> fault_in_result(const WorkReport& report, const GroupOptions& options,
                                      const GroupContext& context, Effects& out) {
     std::optional<Error> fault;
+    if (report.end != WorkEnd::done) return fault;
     if (!report.set.is_null()) {
         fault = context.rules.foreign_agent(options.agent, context.self);
         if (!fault)
@@ -378,7 +368,8 @@ void GroupDeliveries::dead_letter(std::uint32_t slot, std::vector<QueueKey> keys
         turn.out.trace(Event::event_rejected, short_hash(view_of(group_), 0), slot,
                        std::max(partition.queue.tries_of(key).attempts, 1U));
     }
-    partition.settle({.keys = std::move(keys), .rejected = why_of(reason)}, turn.now.boot_time);
+    partition.settle({.keys = std::move(keys), .rejected = stored_reason(reason)},
+                     turn.now.boot_time);
 }
 
 void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId call,
@@ -398,7 +389,8 @@ void GroupDeliveries::report(std::uint64_t id, const WorkReport& report, CallId 
             if (tries != partition.queue.tries().end()) tries->second.crashes = 0;
         }
     }
-    if (report.end == WorkEnd::done) {
+    // A mailbox has no dead letters: a rejected message ends with a receipt that has the reason.
+    if (report.end == WorkEnd::done || (report.end == WorkEnd::reject && partition.is_mailbox)) {
         if (acknowledge(work, report, call, turn)) erase(found);
         return;
     }
@@ -470,11 +462,13 @@ Settled GroupDeliveries::settled_by(const Work& work, const WorkReport& report,
     const HandledEvents handled{group_, partitions_[work.slot].record.reset, work.events};
     Settled settled{.keys = work.keys};
     if (is_mail(options.type)) {
-        settled.outputs = mail_outputs(report.output, handled, options, now);
+        settled.outputs =
+            mail_outputs({report.end, report.output, report.reason}, handled, options, now);
     } else if (report.output && !options.out.empty()) {
         settled.outputs.push_back(output_of(*report.output, handled, options, now));
     }
-    if (const auto* sets = report.set.as<Value::Map>()) {
+    if (const auto* sets = report.set.as<Value::Map>();
+        sets != nullptr && report.end == WorkEnd::done) {
         for (const auto& [key, value] : *sets) settled.sets.push_back({key, value_bytes(value)});
     }
     return settled;

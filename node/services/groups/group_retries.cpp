@@ -8,6 +8,7 @@ namespace starling::node {
 namespace {
 
 constexpr Duration group_backoff_max = std::chrono::minutes{1};
+constexpr std::size_t why_bytes = 128;
 
 }  // namespace
 
@@ -27,6 +28,15 @@ std::optional<Duration> count_failure(EventTries& tries, std::size_t batch,
         delay = std::min(2 * delay, group_backoff_max);
     }
     return delay;
+}
+
+std::string stored_reason(std::string_view reason) {
+    std::size_t size = std::min(reason.size(), why_bytes);
+    const auto is_inside = [&] {
+        return size < reason.size() && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U;
+    };
+    while (size > 0 && is_inside()) --size;
+    return std::string(reason.substr(0, size));
 }
 
 void count_crash(EventTries& tries, bool was_alone) {

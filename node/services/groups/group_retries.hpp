@@ -17,6 +17,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <string_view>
 
 namespace starling::node {
 
@@ -26,6 +28,9 @@ inline constexpr std::uint32_t crashes_to_isolate = 2;
 // its next delivery, or nothing if it is a dead letter.
 [[nodiscard]] std::optional<Duration> count_failure(EventTries& tries, std::size_t batch,
                                                     const GroupOptions& options);
+
+// The first 128 bytes of a reason, cut between two characters.
+[[nodiscard]] std::string stored_reason(std::string_view reason);
 
 // The consumer died while the event was in flight.
 void count_crash(EventTries& tries, bool was_alone);

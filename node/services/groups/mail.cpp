@@ -4,6 +4,7 @@
 #include "base/value_codec.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/events/event_values.hpp"
+#include "node/services/groups/group_retries.hpp"
 #include <starling/mail.hpp>
 
 #include <algorithm>
@@ -18,6 +19,7 @@ constexpr std::string_view mail_groups = "mail:";
 constexpr std::string_view keep_field = "keepms";
 constexpr std::string_view reply_field = "replyto";
 constexpr std::string_view message_field = "causationid";
+constexpr std::string_view failure_field = "failure";
 
 // As a part of a type and of a group's name: no slash, no star.
 std::string part_of_name(std::string_view agent) {
@@ -120,28 +122,31 @@ EventQuery receipts_for(std::string_view sender, std::string_view to) {
 std::optional<MailReceipt> receipt_of(const CloudEvent& event) {
     const auto* said = event.data.as<std::string>();
     if (said == nullptr) return std::nullopt;
-    for (const MailState state : {MailState::delivered, MailState::read, MailState::answered}) {
+    for (const MailState state :
+         {MailState::delivered, MailState::read, MailState::answered, MailState::undeliverable}) {
         if (name_of(state) != *said) continue;
         return MailReceipt{text_in(event.attributes, message_field), event.subject,
-                           agent_in(event.type, node::receipt_types), state};
+                           agent_in(event.type, node::receipt_types), state,
+                           text_in(event.attributes, failure_field)};
     }
     return std::nullopt;
 }
 
 void apply_receipts(std::vector<Mail>& mail, const std::vector<CloudEvent>& receipts) {
-    std::map<std::pair<std::string, std::string>, MailState> states;  // by sender and id
+    std::map<std::pair<std::string, std::string>, MailReceipt> states;  // by sender and id
     for (const CloudEvent& event : receipts) {
         const auto receipt = receipt_of(event);
         if (!receipt) continue;
-        MailState& known = states[{receipt->sender, receipt->id}];
-        known = std::max(known, receipt->state);
+        MailReceipt& known = states[{receipt->sender, receipt->id}];
+        if (receipt->state > known.state) known = *receipt;
     }
     for (Mail& each : mail) {
         const auto known = states.find({each.sender, each.id});
         if (known == states.end()) continue;
         const bool is_late =
-            each.state == MailState::undeliverable && known->second == MailState::delivered;
-        if (!is_late) each.state = known->second;
+            each.state == MailState::undeliverable && known->second.state == MailState::delivered;
+        if (!is_late) each.state = known->second.state;
+        each.failure = known->second.failure;
     }
 }
 
@@ -192,9 +197,10 @@ bool fits_mailbox(const GroupOptions& options) {
            options.batch == 1;
 }
 
-std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
-                                      const HandledEvents& handled, const GroupOptions& options,
-                                      WallTime now) {
+std::vector<GroupOutput> mail_outputs(const MailReport& report, const HandledEvents& handled,
+                                      const GroupOptions& options, WallTime now) {
+    const std::optional<Value>& reply = report.reply;
+    const bool is_rejected = report.end == WorkEnd::reject;
     std::vector<GroupOutput> outputs;
     for (const auto& message : handled.events) {
         if (!message) continue;
@@ -206,9 +212,15 @@ std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
                                    .finish()
                                    .hex()
                                    .substr(0, 32);
-        const bool is_answered = reply && !message->subject.empty();
-        const MailState state = is_answered ? MailState::answered : MailState::read;
+        const bool is_answered = !is_rejected && reply && !message->subject.empty();
+        const MailState state = is_rejected   ? MailState::undeliverable
+                                : is_answered ? MailState::answered
+                                              : MailState::read;
         Value::Map receipt{{"id", "r" + id}, {"data", std::string(name_of(state))}};
+        if (is_rejected) {
+            receipt[std::string(failure_field)] =
+                report.reason.empty() ? "the handler gave no reason" : stored_reason(report.reason);
+        }
         if (!message->subject.empty()) receipt["subject"] = message->subject;
         outputs.push_back(
             mail_output(receipt_type(options.agent), std::move(receipt), *message, options, now));

@@ -4,7 +4,7 @@
 //                                                                └─ reply ──> starling/mail/ann
 //
 // Invariants:
-//   I1  A receipt that says `read` or `answered`, the reply and the checkpoint count together.
+//   I1  A receipt that ends a message, the reply and the checkpoint are committed together.
 //   I2  Nobody sends in a name that is not the writer's own.
 //
 // Pure functions, thread safe.
@@ -52,8 +52,9 @@ inline constexpr std::string_view mesh_agent = "starling";
 // Whether a group is no mailbox, or that of its agent.
 [[nodiscard]] bool fits_mailbox(const GroupOptions& options);
 
-// What a program gives out that has done with a message: a receipt, and its reply if there is one.
-[[nodiscard]] std::vector<GroupOutput> mail_outputs(const std::optional<Value>& reply,
+// The events that end a message: its receipt, and the reply if there is one. The report is an
+// acknowledgement or a rejection.
+[[nodiscard]] std::vector<GroupOutput> mail_outputs(const MailReport& report,
                                                     const HandledEvents& handled,
                                                     const GroupOptions& options, WallTime now);
 

@@ -154,7 +154,7 @@ void MailCommits::commit(const std::string& key, SlotRecord record, const std::s
     const std::vector<std::optional<CloudEvent>> events{
         event_of(message.event, message.number, turn.now.wall)};
     const auto outputs =
-        mail_outputs(first.reply, {box.group, record.reset, events}, box, turn.now.wall);
+        mail_outputs(first.report, {box.group, record.reset, events}, box, turn.now.wall);
     if (bytes_of_outputs(outputs) > mail_outputs_bytes) {
         return finish(key,
                       failure(ErrorCode::invalid, "value_too_long", "a reply has at most 32 KiB",

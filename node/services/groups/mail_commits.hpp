@@ -35,7 +35,7 @@ public:
     struct Commit {
         CallId call;
         StoredMail message;
-        std::optional<Value> reply;
+        MailReport report;                   // an acknowledgement or a rejection
         bool waits_for_quorum = false;       // for as long as the call lasts
         MailIndex::Then<Result<bool>> then;  // false: it was acknowledged before
         int conflicts = 0;

@@ -16,7 +16,7 @@ constexpr std::uint64_t mail_tag = 0xF0ULL << 56U;  // no table has this number
 constexpr unsigned mail_range_bits = 20;            // ranges of one read
 constexpr std::size_t mail_rows_max = 500;          // fewer than one fetch returns
 constexpr std::size_t mail_matches_max = 16;
-constexpr std::uint8_t receipt_ranks = 3;  // a key has this minus the state
+constexpr std::uint8_t receipt_ranks = 4;  // a key has this minus the state
 
 // An id can be used again after an hour. A receipt that is stored before a message, and is this
 // much older, belongs to an earlier message with the same id.
@@ -55,11 +55,21 @@ void apply_receipt(StoredMail& message, const FetchedRecord& row) {
     const auto state =
         static_cast<MailState>(receipt_ranks - row.key[row.key.size() - crdt::number_bytes - 1]);
     MailState& known = message.mail.state;
+    if (state == MailState::undeliverable) message.rejection = crdt::event_number(row.value);
     if (known != MailState::undeliverable) {
         known = std::max(known, state);
     } else if (state != MailState::delivered) {
         known = state;
     }
+}
+
+// Empty if the receipt is no longer retained.
+std::string failure_in(const std::vector<FetchedRecord>& found) {
+    if (found.empty()) return {};
+    Decoder decoder;
+    const auto event = decoded<crdt::StoredEvent>(decoder, found.front().value);
+    const auto receipt = event ? receipt_of(event_of(*event, 0, {})) : std::nullopt;
+    return receipt ? receipt->failure : std::string();
 }
 
 // The newest messages among these rows, oldest first.
@@ -239,7 +249,10 @@ void MailIndex::add_states(Messages messages, const Turn& turn, Then<Messages> t
     }
     read_receipts(std::move(messages), true, turn,
                   [this, then = std::move(then)](Messages known, const Turn& later) {
-                      read_receipts(std::move(known), false, later, then);
+                      read_receipts(std::move(known), false, later,
+                                    [this, then](Messages all, const Turn& last) {
+                                        read_failures(std::move(all), last, then);
+                                    });
                   });
 }
 
@@ -252,6 +265,7 @@ void MailIndex::read_receipts(Messages messages, bool own_segment, const Turn& t
     for (std::size_t index = 0; index < messages.size(); ++index) {
         const Mail& mail = messages[index].mail;
         if (mail.state == MailState::read || mail.state == MailState::answered) continue;
+        if (messages[index].rejection) continue;
         const Bytes prefix = receipts_prefix(mail.to, mail.sender, mail.id);
         const std::uint64_t own = log.volume_number(std::max(messages[index].number, log.first()));
         const std::uint64_t last = own_segment ? own : newest;
@@ -266,6 +280,26 @@ void MailIndex::read_receipts(Messages messages, bool own_segment, const Turn& t
              const Records& records, const Turn& later) mutable {
              for (std::size_t range = 0; range < records.size(); ++range) {
                  for (const auto& row : records[range]) apply_receipt(messages[owners[range]], row);
+             }
+             then(std::move(messages), later);
+         });
+}
+
+void MailIndex::read_failures(Messages messages, const Turn& turn, Then<Messages> then) {
+    std::vector<Range> ranges;
+    std::vector<std::size_t> owners;
+    for (std::size_t index = 0; index < messages.size(); ++index) {
+        const StoredMail& message = messages[index];
+        if (!message.rejection || message.mail.state != MailState::undeliverable) continue;
+        const Bytes key = crdt::key_of(*message.rejection);
+        ranges.push_back({Table::events, key, key});
+        owners.push_back(index);
+    }
+    read(ranges, turn,
+         [messages = std::move(messages), owners, then = std::move(then)](
+             const Records& records, const Turn& later) mutable {
+             for (std::size_t range = 0; range < records.size(); ++range) {
+                 messages[owners[range]].mail.failure = failure_in(records[range]);
              }
              then(std::move(messages), later);
          });

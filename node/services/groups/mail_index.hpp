@@ -33,6 +33,7 @@ struct StoredMail {
     std::uint64_t number = 0;  // in this node's log
     crdt::StoredEvent event;
     Mail mail;
+    std::optional<std::uint64_t> rejection{};  // the number of the receipt that has its failure
 };
 
 // A message's entry in the index by time.
@@ -96,6 +97,7 @@ private:
     [[nodiscard]] static Range range_of(std::uint64_t segment, ByteView prefix);
     void read(const std::vector<Range>& ranges, const Turn& turn, Then<Records> then);
     void read_receipts(Messages messages, bool own_segment, const Turn& turn, Then<Messages> then);
+    void read_failures(Messages messages, const Turn& turn, Then<Messages> then);
     [[nodiscard]] bool is_complete() const;  // I1
     void complete(std::function<void(const Turn&)> then, const Turn& turn);
     void index_old(std::uint64_t from, const Turn& turn);

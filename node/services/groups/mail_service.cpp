@@ -45,6 +45,21 @@ std::optional<Error> fault_in_mail_name(const MailName& name) {
     return malformed_mail("a lookup by sender also needs the recipient", "name the recipient");
 }
 
+std::optional<Error> fault_in_mail_report(const MailReport& report) {
+    const auto unused = [](const std::string& field, const std::string& ends) {
+        return malformed_mail(field + " has no effect unless end is " + ends, "omit " + field);
+    };
+    const bool has_failed = report.end == WorkEnd::reject || report.end == WorkEnd::failed;
+    if (report.reply && report.end != WorkEnd::done) return unused("reply", "done");
+    if (!report.reason.empty() && !has_failed) return unused("reason", "reject or failed");
+    if (report.after != Duration{} && report.end != WorkEnd::retry) return unused("after", "retry");
+    return std::nullopt;
+}
+
+bool ends_message(const MailReport& report) {
+    return report.end == WorkEnd::done || report.end == WorkEnd::reject;
+}
+
 Failed no_message(const MailName& name) {
     return {Error{ErrorCode::not_found, "message_missing",
                   "there is no message " + name.id + (name.to.empty() ? "" : " to " + name.to) +
@@ -155,7 +170,28 @@ void MailService::on(CallId call, const MailReceiveAsk& ask, const Turn& turn) {
     const auto take = [this, call](const Result<GroupWork>& work, const Turn& later) {
         on_work(call, work, later);
     };
-    readers_[call] = {ask.agent, calls_.ask(GroupServeAsk{mailbox(ask.agent)}, take)};
+    GroupServeAsk serve{mailbox(ask.agent)};
+    serve.options.backoff = ask.options.backoff;
+    readers_[call] = {ask.agent, ask.options.max_attempts, calls_.ask(std::move(serve), take)};
+}
+
+void MailService::Reader::begin(const MailDelivery& delivery) {
+    const auto keep = std::chrono::duration_cast<std::chrono::milliseconds>(delivery.message.keep);
+    work = delivery.work;
+    failures = delivery.failures;
+    expires_ms = delivery.message.sent_ms + static_cast<std::uint64_t>(keep.count());
+}
+
+MailReport MailService::Reader::decided(MailReport report, WallTime now) const {
+    const bool has_failed = report.end == WorkEnd::failed;
+    const std::uint32_t spent = STARLING_MUTANT(275, failures + 1, failures + 2);
+    if (has_failed && max_attempts > 0 && spent >= max_attempts) {
+        report.end = WorkEnd::reject;
+    } else if ((has_failed || report.end == WorkEnd::retry) && wall_ms(now) > expires_ms) {
+        const std::string cause = report.reason.empty() ? "" : ", and last failed with: ";
+        return {.end = WorkEnd::reject, .reason = "it expired" + cause + report.reason};
+    }
+    return report;
 }
 
 void MailService::on_work(CallId call, const Result<GroupWork>& work, const Turn& turn) {
@@ -165,7 +201,7 @@ void MailService::on_work(CallId call, const Result<GroupWork>& work, const Turn
     }
     if (work->id.empty()) return turn.out.stream(call, Ok{MailDelivery{}});
     if (work->events.empty()) return;
-    MailDelivery delivery{{}, mail_of(work->events.front()), work->attempt};
+    MailDelivery delivery{{}, mail_of(work->events.front()), work->attempt, work->failures};
     delivery.work = work->id + work_suffix(delivery.message);
     delivery.message.state = MailState::delivered;
     Reader& reader = readers_.at(call);
@@ -173,7 +209,7 @@ void MailService::on_work(CallId call, const Result<GroupWork>& work, const Turn
         reader.held = std::move(delivery);  // the group has forgotten one that was held before
         return;
     }
-    reader.work = delivery.work;
+    reader.begin(delivery);
     turn.out.stream(call, Ok{std::move(delivery)});
 }
 
@@ -183,7 +219,7 @@ void MailService::deliver_held(CallId call, const Turn& turn) {
     reader.work.clear();
     if (!reader.held) return;
     const MailDelivery delivery = *std::exchange(reader.held, std::nullopt);
-    reader.work = delivery.work;
+    reader.begin(delivery);
     const std::string& place = delivery.message.place;
     std::uint64_t number = 0;
     std::from_chars(place.data(), place.data() + place.size(), number);
@@ -221,37 +257,42 @@ std::optional<Error> MailService::fault_in_reply(const std::optional<Value>& rep
 }
 
 void MailService::on(CallId call, const MailReportAsk& ask, const Turn& turn) {
+    if (const auto fault = fault_in_mail_report(ask.report)) {
+        return turn.out.answer(call, Failed{*fault});
+    }
     const auto reader = std::ranges::find_if(
         readers_, [&](const auto& each) { return each.second.work == ask.work; });
     if (reader == readers_.end() || ask.work.empty()) {
         reports_.insert(call);
         return commit_report(call, ask, turn);
     }
-    if (const auto fault = fault_in_reply(ask.reply, reader->second.agent)) {
+    if (const auto fault = fault_in_reply(ask.report.reply, reader->second.agent)) {
         return turn.out.answer(call, Failed{*fault});
     }
     reports_.insert(call);
-    WorkReport report = report_of_work(ask.work);
-    report.end = ask.again_after ? WorkEnd::retry : WorkEnd::done;
-    report.after = ask.again_after.value_or(Duration{});
-    report.output = ask.reply;
+    const MailReportAsk own{ask.work, reader->second.decided(ask.report, turn.now.wall)};
+    WorkReport report = report_of_work(own.work);
+    report.end = own.report.end;
+    report.output = own.report.reply;
+    report.reason = own.report.reason;
+    report.after = own.report.after;
     report.agreed = true;
     calls_.ask(GroupReportAsk{std::move(report)},
-               [this, call, ask](const Result<WorkReported>& reported, const Turn& later) {
+               [this, call, own](const Result<WorkReported>& reported, const Turn& later) {
                    if (!reported) {
-                       return end_report(call, ask.work, tl::unexpected(reported.error()), later);
+                       return end_report(call, own.work, tl::unexpected(reported.error()), later);
                    }
-                   if (reported->counts) return end_report(call, ask.work, true, later);
-                   commit_report(call, ask, later);  // I2
+                   if (reported->counts) return end_report(call, own.work, true, later);
+                   commit_report(call, own, later);  // I2
                });
 }
 
 void MailService::commit_report(CallId call, const MailReportAsk& ask, const Turn& turn) {
     const auto key = key_in_work(ask.work);
-    if (!key || ask.again_after) return end_report(call, ask.work, false, turn);
+    if (!key || !ends_message(ask.report)) return end_report(call, ask.work, false, turn);
     index_.find(*key, turn, [this, call, ask](std::optional<StoredMail> found, const Turn& later) {
         if (!found) return end_report(call, ask.work, false, later);
-        if (const auto fault = fault_in_reply(ask.reply, found->mail.to)) {
+        if (const auto fault = fault_in_reply(ask.report.reply, found->mail.to)) {
             return end_report(call, ask.work, tl::unexpected(*fault), later);
         }
         const auto then = [this, call, work = ask.work, mail = found->mail](
@@ -259,7 +300,7 @@ void MailService::commit_report(CallId call, const MailReportAsk& ask, const Tur
             if (committed) withdraw(mail, last);
             end_report(call, work, committed ? Result<bool>(true) : committed, last);
         };
-        commits_.add({call, std::move(*found), ask.reply, reports_.contains(call), then});
+        commits_.add({call, std::move(*found), ask.report, reports_.contains(call), then});
     });
 }
 
@@ -293,16 +334,17 @@ void MailService::commit_read(CallId call, const StoredMail& message,
         withdraw(mail, turn);
         if (replies && !*is_first) {
             return turn.out.answer(
-                call, Failed{Error{ErrorCode::conflict, "conflict",
-                                   "message " + mail.id +
-                                       " is already acknowledged, so this reply was not sent",
-                                   "send it as a message with reply_to", Changed::no}});
+                call,
+                Failed{Error{ErrorCode::conflict, "conflict",
+                             "message " + mail.id +
+                                 " is already acknowledged or given up, so this reply was not sent",
+                             "send it as a message with reply_to", Changed::no}});
         }
         if (*is_first || is_unread(mail))
             mail.state = replies ? MailState::answered : MailState::read;
         turn.out.answer(call, Ok{mail});
     };
-    commits_.add({call, message, reply, false, then});
+    commits_.add({call, message, {.reply = reply}, false, then});
 }
 
 }  // namespace starling::node

@@ -9,6 +9,8 @@
 //       dropped if its message has been acknowledged in the meantime.
 //   I2  An acknowledgement waits for a quorum, but never for another reader.
 //   I3  Ids come from the node, its boot, its clock and a counter, so simulated runs repeat.
+//   I4  The group counts failures and backs off. A failure becomes a rejection here when it is the
+//       reader's last attempt, and any failure or retry does when the message has expired.
 //
 // Errors: mail_malformed, message_missing, and those of a write. Not thread safe.
 #pragma once
@@ -65,16 +67,22 @@ public:
 private:
     struct Reader {
         std::string agent;
+        std::uint32_t max_attempts = 0;
         CallId group;                        // its call of the mailbox's group
         std::string work{};                  // of the delivery in flight; empty if there is none
         std::optional<MailDelivery> held{};  // I1
+        std::uint32_t failures = 0;          // of the message in flight
+        std::uint64_t expires_ms = 0;
+
+        void begin(const MailDelivery& delivery);
+        [[nodiscard]] MailReport decided(MailReport report, WallTime now) const;  // I4
     };
 
     [[nodiscard]] std::string new_id(WallTime now);
     [[nodiscard]] std::optional<Error> fault_in_reply(const std::optional<Value>& reply,
                                                       const std::string& agent) const;
     void on_work(CallId reader, const Result<GroupWork>& work, const Turn& turn);
-    // Commits an acknowledgement that the group did not accept.
+    // Commits an acknowledgement or a rejection that the group did not accept.
     void commit_report(CallId call, const MailReportAsk& ask, const Turn& turn);
     void commit_read(CallId call, const StoredMail& message, const std::optional<Value>& reply);
     void end_report(CallId call, const std::string& work, const Result<bool>& counts,

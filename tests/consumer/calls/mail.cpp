@@ -10,6 +10,9 @@ void use_mail_calls(starling::Node& node) {
     static_cast<void>(node.follow(calls::receive_messages("bob"),
                                   [](const starling::Result<starling::MailDelivery>&) {}));
     use(node.ask(calls::acknowledge_delivery("work")));
+    use(node.ask(calls::report_delivery("work", {.end = starling::WorkEnd::failed})));
+    static_cast<void>(
+        node.on_mail("bob", [](const starling::MailDelivery&) { return starling::MailReport{}; }));
     use(node.ask(calls::redeliver("work", 1s)));
     use(node.ask(calls::acknowledge_message({.id = "id", .to = "bob"})));
     use(node.events(starling::receipts_for("ann")));
