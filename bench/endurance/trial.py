@@ -15,11 +15,11 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
-sys.path[:0] = [str(ROOT / "python"), str(ROOT / "python" / "tests")]
+sys.path[:0] = [str(ROOT / "python")]
 os.environ.setdefault("STARLING_PROGRAM", str(ROOT / "build" / "release" / "starling"))
 
 import starling as starling  # noqa: E402 - the path above
-from dev_mesh import DevMesh as DevMesh  # noqa: E402
+from starling.testing import PrivateMesh as PrivateMesh  # noqa: E402
 
 NODES = 5
 
@@ -32,12 +32,12 @@ def say(**fields: Any) -> None:
 class Agents:
     """Agents that are killed one after the other, each in its turn, and started again."""
 
-    def __init__(self, mesh: DevMesh, commands: list[list[str]], seed: int) -> None:
+    def __init__(self, mesh: PrivateMesh, commands: list[list[str]], seed: int) -> None:
         self._environment = {**os.environ, **mesh.environment, "PYTHONPATH": str(ROOT / "python")}
         self._mesh = mesh
         self._random = random.Random(seed)
         self._commands = commands
-        self._errors = open(mesh.place / "agents.log", "a")  # noqa: SIM115 - closed by close()
+        self._errors = open(mesh.directory / "agents.log", "a")  # noqa: SIM115 - closed by close()
         self._processes = [self._start(command, i) for i, command in enumerate(commands)]
         self.killed = self.nodes_killed = 0
 
@@ -65,12 +65,12 @@ class Agents:
                 del back[number]
             if (time.monotonic() - began) / node_every >= self.nodes_killed + 1:
                 node = self._random.randrange(NODES) + 1
-                await asyncio.to_thread(self._mesh.kill, node)
+                await asyncio.to_thread(self._mesh.kill, node, restart_after=0)
                 self.nodes_killed += 1
 
     def errors(self) -> str:
         """The last that they wrote."""
-        return (self._mesh.place / "agents.log").read_text()[-2000:]
+        return (self._mesh.directory / "agents.log").read_text()[-2000:]
 
     def close(self) -> None:
         for process in self._processes:

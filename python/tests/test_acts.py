@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 CUSTOMERS = {
     "strict": True,
@@ -41,7 +41,7 @@ async def two_agents() -> AsyncIterator[tuple[starling.Mesh, starling.Mesh]]:
                 return
 
 
-async def test_an_act_writes_what_it_set_and_only_then(dev: DevMesh) -> None:
+async def test_an_act_writes_what_it_set_and_only_then(dev: PrivateMesh) -> None:
     async with two_agents() as (sales, _):
         async with sales.act("customer/a", "upsell") as act:
             assert act.record is None
@@ -59,7 +59,7 @@ async def test_an_act_writes_what_it_set_and_only_then(dev: DevMesh) -> None:
         assert record.document["acts"] == []
 
 
-async def test_the_rules_say_whose_turn_it_is_and_who_the_owner_is(dev: DevMesh) -> None:
+async def test_the_rules_say_whose_turn_it_is_and_who_the_owner_is(dev: PrivateMesh) -> None:
     async with two_agents() as (sales, support):
         with pytest.raises(starling.NotOwner) as foreign:
             await sales.update("customer/b", lambda _: {"ticket": 1})
@@ -76,7 +76,7 @@ async def test_the_rules_say_whose_turn_it_is_and_who_the_owner_is(dev: DevMesh)
         assert (await support.get("customer/b")).value == {}
 
 
-async def test_a_claim_is_refused_with_its_holder(dev: DevMesh) -> None:
+async def test_a_claim_is_refused_with_its_holder(dev: PrivateMesh) -> None:
     async with two_agents() as (sales, support):
         async with sales.claim(["py/src/**", "py/port"], reason="schema change"):
             with pytest.raises(starling.Claimed) as taken:
@@ -92,7 +92,7 @@ async def test_a_claim_is_refused_with_its_holder(dev: DevMesh) -> None:
                 pytest.fail("it was claimed")
 
 
-def test_a_blocking_act_and_claim(dev: DevMesh) -> None:
+def test_a_blocking_act_and_claim(dev: PrivateMesh) -> None:
     with starling.connect_sync("sales") as mesh:
         before = mesh.get("starling/policy").value or {}
         mesh.update("starling/policy", with_customers)
@@ -105,7 +105,7 @@ def test_a_blocking_act_and_claim(dev: DevMesh) -> None:
         mesh.set("starling/policy", before)
 
 
-async def test_an_act_does_not_overwrite_another_agents_change(dev: DevMesh) -> None:
+async def test_an_act_does_not_overwrite_another_agents_change(dev: PrivateMesh) -> None:
     async with two_agents() as (sales, support):
         await sales.set("customer/d", {"credit": 100})
         with pytest.raises(starling.Conflict, match="field 'credit'") as conflict:
@@ -122,7 +122,7 @@ async def test_an_act_does_not_overwrite_another_agents_change(dev: DevMesh) -> 
         assert (await sales.get("customer/d")).value == {"credit": 490, "note": "kept"}
 
 
-async def test_set_checks_owner_and_encoding_when_it_is_called(dev: DevMesh) -> None:
+async def test_set_checks_owner_and_encoding_when_it_is_called(dev: PrivateMesh) -> None:
     deep: Any = 1
     for _ in range(14):
         deep = [deep]
@@ -147,7 +147,7 @@ async def test_set_checks_owner_and_encoding_when_it_is_called(dev: DevMesh) -> 
             act.set(late=True)
 
 
-async def test_an_act_object_writes_each_time_it_is_used(dev: DevMesh) -> None:
+async def test_an_act_object_writes_each_time_it_is_used(dev: PrivateMesh) -> None:
     async with two_agents() as (sales, _):
         act = sales.act("customer/f", "call")
         for calls in (1, 2):
@@ -156,7 +156,7 @@ async def test_an_act_object_writes_each_time_it_is_used(dev: DevMesh) -> None:
             assert (await sales.get("customer/f")).value == {"calls": calls}
 
 
-def test_a_blocking_act_ends_with_a_conflict(dev: DevMesh) -> None:
+def test_a_blocking_act_ends_with_a_conflict(dev: PrivateMesh) -> None:
     key = "starling/acts/blocking"
     with starling.connect_sync("sales") as sales, starling.connect_sync("billing") as billing:
         with pytest.raises(starling.Conflict), sales.act(key, "spend") as act:
@@ -165,7 +165,7 @@ def test_a_blocking_act_ends_with_a_conflict(dev: DevMesh) -> None:
         assert sales.get(key).value == {"credit": 500}
 
 
-def test_the_act_command_ends_with_a_conflict(dev: DevMesh) -> None:
+def test_the_act_command_ends_with_a_conflict(dev: PrivateMesh) -> None:
     key = "starling/acts/command"
     write = (dev.program, "update", key, '{"credit": 500}')
     ended = dev.run("act", key, "spend", "--set", "credit=90", "--", *write)
@@ -174,7 +174,7 @@ def test_the_act_command_ends_with_a_conflict(dev: DevMesh) -> None:
     assert json.loads(dev.run("get", key).stdout) == {"credit": 500}
 
 
-async def test_the_act_command_checks_owners_before_it_runs_the_program(dev: DevMesh) -> None:
+async def test_the_act_command_checks_owners_before_it_runs_the_program(dev: PrivateMesh) -> None:
     async with two_agents():
         words = ("act", "customer/g", "call", "--as", "sales", "--set", "ticket=1")
         refused = dev.run(*words, "--", "echo", "it ran")
@@ -182,7 +182,7 @@ async def test_the_act_command_checks_owners_before_it_runs_the_program(dev: Dev
         assert "ticket belongs to support" in refused.stderr
 
 
-async def test_the_act_tools_end_with_a_conflict(dev: DevMesh) -> None:
+async def test_the_act_tools_end_with_a_conflict(dev: PrivateMesh) -> None:
     key = "customer/tools"  # tools cannot change keys under starling/
     async with (
         two_agents(),
@@ -206,7 +206,9 @@ async def test_the_act_tools_end_with_a_conflict(dev: DevMesh) -> None:
             pass
 
 
-async def test_a_prefix_removal_that_fails_half_way_says_that_it_changed_keys(dev: DevMesh) -> None:
+async def test_a_prefix_removal_that_fails_half_way_says_that_it_changed_keys(
+    dev: PrivateMesh,
+) -> None:
     async with two_agents() as (sales, support):
         await support.set("customer/i", {"ticket": 1})
         await sales.set("customer/h", {})
@@ -217,7 +219,7 @@ async def test_a_prefix_removal_that_fails_half_way_says_that_it_changed_keys(de
         assert (error["name"], error["changed"]) == ("not_owner", "yes")
 
 
-async def test_set_replaces_a_nested_map(dev: DevMesh) -> None:
+async def test_set_replaces_a_nested_map(dev: PrivateMesh) -> None:
     key = "starling/acts/nested"
     async with starling.connect("sales") as mesh:
         await mesh.set(key, {"cards": {"visa": 1, "amex": 2}, "name": "a", "old": 1})
@@ -228,7 +230,7 @@ async def test_set_replaces_a_nested_map(dev: DevMesh) -> None:
         assert (await mesh.get(key, latest=True)).value == {"cards": {}, "name": "a"}
 
 
-async def test_an_act_sets_no_field_of_a_list(dev: DevMesh) -> None:
+async def test_an_act_sets_no_field_of_a_list(dev: PrivateMesh) -> None:
     key = "starling/acts/list"
     async with starling.connect("sales") as mesh:
         await mesh.set(key, [1, 2])

@@ -9,14 +9,14 @@ import time
 from contextlib import aclosing, closing
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 
 def test_the_policy_is_checked_applied_and_read() -> None:
     policy = {"records": {"stock/": {"strict": True}}}
-    with closing(DevMesh(1)) as alone:
+    with closing(PrivateMesh(1)) as alone:
         socket = alone.nodes()[0]["socket"]
         with starling.connect_sync("ann", node=socket) as mesh:
             assert mesh.check_policy(policy) == []
@@ -31,7 +31,7 @@ def test_the_policy_is_checked_applied_and_read() -> None:
             assert "starling_" in mesh.metrics()
 
 
-async def test_concurrent_values_are_listed_until_the_key_is_set(dev: DevMesh) -> None:
+async def test_concurrent_values_are_listed_until_the_key_is_set(dev: PrivateMesh) -> None:
     async with starling.connect("ann", node=1) as ann, starling.connect("bob", node=2) as bob:
         assert dev.run("dev", "cut", "2").returncode == 0
         try:
@@ -46,7 +46,7 @@ async def test_concurrent_values_are_listed_until_the_key_is_set(dev: DevMesh) -
         assert await ann.conflicts("rivals/") == {}
 
 
-async def test_a_dead_letter_is_requeued_and_dropped(dev: DevMesh) -> None:
+async def test_a_dead_letter_is_requeued_and_dropped(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         runs: asyncio.Queue[None] = asyncio.Queue()
 
@@ -69,7 +69,7 @@ async def test_a_dead_letter_is_requeued_and_dropped(dev: DevMesh) -> None:
         assert id not in [each.id for each in await mesh.dead_letters()]
 
 
-async def test_mistakes_about_dead_events_are_named(dev: DevMesh) -> None:
+async def test_mistakes_about_dead_events_are_named(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
 
         @mesh.on("slip.in", group="slips")
@@ -91,14 +91,14 @@ async def test_mistakes_about_dead_events_are_named(dev: DevMesh) -> None:
         assert "--all" in dev.run("dead", "requeue", "slips").stderr
 
 
-async def test_errors_of_a_send_name_the_message(dev: DevMesh) -> None:
+async def test_errors_of_a_send_name_the_message(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.send("reused", 1, id="first")
         with pytest.raises(starling.IdDiffers, match='"first"'):
             await mesh.send("reused", 2, id="first")
 
 
-async def test_registers_and_leases_are_watched(dev: DevMesh) -> None:
+async def test_registers_and_leases_are_watched(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         async with aclosing(mesh.watch_register("watched/a")) as changes:
             assert not await anext(changes)
@@ -122,7 +122,7 @@ async def test_registers_and_leases_are_watched(dev: DevMesh) -> None:
         (["lease", "acquire", "printed"], "held"),
     ],
 )
-def test_the_command_line_watches_them(dev: DevMesh, change: list[str], field: str) -> None:
+def test_the_command_line_watches_them(dev: PrivateMesh, change: list[str], field: str) -> None:
     words = [dev.program, change[0], "watch", "printed", "-o", "jsonl"]
     with subprocess.Popen(words, stdout=subprocess.PIPE) as watch:
         try:

@@ -10,10 +10,10 @@ from decimal import Decimal
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
 from starling import Bid
+from starling.testing import PrivateMesh
 
 
 async def serve(mesh: starling.Mesh, skill: str, **terms: Any) -> None:
@@ -26,7 +26,7 @@ async def serve(mesh: starling.Mesh, skill: str, **terms: Any) -> None:
     await mesh.ready()
 
 
-async def test_require_and_prefer_choose_the_worker(dev: DevMesh) -> None:
+async def test_require_and_prefer_choose_the_worker(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as ann, starling.connect("bob", node=2) as bob:
         await serve(ann, "bid-rules", labels={"gpu": 8}, bid=Bid(cost=1, seconds=9), slots=2)
         await serve(bob, "bid-rules", labels={"gpu": 80}, bid=Bid(cost=5, seconds=1), slots=2)
@@ -44,7 +44,7 @@ async def test_require_and_prefer_choose_the_worker(dev: DevMesh) -> None:
     assert [(bid.agent, bid.outcome) for bid in quoted] == [("bob", "won"), ("ann", "unmatched")]
 
 
-async def test_a_bid_function_sees_the_task_and_the_handler_sees_the_bid(dev: DevMesh) -> None:
+async def test_a_bid_function_sees_the_task_and_the_handler_sees_the_bid(dev: PrivateMesh) -> None:
     def price(text: str, task: starling.BidRequest) -> Bid:
         return Bid(cost=Decimal(len(text)) / 2, reason=f"{task.agent} {task.key} {task.skill}")
 
@@ -60,7 +60,9 @@ async def test_a_bid_function_sees_the_task_and_the_handler_sees_the_bid(dev: De
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_every_end_of_a_bid_function_shows_in_the_table(dev: DevMesh, is_async: bool) -> None:
+async def test_every_end_of_a_bid_function_shows_in_the_table(
+    dev: PrivateMesh, is_async: bool
+) -> None:
     def raising(error: BaseException) -> None:
         raise error
 
@@ -91,7 +93,7 @@ async def test_every_end_of_a_bid_function_shows_in_the_table(dev: DevMesh, is_a
             assert reason in bid.reason, end
 
 
-async def test_a_late_bid_function_is_cancelled(dev: DevMesh) -> None:
+async def test_a_late_bid_function_is_cancelled(dev: PrivateMesh) -> None:
     cancelled = asyncio.Event()
 
     async def price(data: object) -> Bid:
@@ -108,7 +110,7 @@ async def test_a_late_bid_function_is_cancelled(dev: DevMesh) -> None:
     assert bid.outcome == "late"
 
 
-async def test_a_burst_of_large_bid_requests_reaches_the_worker(dev: DevMesh) -> None:
+async def test_a_burst_of_large_bid_requests_reaches_the_worker(dev: PrivateMesh) -> None:
     async def price(text: str) -> Bid:
         return Bid(cost=len(text))
 
@@ -118,7 +120,7 @@ async def test_a_burst_of_large_bid_requests_reaches_the_worker(dev: DevMesh) ->
         assert [table[0].cost for table in await asyncio.gather(*quotes)] == [60_000] * 40
 
 
-async def test_a_handler_that_declines_uses_no_attempt(dev: DevMesh) -> None:
+async def test_a_handler_that_declines_uses_no_attempt(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as ann, starling.connect("bob") as bob:
 
         @ann.skill("bid-declined", bid=Bid(cost=1))
@@ -132,7 +134,7 @@ async def test_a_handler_that_declines_uses_no_attempt(dev: DevMesh) -> None:
     assert (first["worker"], first["outcome"], first["reason"]) == ("ann", "declined", "too hard")
 
 
-async def test_invalid_terms_are_refused_with_their_cause(dev: DevMesh) -> None:
+async def test_invalid_terms_are_refused_with_their_cause(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         with pytest.raises(starling.ConditionMalformed):
             await mesh.offer("bid-bad", require=".gpu >=")
@@ -149,7 +151,7 @@ async def test_invalid_terms_are_refused_with_their_cause(dev: DevMesh) -> None:
             await serve(mesh, "bid-bad", labels={"agent": "somebody else"})
 
 
-async def test_an_id_that_is_offered_again_says_why_its_task_waits(dev: DevMesh) -> None:
+async def test_an_id_that_is_offered_again_says_why_its_task_waits(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as ann:
         await serve(ann, "bid-again", labels={"gpu": 0})
         await ann.offer("bid-again", id="bid-again", require=".gpu > 1", wait=False)
@@ -159,7 +161,7 @@ async def test_an_id_that_is_offered_again_says_why_its_task_waits(dev: DevMesh)
         await ann.cancel("bid-again")
 
 
-async def test_agents_show_the_terms_of_their_workers(dev: DevMesh) -> None:
+async def test_agents_show_the_terms_of_their_workers(dev: PrivateMesh) -> None:
     async with starling.connect("bid-shown") as mesh:
         terms = {"description": "Adds 1+1 & more.", "labels": {"zone": "é 1"}, "bid": Bid(cost=2)}
         await serve(mesh, "bid-shown", slots=3, **terms)
@@ -168,7 +170,7 @@ async def test_agents_show_the_terms_of_their_workers(dev: DevMesh) -> None:
     assert (worker.slots, worker.reliability, worker.breaker) == (3, 1, "closed")
 
 
-async def test_a_task_is_watched_and_awaited_by_its_offered_id(dev: DevMesh) -> None:
+async def test_a_task_is_watched_and_awaited_by_its_offered_id(dev: PrivateMesh) -> None:
     seen = asyncio.Event()
     async with starling.connect("ann") as ann, starling.connect("bob", node=2) as bob:
 
@@ -195,7 +197,7 @@ async def test_a_task_is_watched_and_awaited_by_its_offered_id(dev: DevMesh) -> 
             await anext(ann.watch_task("watched/3"))
 
 
-def test_the_blocking_client_bids_and_follows_tasks(dev: DevMesh) -> None:
+def test_the_blocking_client_bids_and_follows_tasks(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh:
         mesh.skill("bid-sync", labels={"a": 1}, bid=lambda text: Bid(cost=len(text)))(str.upper)
         mesh.ready()
@@ -206,7 +208,7 @@ def test_the_blocking_client_bids_and_follows_tasks(dev: DevMesh) -> None:
 
 
 def test_an_offer_on_an_isolated_node_names_the_missing_quorum() -> None:
-    with closing(DevMesh()) as own:
+    with closing(PrivateMesh()) as own:
         node = "unix:" + own.nodes()[0]["socket"]
         with starling.connect_sync(node=node) as mesh:
             own.run("dev", "cut", "1").check_returncode()

@@ -12,7 +12,8 @@ import socket
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
+
+from starling.testing import PrivateMesh
 
 if os.environ.get("CI") != "true":
     pytest.importorskip("cloudevents.core.bindings.http")
@@ -26,7 +27,7 @@ from cloudevents.core.bindings.http import (
 from cloudevents.core.v1.event import CloudEvent
 
 
-def ask(dev: DevMesh, method: str, path: str, message: HTTPMessage | None = None) -> Any:
+def ask(dev: PrivateMesh, method: str, path: str, message: HTTPMessage | None = None) -> Any:
     connection = http.client.HTTPConnection("localhost")
     connection.sock = socket.socket(socket.AF_UNIX)
     connection.sock.connect(dev.nodes()[0]["socket"])
@@ -52,7 +53,7 @@ def ask(dev: DevMesh, method: str, path: str, message: HTTPMessage | None = None
         (None, None),
     ],
 )
-def test_an_event_of_the_sdk_comes_back(dev: DevMesh, write: Any, data: Any, kind: Any) -> None:
+def test_an_event_of_the_sdk_comes_back(dev: PrivateMesh, write: Any, data: Any, kind: Any) -> None:
     attributes = {
         "type": f"sdk.{write.__name__}.{type(data).__name__}.{bool(kind)}",
         "source": "https://example.com/webhook",

@@ -12,7 +12,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from dev_mesh import DevMesh
+
+from starling.testing import PrivateMesh
 
 
 def has_sdk() -> bool:
@@ -22,7 +23,7 @@ def has_sdk() -> bool:
     return asked.returncode == 0
 
 
-def test_an_event_of_the_sdk_for_javascript_comes_back(dev: DevMesh) -> None:
+def test_an_event_of_the_sdk_for_javascript_comes_back(dev: PrivateMesh) -> None:
     if not has_sdk():
         give_up = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
         give_up("node or its package cloudevents is missing; scripts/python installs them")

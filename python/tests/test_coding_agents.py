@@ -10,9 +10,10 @@ import sys
 import time
 from pathlib import Path
 
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
 
 import starling
+from starling.testing import PrivateMesh
 
 # Claims a file, or edits one that it did not claim if the hook lets it. It writes down from when to
 # when it held a file, and when it asked for each edit that it made.
@@ -62,7 +63,7 @@ for _ in range(rounds):
 
 
 def start(
-    dev: DevMesh, repository: Path, name: str, node: int, rounds: int
+    dev: PrivateMesh, repository: Path, name: str, node: int, rounds: int
 ) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-c", AGENT, name, f"dev-{node}", str(rounds)],
@@ -85,7 +86,7 @@ def holders(log: list[list]) -> dict[str, tuple[str, float, float]]:
     return spans
 
 
-def test_nobody_edits_what_another_one_claimed(dev: DevMesh, tmp_path: Path) -> None:
+def test_nobody_edits_what_another_one_claimed(dev: PrivateMesh, tmp_path: Path) -> None:
     (tmp_path / "lib").mkdir()
     agents = [start(dev, tmp_path, name, node, 25) for name, node in (("ann", 1), ("bob", 2))]
     assert [agent.wait(PATIENCE) for agent in agents] == [0, 0]
@@ -99,7 +100,7 @@ def test_nobody_edits_what_another_one_claimed(dev: DevMesh, tmp_path: Path) -> 
         assert not any(begin < at < end for _, _, begin, end in others), (at, name, file)
 
 
-def test_a_dead_agent_leaves_no_claim_behind(dev: DevMesh) -> None:
+def test_a_dead_agent_leaves_no_claim_behind(dev: PrivateMesh) -> None:
     words = [dev.program, "claim", "lib/**", "--as", "ann", "--", "sleep", "1000"]
     ann = subprocess.Popen(words, env=dev.environment, start_new_session=True)
     with starling.connect_sync("bob", node=2) as bob:

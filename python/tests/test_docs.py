@@ -25,7 +25,9 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
+
+from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
 GUIDES = sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/guides/*.md"))
@@ -50,7 +52,7 @@ def blocks_of(page: str) -> list[tuple[int, str, str]]:
 class Shell:
     """A reader's terminal, with `starling` and `python` on the path."""
 
-    def __init__(self, folder: Path, mesh: DevMesh) -> None:
+    def __init__(self, folder: Path, mesh: PrivateMesh) -> None:
         self.folder = folder
         (folder / "bin").mkdir()
         (folder / "bin" / "starling").symlink_to(mesh.program)
@@ -85,7 +87,7 @@ class Shell:
 
 @pytest.fixture
 def shell(tmp_path: Path) -> Iterator[Shell]:
-    with closing(DevMesh()) as mesh, closing(Shell(tmp_path, mesh)) as shell:
+    with closing(PrivateMesh()) as mesh, closing(Shell(tmp_path, mesh)) as shell:
         yield shell
 
 

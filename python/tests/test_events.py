@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 
 async def until(there: Callable[[], Awaitable[object] | object]) -> None:
@@ -23,7 +23,7 @@ async def until(there: Callable[[], Awaitable[object] | object]) -> None:
         await asyncio.sleep(0.01)
 
 
-async def test_every_subscriber_gets_every_event(dev: DevMesh) -> None:
+async def test_every_subscriber_gets_every_event(dev: PrivateMesh) -> None:
     async with (
         starling.connect("ann") as ann,
         starling.connect("bob", node="dev-2") as bob,
@@ -43,7 +43,7 @@ async def test_every_subscriber_gets_every_event(dev: DevMesh) -> None:
         await until(lambda: seen == {"ann": expected, "bob": expected})
 
 
-async def test_events_are_read_from_a_time_on(dev: DevMesh) -> None:
+async def test_events_are_read_from_a_time_on(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.publish("past.a", {"n": 1})
         await mesh.publish("past.b", {"n": 2}, reason="because")
@@ -61,7 +61,7 @@ async def test_events_are_read_from_a_time_on(dev: DevMesh) -> None:
             break
 
 
-async def test_an_id_stands_for_one_event(dev: DevMesh) -> None:
+async def test_an_id_stands_for_one_event(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         assert await mesh.publish("once", 1, id="o-1") == "o-1"
         assert await mesh.publish("once", 1, id="o-1") == "o-1"
@@ -71,7 +71,7 @@ async def test_an_id_stands_for_one_event(dev: DevMesh) -> None:
             await mesh.publish("once*", 2)
 
 
-async def test_a_group_shares_its_events_and_gives_out_each_once(dev: DevMesh) -> None:
+async def test_a_group_shares_its_events_and_gives_out_each_once(dev: PrivateMesh) -> None:
     handled: Counter[str] = Counter()
     async with (
         starling.connect("host") as host,
@@ -97,7 +97,7 @@ async def test_a_group_shares_its_events_and_gives_out_each_once(dev: DevMesh) -
             assert [n for of, n in results if of == subject] == list(range(8))
 
 
-async def test_retry_and_reject(dev: DevMesh) -> None:
+async def test_retry_and_reject(dev: PrivateMesh) -> None:
     done: list[tuple[int, int]] = []
     async with starling.connect("ann") as mesh:
 
@@ -121,7 +121,7 @@ async def test_retry_and_reject(dev: DevMesh) -> None:
         await until(is_counted)
 
 
-async def test_a_batch_is_a_list(dev: DevMesh) -> None:
+async def test_a_batch_is_a_list(dev: PrivateMesh) -> None:
     sizes: list[int] = []
     async with starling.connect("ann") as mesh:
 
@@ -135,7 +135,7 @@ async def test_a_batch_is_a_list(dev: DevMesh) -> None:
         assert max(sizes) <= 4
 
 
-async def test_handlers_go_on_when_the_node_restarts(dev: DevMesh) -> None:
+async def test_handlers_go_on_when_the_node_restarts(dev: PrivateMesh) -> None:
     seen: list[int] = []
     shared: list[int] = []
     async with starling.connect("ann", node="dev-3") as mesh, starling.connect("host") as host:
@@ -151,13 +151,13 @@ async def test_handlers_go_on_when_the_node_restarts(dev: DevMesh) -> None:
         await mesh.ready()
         await host.publish("back.news", 1)
         await until(lambda: seen == [1] == shared)
-        dev.kill(3)
+        dev.kill(3, restart_after=0)
         await host.publish("back.news", 2)
         await until(lambda: seen == [1, 2])
         await until(lambda: 2 in shared)
 
 
-async def test_a_group_of_another_type_is_refused(dev: DevMesh) -> None:
+async def test_a_group_of_another_type_is_refused(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         mesh.on("kind.a", group="kind")(print)
         await mesh.ready()
@@ -166,7 +166,7 @@ async def test_a_group_of_another_type_is_refused(dev: DevMesh) -> None:
             await mesh.ready()
 
 
-def test_the_blocking_twin_publishes_and_listens(dev: DevMesh) -> None:
+def test_the_blocking_twin_publishes_and_listens(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh:
         mesh.publish("sync.a", 1)
         for event in mesh.events("sync.a", since="start"):
@@ -184,7 +184,7 @@ def test_the_blocking_twin_publishes_and_listens(dev: DevMesh) -> None:
             break
 
 
-async def test_keys_of_an_attempt_that_fails_are_not_set(dev: DevMesh) -> None:
+async def test_keys_of_an_attempt_that_fails_are_not_set(dev: PrivateMesh) -> None:
     handled: list[starling.Event] = []
     async with starling.connect("ann") as mesh:
 
@@ -203,7 +203,7 @@ async def test_keys_of_an_attempt_that_fails_are_not_set(dev: DevMesh) -> None:
             handled[0].set("tally/a", 0)
 
 
-async def test_set_after_the_handler_has_ended_says_so(dev: DevMesh) -> None:
+async def test_set_after_the_handler_has_ended_says_so(dev: PrivateMesh) -> None:
     handled: asyncio.Queue[starling.Event] = asyncio.Queue()
     async with starling.connect("late") as mesh:
         mesh.on("late.set", group="late-set")(handled.put)

@@ -7,18 +7,20 @@ import sys
 import threading
 from pathlib import Path
 
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
+
+from starling.testing import PrivateMesh
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "python"
 
 
-def test_three_agents_never_contradict_each_other(dev: DevMesh) -> None:
+def test_three_agents_never_contradict_each_other(dev: PrivateMesh) -> None:
     command = [sys.executable, str(EXAMPLES / "low_stock.py")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert done.stdout == "20 plans, 0 contradict themselves\n", done.stderr
 
 
-def test_a_customer_hears_one_voice(dev: DevMesh) -> None:
+def test_a_customer_hears_one_voice(dev: PrivateMesh) -> None:
     command = [sys.executable, str(EXAMPLES / "acme.py")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     lines = done.stdout.splitlines()
@@ -28,7 +30,7 @@ def test_a_customer_hears_one_voice(dev: DevMesh) -> None:
     assert len(lines) == 6
 
 
-def test_the_router_picks_the_cheapest_model_that_is_confident_enough(dev: DevMesh) -> None:
+def test_the_router_picks_the_cheapest_model_that_is_confident_enough(dev: PrivateMesh) -> None:
     command = [sys.executable, str(EXAMPLES / "model_router.py")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
     lines = done.stdout.splitlines()
@@ -72,7 +74,9 @@ def alarms_in(lines: list[str]) -> list[str]:
     return [host for line in lines if "errors" in line for host in line.split(":")[1].split()]
 
 
-def test_a_pipeline_counts_each_line_once_whoever_is_killed(dev: DevMesh, tmp_path: Path) -> None:
+def test_a_pipeline_counts_each_line_once_whoever_is_killed(
+    dev: PrivateMesh, tmp_path: Path
+) -> None:
     log, more = tmp_path / "log", tmp_path / "more"
     levels = ("ERROR", "ERROR", "INFO", "INFO")
     log.write_text("".join(f"web-{n % 4} {levels[n % 4]} number {n}\n" for n in range(80)))

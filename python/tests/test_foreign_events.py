@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 NOON = datetime(2026, 1, 2, 12, 0, 0, tzinfo=UTC)
 TIMES = [
@@ -51,14 +51,14 @@ READERS = pytest.mark.parametrize("how", [{}, {"group": "one"}, {"group": "many"
 
 
 @READERS
-async def test_every_timestamp_is_delivered(dev: DevMesh, how: dict[str, Any]) -> None:
+async def test_every_timestamp_is_delivered(dev: PrivateMesh, how: dict[str, Any]) -> None:
     how = how and {**how, "group": "times-" + how["group"]}
     events = await received(f"times.{len(how)}", how, [{"time": text} for text, _ in TIMES])
     assert [(event.document["time"], event.time) for event in events] == TIMES
 
 
 @READERS
-async def test_odd_extensions_are_delivered(dev: DevMesh, how: dict[str, Any]) -> None:
+async def test_odd_extensions_are_delivered(dev: PrivateMesh, how: dict[str, Any]) -> None:
     attributes = [{name: value} for name in NAMES.split() for value in ODD_VALUES]
     events = await received(f"odd.{len(how)}", how, attributes)
     assert [event.data for event in events] == list(range(len(attributes)))

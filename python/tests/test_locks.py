@@ -11,14 +11,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 from fake_node import HANG, fake_node
 from test_broken import held
 
 import starling
+from starling.testing import PrivateMesh
 
 
-async def test_a_blocked_event_loop_keeps_its_lease(dev: DevMesh) -> None:
+async def test_a_blocked_event_loop_keeps_its_lease(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh, mesh.lease("blocked", term=1.5) as lease:
         time.sleep(2.0)
         await asyncio.sleep(0.05)
@@ -49,7 +49,7 @@ async def test_a_claim_that_expires_while_it_is_released_ends_normally() -> None
 
 
 async def test_a_lost_act_writes_nothing_even_if_its_block_ignores_the_cancellation(
-    dev: DevMesh,
+    dev: PrivateMesh,
 ) -> None:
     key = "starling/acts/lost"
     async with starling.connect("ann") as mesh:
@@ -64,7 +64,7 @@ async def test_a_lost_act_writes_nothing_even_if_its_block_ignores_the_cancellat
             assert (act.record, [each["what"] for each in act.unfinished]) == (None, ["call"])
 
 
-async def test_a_cancelled_wait_takes_no_act(dev: DevMesh) -> None:
+async def test_a_cancelled_wait_takes_no_act(dev: PrivateMesh) -> None:
     key = "starling/acts/cancelled"
     async with starling.connect("ann") as ann, starling.connect("bob") as bob:
         async with ann.act(key, "first"):
@@ -80,7 +80,7 @@ async def test_a_cancelled_wait_takes_no_act(dev: DevMesh) -> None:
 
 
 async def test_a_claim_from_a_subfolder_conflicts_with_one_from_the_top(
-    dev: DevMesh, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    dev: PrivateMesh, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / ".git").mkdir()
     (tmp_path / "lib/db").mkdir(parents=True)
@@ -94,7 +94,7 @@ async def test_a_claim_from_a_subfolder_conflicts_with_one_from_the_top(
                     pytest.fail("it was claimed twice")
 
 
-async def test_many_claims_at_once_are_all_granted(dev: DevMesh) -> None:
+async def test_many_claims_at_once_are_all_granted(dev: PrivateMesh) -> None:
     async def claim(mesh: starling.Mesh, number: int) -> None:
         async with mesh.claim(f"many/{number}"):
             await asyncio.sleep(0)
@@ -111,7 +111,7 @@ async def test_many_claims_at_once_are_all_granted(dev: DevMesh) -> None:
     [(asyncio.CancelledError, 1), (TimeoutError, 1), (SystemExit, 1), (ValueError, 0)],
 )
 async def test_an_interrupted_act_is_unfinished(
-    dev: DevMesh, error: type[BaseException], unfinished: int
+    dev: PrivateMesh, error: type[BaseException], unfinished: int
 ) -> None:
     key = f"starling/acts/{error.__name__}"
     async with starling.connect("ann") as mesh:
@@ -126,7 +126,7 @@ async def test_an_interrupted_act_is_unfinished(
             assert (act.record, len(act.unfinished)) == (None, unfinished)
 
 
-async def test_a_lock_object_serves_one_block_at_a_time(dev: DevMesh) -> None:
+async def test_a_lock_object_serves_one_block_at_a_time(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         for lock in (mesh.lease("shared"), mesh.act("starling/acts/shared", "x"), mesh.claim("s")):
             for _ in range(2):
@@ -169,7 +169,7 @@ with mesh.lease("forked"):
 """
 
 
-def test_a_forked_child_notices_the_end_of_its_parents_lease(dev: DevMesh) -> None:
+def test_a_forked_child_notices_the_end_of_its_parents_lease(dev: PrivateMesh) -> None:
     source = str(Path(starling.__file__).parents[1])
     words = [sys.executable, "-c", FORKED_CHECK]
     done = subprocess.run(words, cwd=source, capture_output=True, text=True, timeout=30, check=True)

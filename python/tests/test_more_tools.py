@@ -7,9 +7,9 @@ import re
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 
 async def use(mesh: starling.Mesh, tool: str, **arguments: Any) -> Any:
@@ -19,7 +19,7 @@ async def use(mesh: starling.Mesh, tool: str, **arguments: Any) -> Any:
     return json.loads(text)
 
 
-async def test_a_model_publishes_events_and_reads_on_from_a_cursor(dev: DevMesh) -> None:
+async def test_a_model_publishes_events_and_reads_on_from_a_cursor(dev: PrivateMesh) -> None:
     async with starling.connect("model") as mesh:
         for _ in range(2):
             await use(mesh, "event_publish", type="tool.seen", data={"n": 1}, subject="a", id="one")
@@ -34,7 +34,7 @@ async def test_a_model_publishes_events_and_reads_on_from_a_cursor(dev: DevMesh)
         assert forged["error"] == "not_owner"
 
 
-async def test_a_model_patches_fields_under_a_condition(dev: DevMesh) -> None:
+async def test_a_model_patches_fields_under_a_condition(dev: PrivateMesh) -> None:
     async with starling.connect("model") as mesh:
         await mesh.set("tool/stock", {"left": 5, "name": "tea", "note": "old"})
         changes = json.dumps({"left": 4, "note": None})  # as some clients send objects
@@ -47,7 +47,7 @@ async def test_a_model_patches_fields_under_a_condition(dev: DevMesh) -> None:
         )
 
 
-async def test_a_patch_does_not_replace_a_list(dev: DevMesh) -> None:
+async def test_a_patch_does_not_replace_a_list(dev: PrivateMesh) -> None:
     async with starling.connect("model") as mesh:
         await mesh.set("tool/todo", ["a"])
         refusal = await use(mesh, "state_patch", key="tool/todo", changes={"done": True})
@@ -55,7 +55,7 @@ async def test_a_patch_does_not_replace_a_list(dev: DevMesh) -> None:
         assert (await mesh.get("tool/todo")).value == ["a"]
 
 
-async def test_a_listing_skips_other_events_and_rejects_a_bad_cursor(dev: DevMesh) -> None:
+async def test_a_listing_skips_other_events_and_rejects_a_bad_cursor(dev: PrivateMesh) -> None:
     async with starling.connect("model") as mesh:
         for _ in range(40):
             await mesh.publish("filler", "x" * 60_000)
@@ -65,7 +65,7 @@ async def test_a_listing_skips_other_events_and_rejects_a_bad_cursor(dev: DevMes
         assert (await use(mesh, "event_list", after="junk"))["error"] == "query_malformed"
 
 
-async def test_patterns_in_a_string_are_decoded(dev: DevMesh) -> None:
+async def test_patterns_in_a_string_are_decoded(dev: PrivateMesh) -> None:
     async with starling.connect("model") as mesh:
         while "handle" not in (claim := await use(mesh, "claim_acquire", patterns='["t/a.sql"]')):
             assert claim["error"] == "overloaded"  # the session is not attached yet
@@ -78,7 +78,7 @@ async def test_patterns_in_a_string_are_decoded(dev: DevMesh) -> None:
 @pytest.mark.parametrize(
     "result", ["größe€" * 30_000, "\x01" * 40_000, list(range(40_000))], ids=type
 )
-async def test_a_long_result_is_read_in_pieces(dev: DevMesh, result: Any) -> None:
+async def test_a_long_result_is_read_in_pieces(dev: PrivateMesh, result: Any) -> None:
     async with starling.connect("model") as mesh:
         mesh.skill("long_result")(lambda data: result)
         await mesh.ready()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import functools
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 
 def handler(event):
@@ -40,21 +40,21 @@ REJECTED = [
 ]
 
 
-async def test_registrations_without_effect_are_rejected(dev: DevMesh) -> None:
+async def test_registrations_without_effect_are_rejected(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         for words, register in REJECTED:
             with pytest.raises(starling.Invalid, match=words):
                 register(mesh)
 
 
-def test_blocking_registrations_without_effect_are_rejected(dev: DevMesh) -> None:
+def test_blocking_registrations_without_effect_are_rejected(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh:
         for words, register in REJECTED:
             with pytest.raises(starling.Invalid, match=words):
                 register(mesh)
 
 
-async def test_skill_without_a_name_is_named_after_its_function(dev: DevMesh) -> None:
+async def test_skill_without_a_name_is_named_after_its_function(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
 
         @mesh.skill
@@ -70,7 +70,7 @@ async def test_skill_without_a_name_is_named_after_its_function(dev: DevMesh) ->
         assert await mesh.offer("opt_negate", 4) == -4
 
 
-def test_blocking_skill_without_a_name_is_named_after_its_function(dev: DevMesh) -> None:
+def test_blocking_skill_without_a_name_is_named_after_its_function(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh:
 
         @mesh.skill
@@ -81,19 +81,19 @@ def test_blocking_skill_without_a_name_is_named_after_its_function(dev: DevMesh)
         assert mesh.offer("opt_triple", 4) == 12
 
 
-async def test_within_without_seen_by_is_rejected(dev: DevMesh) -> None:
+async def test_within_without_seen_by_is_rejected(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         with pytest.raises(starling.Invalid, match="within="):
             await mesh.publish("opt.within", 1, within=2)
 
 
-async def test_seen_by_accepts_one_group_name(dev: DevMesh) -> None:
+async def test_seen_by_accepts_one_group_name(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         with pytest.raises(starling.NotSeen, match="opt-nobody"):
             await mesh.publish("opt.seen", 1, seen_by="opt-nobody", within=0.01)
 
 
-async def test_explicit_agent_and_trace_take_precedence(dev: DevMesh) -> None:
+async def test_explicit_agent_and_trace_take_precedence(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         with mesh.trace():
             await mesh.set("opt/signed", 1, agent="bob", trace="a" * 32)
@@ -102,7 +102,7 @@ async def test_explicit_agent_and_trace_take_precedence(dev: DevMesh) -> None:
 
 
 @pytest.mark.parametrize("more", [{"reason": "why"}, {"key": "k", "id": "i"}, {"payload": 2}])
-def test_offer_rejects_keywords_that_it_would_drop(dev: DevMesh, more) -> None:
+def test_offer_rejects_keywords_that_it_would_drop(dev: PrivateMesh, more) -> None:
     words = f"{next(iter(more))}="
     with starling.connect_sync("ann") as mesh, pytest.raises(starling.Invalid, match=words):
         mesh.offer("opt-none", 1, wait=False, **more)

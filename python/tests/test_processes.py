@@ -11,10 +11,11 @@ import time
 from typing import Any
 
 import pytest
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
 from fake_node import fake_node
 
 import starling
+from starling.testing import PrivateMesh
 
 FORKS = {
     "a blocking client works in a child": """
@@ -100,13 +101,13 @@ def in_child(target):
 
 
 @pytest.mark.parametrize("case", FORKS)
-def test_program(dev: DevMesh, case: str) -> None:
+def test_program(dev: PrivateMesh, case: str) -> None:
     words = [sys.executable, "-c", PRELUDE + FORKS[case]]
     done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 0, done.stderr
 
 
-def test_a_child_does_not_keep_the_lease_of_its_dead_parent(dev: DevMesh) -> None:
+def test_a_child_does_not_keep_the_lease_of_its_dead_parent(dev: PrivateMesh) -> None:
     program = """
 with starling.connect_sync("ann") as mesh, mesh.lease("fork-orphan"):
     if os.fork() == 0:
@@ -136,7 +137,7 @@ async def test_run_raises_when_the_node_ends_a_handler_for_good() -> None:
             await mesh.run()
 
 
-async def test_a_handler_that_cancels_its_own_task_is_still_reported(dev: DevMesh) -> None:
+async def test_a_handler_that_cancels_its_own_task_is_still_reported(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
 
         @mesh.skill("self-cancel")
@@ -150,7 +151,7 @@ async def test_a_handler_that_cancels_its_own_task_is_still_reported(dev: DevMes
 
 
 @pytest.mark.parametrize("limit", [None, 600])
-def test_runs_of_a_subject_do_not_overlap_after_a_restart(dev: DevMesh, limit: Any) -> None:
+def test_runs_of_a_subject_do_not_overlap_after_a_restart(dev: PrivateMesh, limit: Any) -> None:
     name, steps, go_on = f"overlap-{limit}", [], threading.Event()
     with starling.connect_sync("ann", node="dev-3", timeout=PATIENCE) as mesh:
 
@@ -164,7 +165,7 @@ def test_runs_of_a_subject_do_not_overlap_after_a_restart(dev: DevMesh, limit: A
         mesh.publish(name, subject="a")
         while not steps:
             time.sleep(0.01)
-        dev.kill(3)
+        dev.kill(3, restart_after=0)
         end = time.monotonic() + PATIENCE
         while not any(each.group == name and each.document["repeated"] for each in mesh.groups()):
             assert time.monotonic() < end
@@ -174,7 +175,7 @@ def test_runs_of_a_subject_do_not_overlap_after_a_restart(dev: DevMesh, limit: A
     assert steps == ["begin", "end"] * 3
 
 
-async def test_dead_events_are_listed_requeued_and_dropped(dev: DevMesh) -> None:
+async def test_dead_events_are_listed_requeued_and_dropped(dev: PrivateMesh) -> None:
     handled: list[int] = []
     is_fixed = False
 
@@ -217,7 +218,7 @@ async def test_dead_events_are_listed_requeued_and_dropped(dev: DevMesh) -> None
             await asyncio.sleep(0.02)
 
 
-def test_the_event_of_a_stuck_thread_goes_to_another_consumer(dev: DevMesh) -> None:
+def test_the_event_of_a_stuck_thread_goes_to_another_consumer(dev: PrivateMesh) -> None:
     program = """
 with starling.connect_sync("ann", grace=0.2) as mesh:
     @mesh.on("hang", group="hang", limit=0.2, slots=2, since="start")

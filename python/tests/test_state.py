@@ -6,12 +6,12 @@ import asyncio
 from datetime import UTC, datetime
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 
-async def test_a_record_says_who_wrote_it_when_and_why(dev: DevMesh) -> None:
+async def test_a_record_says_who_wrote_it_when_and_why(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         version = await mesh.set("state/a", {"left": 3}, reason="counted")
         record = await mesh.get("state/a")
@@ -23,7 +23,7 @@ async def test_a_record_says_who_wrote_it_when_and_why(dev: DevMesh) -> None:
     assert repr(record).startswith('<state/a = {"left": 3}, by ann (counted), ')
 
 
-async def test_a_key_without_a_value_is_a_false_record(dev: DevMesh) -> None:
+async def test_a_key_without_a_value_is_a_false_record(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         record = await mesh.get("state/missing")
         assert not record
@@ -34,7 +34,7 @@ async def test_a_key_without_a_value_is_a_false_record(dev: DevMesh) -> None:
         assert await mesh.get("state/null")
 
 
-async def test_names_may_have_any_letters(dev: DevMesh) -> None:
+async def test_names_may_have_any_letters(dev: PrivateMesh) -> None:
     key = "state/Käse & 100% ?#+=x"
     async with starling.connect("Zoë") as mesh:
         await mesh.set(key, "ja\n\n")
@@ -46,7 +46,7 @@ async def test_names_may_have_any_letters(dev: DevMesh) -> None:
             break
 
 
-async def test_updates_of_agents_at_one_node_all_count(dev: DevMesh) -> None:
+async def test_updates_of_agents_at_one_node_all_count(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as ann, starling.connect("bob") as bob:
 
         async def count(mesh: starling.Mesh) -> None:
@@ -62,7 +62,7 @@ async def test_updates_of_agents_at_one_node_all_count(dev: DevMesh) -> None:
         assert (await bob.get("state/sum")).version == record.version
 
 
-async def test_a_write_under_an_id_happens_once(dev: DevMesh) -> None:
+async def test_a_write_under_an_id_happens_once(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as ann, starling.connect("bob", node="dev-2") as bob:
         first = await ann.add("state/paid", 5, id="order-17")
         assert await ann.add("state/paid", 5, id="order-17") == first
@@ -75,7 +75,7 @@ async def test_a_write_under_an_id_happens_once(dev: DevMesh) -> None:
         assert (await bob.get("state/paid")).value == 5
 
 
-async def test_a_write_may_name_the_version_that_it_replaces(dev: DevMesh) -> None:
+async def test_a_write_may_name_the_version_that_it_replaces(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         first = await mesh.set("state/v", 1, if_version="")
         await mesh.set("state/v", 2, if_version=first)
@@ -89,7 +89,7 @@ async def test_a_write_may_name_the_version_that_it_replaces(dev: DevMesh) -> No
             await mesh.set("state/v", 4, if_version=first)
 
 
-async def test_counters_and_sets_take_what_all_add(dev: DevMesh) -> None:
+async def test_counters_and_sets_take_what_all_add(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         await mesh.add("state/count", 3)
         await mesh.add("state/count")
@@ -104,7 +104,7 @@ async def test_counters_and_sets_take_what_all_add(dev: DevMesh) -> None:
             await mesh.write([("put", "state/set", "x")])
 
 
-async def test_a_list_has_all_pages(dev: DevMesh) -> None:
+async def test_a_list_has_all_pages(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         for first in range(0, 1200, 200):
             await mesh.write([("set", f"page/{n:04}", n) for n in range(first, first + 200)])
@@ -112,7 +112,7 @@ async def test_a_list_has_all_pages(dev: DevMesh) -> None:
         assert await mesh.ls("nothing/") == []
 
 
-async def test_a_watch_shows_what_is_and_what_changes(dev: DevMesh) -> None:
+async def test_a_watch_shows_what_is_and_what_changes(dev: PrivateMesh) -> None:
     async with starling.connect() as writer, starling.connect(node="dev-2") as reader:
         await writer.set("watch/a", 1)
         changes = reader.watch("watch/")
@@ -126,7 +126,7 @@ async def test_a_watch_shows_what_is_and_what_changes(dev: DevMesh) -> None:
     assert (removed.key, removed.value, bool(removed)) == ("watch/a", None, False)
 
 
-async def test_a_watch_goes_on_when_its_node_restarts(dev: DevMesh) -> None:
+async def test_a_watch_goes_on_when_its_node_restarts(dev: PrivateMesh) -> None:
     """It shows what changed meanwhile, and nothing that did not."""
     async with starling.connect() as writer, starling.connect(node="dev-3") as reader:
         await writer.write([("set", f"restart/{name}", 0) for name in "abc"])
@@ -135,7 +135,7 @@ async def test_a_watch_goes_on_when_its_node_restarts(dev: DevMesh) -> None:
         while len(seen) < 3:
             change = await anext(changes)
             seen.append((change.key, change.value))
-        dev.kill(3, away="300ms")
+        dev.kill(3, restart_after=0.3)
         await writer.set("restart/b", 1)
         await writer.delete("restart/c")
         later = {(change.key, change.value) for change in [await anext(changes) for _ in "bc"]}
@@ -143,7 +143,7 @@ async def test_a_watch_goes_on_when_its_node_restarts(dev: DevMesh) -> None:
     assert later == {("restart/b", 1), ("restart/c", None)}
 
 
-async def test_a_watch_that_is_left_closes_its_connection(dev: DevMesh) -> None:
+async def test_a_watch_that_is_left_closes_its_connection(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         await mesh.set("left/a", 1)
         async for _ in mesh.watch("left/"):
@@ -152,7 +152,7 @@ async def test_a_watch_that_is_left_closes_its_connection(dev: DevMesh) -> None:
             await asyncio.sleep(0)
 
 
-async def test_unknown_keyword_is_refused_and_request_reaches_any_field(dev: DevMesh) -> None:
+async def test_unknown_keyword_is_refused_and_request_reaches_any_field(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         await mesh.set("state/copies", 1, copies=2)
         with pytest.raises(TypeError, match="colour"):
@@ -177,7 +177,7 @@ ODD = [
 ]  # fmt: skip
 
 
-async def test_every_value_comes_back_as_it_was(dev: DevMesh) -> None:
+async def test_every_value_comes_back_as_it_was(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         for value in ODD:
             await mesh.set("state/odd", value)
@@ -186,7 +186,7 @@ async def test_every_value_comes_back_as_it_was(dev: DevMesh) -> None:
             await mesh.set("state/odd", {1, 2})
 
 
-async def test_a_patch_changes_the_fields_that_it_names(dev: DevMesh) -> None:
+async def test_a_patch_changes_the_fields_that_it_names(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.set("patched/a", {"left": 5, "size": "L"})
         await mesh.patch("patched/a", {"left": 4, "size": None}, when=".left > 4")

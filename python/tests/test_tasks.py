@@ -7,12 +7,12 @@ import threading
 import time
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 
-async def test_what_a_handler_returns_is_the_result(dev: DevMesh) -> None:
+async def test_what_a_handler_returns_is_the_result(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as ann, starling.connect("bob", node="dev-2") as bob:
 
         @bob.skill("double", slots=4)
@@ -23,7 +23,7 @@ async def test_what_a_handler_returns_is_the_result(dev: DevMesh) -> None:
     assert results == [2 * n for n in range(20)]
 
 
-async def test_a_handler_gets_data_task_or_both(dev: DevMesh) -> None:
+async def test_a_handler_gets_data_task_or_both(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
 
         @mesh.skill("data")
@@ -48,7 +48,7 @@ async def test_a_handler_gets_data_task_or_both(dev: DevMesh) -> None:
             mesh.skill("much")(lambda a, b: None)
 
 
-async def test_a_plain_function_runs_in_a_thread(dev: DevMesh) -> None:
+async def test_a_plain_function_runs_in_a_thread(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
 
         @mesh.skill("thread")
@@ -62,7 +62,7 @@ async def test_a_plain_function_runs_in_a_thread(dev: DevMesh) -> None:
 
 
 async def test_failures_are_tried_again_and_rejections_are_not(
-    dev: DevMesh, caplog: pytest.LogCaptureFixture
+    dev: PrivateMesh, caplog: pytest.LogCaptureFixture
 ) -> None:
     attempts: list[str] = []
     async with starling.connect() as mesh:
@@ -85,7 +85,7 @@ async def test_failures_are_tried_again_and_rejections_are_not(
 
 
 async def test_a_result_that_is_no_json_is_told(
-    dev: DevMesh, caplog: pytest.LogCaptureFixture
+    dev: PrivateMesh, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with starling.connect() as mesh:
 
@@ -98,7 +98,7 @@ async def test_a_result_that_is_no_json_is_told(
                 await mesh.offer("unfit", long)
 
 
-async def test_a_long_result_comes_whole(dev: DevMesh) -> None:
+async def test_a_long_result_comes_whole(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
 
         @mesh.skill("report")
@@ -109,7 +109,7 @@ async def test_a_long_result_comes_whole(dev: DevMesh) -> None:
             assert await mesh.offer("report", length) == "x" * length
 
 
-async def test_the_same_id_is_the_same_task(dev: DevMesh) -> None:
+async def test_the_same_id_is_the_same_task(dev: PrivateMesh) -> None:
     runs: list[int] = []
     async with starling.connect() as mesh:
 
@@ -121,7 +121,7 @@ async def test_the_same_id_is_the_same_task(dev: DevMesh) -> None:
         assert [await mesh.offer("once", 1, id="task-1") for _ in range(3)] == [1, 1, 1]
 
 
-async def test_a_task_that_nobody_can_do_is_given_up_in_time(dev: DevMesh) -> None:
+async def test_a_task_that_nobody_can_do_is_given_up_in_time(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         with pytest.raises(starling.DeadLettered, match="deadline"):
             await mesh.offer("nobody-can", within=0.2)
@@ -131,7 +131,7 @@ async def test_a_task_that_nobody_can_do_is_given_up_in_time(dev: DevMesh) -> No
         assert (await mesh.task(task.id)).state == "cancelled"
 
 
-async def test_a_cancelled_task_cancels_its_handler(dev: DevMesh) -> None:
+async def test_a_cancelled_task_cancels_its_handler(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
 
@@ -149,7 +149,7 @@ async def test_a_cancelled_task_cancels_its_handler(dev: DevMesh) -> None:
         assert await ended == "cancelled"
 
 
-async def test_a_handler_runs_once_though_its_node_restarts(dev: DevMesh) -> None:
+async def test_a_handler_runs_once_though_its_node_restarts(dev: PrivateMesh) -> None:
     runs: list[int] = []
     async with starling.connect("ann") as ann, starling.connect("bob", node="dev-3") as bob:
         begun, go_on = asyncio.Event(), asyncio.Event()
@@ -163,7 +163,7 @@ async def test_a_handler_runs_once_though_its_node_restarts(dev: DevMesh) -> Non
 
         offer = asyncio.create_task(ann.offer("long", 1))
         await begun.wait()
-        await asyncio.to_thread(dev.kill, 3)
+        await asyncio.to_thread(dev.kill, 3, restart_after=0)
         while not (await bob.status()).ready:
             await asyncio.sleep(0.01)
         go_on.set()
@@ -171,7 +171,7 @@ async def test_a_handler_runs_once_though_its_node_restarts(dev: DevMesh) -> Non
     assert runs == [1]
 
 
-async def test_an_offer_outlives_a_restart_of_its_node(dev: DevMesh) -> None:
+async def test_an_offer_outlives_a_restart_of_its_node(dev: PrivateMesh) -> None:
     async with starling.connect("ann", node="dev-2") as ann, starling.connect("bob") as bob:
         begun, go_on = asyncio.Event(), asyncio.Event()
 
@@ -183,12 +183,12 @@ async def test_an_offer_outlives_a_restart_of_its_node(dev: DevMesh) -> None:
 
         offer = asyncio.create_task(ann.offer("patient", 1))
         await begun.wait()
-        await asyncio.to_thread(dev.kill, 2)
+        await asyncio.to_thread(dev.kill, 2, restart_after=0)
         go_on.set()
         assert await offer == 2
 
 
-async def test_more_offers_than_connections_wait_for_each_other(dev: DevMesh) -> None:
+async def test_more_offers_than_connections_wait_for_each_other(dev: PrivateMesh) -> None:
     """Every outer task offers an inner one, and all outer ones run at the same time."""
     async with starling.connect() as mesh:
 
@@ -204,7 +204,7 @@ async def test_more_offers_than_connections_wait_for_each_other(dev: DevMesh) ->
     assert results == [n + 2 for n in range(150)]
 
 
-async def test_a_refused_skill_is_told_where_one_waits(dev: DevMesh) -> None:
+async def test_a_refused_skill_is_told_where_one_waits(dev: PrivateMesh) -> None:
     async with starling.connect() as mesh:
         mesh.skill("x" * 300)(print)
         with pytest.raises(starling.WorkerRefused):
@@ -212,7 +212,7 @@ async def test_a_refused_skill_is_told_where_one_waits(dev: DevMesh) -> None:
 
 
 async def test_an_offer_that_nobody_can_do_says_why_it_waits(
-    dev: DevMesh, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    dev: PrivateMesh, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("starling.work.HINT_AFTER", 0.05)
     async with starling.connect() as mesh:
@@ -223,7 +223,7 @@ async def test_an_offer_that_nobody_can_do_says_why_it_waits(
         await asyncio.wait([offer])
 
 
-async def test_no_task_runs_before_the_facts_that_it_is_about(dev: DevMesh) -> None:
+async def test_no_task_runs_before_the_facts_that_it_is_about(dev: PrivateMesh) -> None:
     """The fact comes from dev-1 over a slow link, the task from dev-2 over a fast one."""
     dev.run("dev", "slow", "dev-1", "dev-3", "100ms").check_returncode()
     try:
@@ -248,7 +248,7 @@ async def test_no_task_runs_before_the_facts_that_it_is_about(dev: DevMesh) -> N
         dev.run("dev", "heal").check_returncode()
 
 
-async def test_agents_are_listed_with_their_skills(dev: DevMesh) -> None:
+async def test_agents_are_listed_with_their_skills(dev: PrivateMesh) -> None:
     async with starling.connect("reader") as mesh:
 
         async def listed() -> list[tuple[str, list[str]]]:

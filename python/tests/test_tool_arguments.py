@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterator
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 RECORD = {"credit": 500, "called": False}
 POLICY = {"records": {"account/": {"strict": True}}}
@@ -17,7 +17,7 @@ POLICY = {"records": {"account/": {"strict": True}}}
 @pytest.fixture(scope="module")
 def node() -> Iterator[str]:
     """A mesh of its own, because these tests change the policy."""
-    dev = DevMesh(1)
+    dev = PrivateMesh(1)
     yield "unix:" + dev.nodes()[0]["socket"]
     dev.close()
 

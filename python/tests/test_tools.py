@@ -7,10 +7,10 @@ from types import SimpleNamespace as Object
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 from fake_node import DROP, fake_node
 
 import starling
+from starling.testing import PrivateMesh
 
 
 def tool_use(name: str, **given: Any) -> dict[str, Any]:
@@ -22,7 +22,7 @@ def tool_call(name: str, arguments: str) -> Object:
     return Object(id="call_1", type="function", function=function)
 
 
-async def test_both_forms_describe_the_same_tools(dev: DevMesh) -> None:
+async def test_both_forms_describe_the_same_tools(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         one, other = mesh.tools("anthropic"), mesh.tools("openai")
         assert one == mesh.tools()
@@ -36,7 +36,7 @@ async def test_both_forms_describe_the_same_tools(dev: DevMesh) -> None:
         assert twin["function"]["parameters"] is tool["input_schema"]
 
 
-async def test_a_call_is_answered_in_the_form_it_came_in(dev: DevMesh) -> None:
+async def test_a_call_is_answered_in_the_form_it_came_in(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         done = await mesh.call_tool(tool_use("state_set", key="tool/a", value={"n": [1, None]}))
         assert (done["type"], done["tool_use_id"]) == ("tool_result", "toolu_state_set")
@@ -52,7 +52,7 @@ async def test_a_call_is_answered_in_the_form_it_came_in(dev: DevMesh) -> None:
         assert json.loads((await mesh.call_tool(as_dict))["content"])["alive"] == 3
 
 
-async def test_mistakes_are_results(dev: DevMesh) -> None:
+async def test_mistakes_are_results(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         broken = await mesh.call_tool(tool_call("state_get", '{"key": '))
         assert json.loads(broken["content"])["error"] == "json_malformed"
@@ -65,7 +65,7 @@ async def test_mistakes_are_results(dev: DevMesh) -> None:
             await mesh.call_tool({"type": "text", "text": "hello"})
 
 
-async def test_what_a_node_does_not_answer_is_a_result(dev: DevMesh) -> None:
+async def test_what_a_node_does_not_answer_is_a_result(dev: PrivateMesh) -> None:
     async with fake_node(lambda *_: DROP) as (_, path):
         async with starling.connect("ann", node=path) as mesh:
             lost = await mesh.call_tool(tool_use("state_set", key="a", value=1))
@@ -74,7 +74,7 @@ async def test_what_a_node_does_not_answer_is_a_result(dev: DevMesh) -> None:
     assert (told["error"], told["changed"]) == ("connection_lost", "unknown")
 
 
-async def test_a_call_belongs_to_its_trace(dev: DevMesh) -> None:
+async def test_a_call_belongs_to_its_trace(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         with mesh.trace("because") as trace:
             await mesh.call_tool(tool_use("state_set", key="tool/traced", value=1))
@@ -82,7 +82,7 @@ async def test_a_call_belongs_to_its_trace(dev: DevMesh) -> None:
         assert page["items"][0]["trace"] == trace.id
 
 
-def test_without_await(dev: DevMesh) -> None:
+def test_without_await(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh:
         assert mesh.tools("openai")
         assert not mesh.call_tool(tool_use("mesh_status"))["is_error"]
@@ -90,7 +90,7 @@ def test_without_await(dev: DevMesh) -> None:
         starling.connect("ann").tools()
 
 
-async def test_the_tools_wait_for_a_node_that_restarts(dev: DevMesh) -> None:
+async def test_the_tools_wait_for_a_node_that_restarts(dev: PrivateMesh) -> None:
     async with starling.connect("ann", node=3, timeout=30) as mesh:
-        dev.kill(3)
+        dev.kill(3, restart_after=0)
         assert mesh.tools()

@@ -8,10 +8,10 @@ import math
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 from fake_node import fake_node
 
 import starling
+from starling.testing import PrivateMesh
 
 # Keys under starling/ are strict in every mesh.
 PREFIXES = pytest.mark.parametrize("prefix", ["update/", "starling/update/"])
@@ -27,7 +27,7 @@ def increment(number: int | None) -> int:
 
 
 @PREFIXES
-async def test_a_value_modified_in_place_is_stored(dev: DevMesh, prefix: str) -> None:
+async def test_a_value_modified_in_place_is_stored(dev: PrivateMesh, prefix: str) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.set(prefix + "plan", {"steps": []})
         for _ in range(3):
@@ -36,7 +36,7 @@ async def test_a_value_modified_in_place_is_stored(dev: DevMesh, prefix: str) ->
 
 
 @PREFIXES
-def test_a_blocking_update_stores_a_value_modified_in_place(dev: DevMesh, prefix: str) -> None:
+def test_a_blocking_update_stores_a_value_modified_in_place(dev: PrivateMesh, prefix: str) -> None:
     with starling.connect_sync("ann") as mesh:
         mesh.set(prefix + "blocking", {"steps": []})
         assert mesh.update(prefix + "blocking", append_one).value == {"steps": [1]}
@@ -44,7 +44,7 @@ def test_a_blocking_update_stores_a_value_modified_in_place(dev: DevMesh, prefix
 
 
 @PREFIXES
-async def test_values_that_python_calls_equal_are_stored(dev: DevMesh, prefix: str) -> None:
+async def test_values_that_python_calls_equal_are_stored(dev: PrivateMesh, prefix: str) -> None:
     key = prefix + "equal"
     async with starling.connect("ann") as mesh:
         for scalar in (1, 1.0, True, 0, False, 0.0, -0.0, math.nan):
@@ -57,7 +57,7 @@ async def test_values_that_python_calls_equal_are_stored(dev: DevMesh, prefix: s
 
 
 @PREFIXES
-async def test_an_identical_value_is_not_written(dev: DevMesh, prefix: str) -> None:
+async def test_an_identical_value_is_not_written(dev: PrivateMesh, prefix: str) -> None:
     key = prefix + "identical"
     async with starling.connect("ann") as mesh:
         version = await mesh.set(key, {"a": [1, math.nan], "b": b"x"})
@@ -66,7 +66,7 @@ async def test_an_identical_value_is_not_written(dev: DevMesh, prefix: str) -> N
 
 
 @PREFIXES
-async def test_concurrent_updates_return_distinct_tickets(dev: DevMesh, prefix: str) -> None:
+async def test_concurrent_updates_return_distinct_tickets(dev: PrivateMesh, prefix: str) -> None:
     async def draw(name: str) -> list[starling.Record]:
         async with starling.connect(name) as mesh:
             records = [await mesh.update(prefix + "ticket", increment) for _ in range(15)]
@@ -80,7 +80,7 @@ async def test_concurrent_updates_return_distinct_tickets(dev: DevMesh, prefix: 
 
 
 @PREFIXES
-async def test_a_repeated_write_returns_its_first_result(dev: DevMesh, prefix: str) -> None:
+async def test_a_repeated_write_returns_its_first_result(dev: PrivateMesh, prefix: str) -> None:
     key = prefix + "repeated"
     async with starling.connect("ann") as ann, starling.connect("bob") as bob:
         version = await ann.set(key, 10, id="set")
@@ -133,7 +133,7 @@ async def test_an_update_does_not_retry_a_permanent_refusal() -> None:
 @PREFIXES
 @pytest.mark.parametrize(("condition", "byte"), [(".a = 1", 4), ("a == 1", 1), ("", 1)])
 async def test_a_malformed_condition_is_reported_with_its_position(
-    dev: DevMesh, prefix: str, condition: str, byte: int
+    dev: PrivateMesh, prefix: str, condition: str, byte: int
 ) -> None:
     async with starling.connect() as mesh:
         with pytest.raises(starling.ConditionMalformed, match=f"byte {byte} "):
@@ -141,7 +141,7 @@ async def test_a_malformed_condition_is_reported_with_its_position(
         assert not await mesh.get(prefix + "condition")
 
 
-async def test_concurrent_state_add_tools_return_distinct_sums(dev: DevMesh) -> None:
+async def test_concurrent_state_add_tools_return_distinct_sums(dev: PrivateMesh) -> None:
     block = {"type": "tool_use", "name": "state_add", "input": {"key": "update/sum", "amount": 1}}
     async with starling.connect("model") as mesh:
         results = await asyncio.gather(*(mesh.call_tool(block) for _ in range(30)))
@@ -149,7 +149,7 @@ async def test_concurrent_state_add_tools_return_distinct_sums(dev: DevMesh) -> 
 
 
 @PREFIXES
-async def test_a_slip_does_not_replace_the_record(dev: DevMesh, prefix: str) -> None:
+async def test_a_slip_does_not_replace_the_record(dev: PrivateMesh, prefix: str) -> None:
     key = prefix + "none"
     async with starling.connect("ann") as mesh:
         await mesh.set(key, {"l": [1]})
@@ -167,7 +167,9 @@ async def test_a_slip_does_not_replace_the_record(dev: DevMesh, prefix: str) -> 
 
 @PREFIXES
 @pytest.mark.parametrize("id", ["short", "x" * 256], ids=["short", "longest"])
-async def test_another_write_under_a_used_id_is_refused(dev: DevMesh, prefix: str, id: str) -> None:
+async def test_another_write_under_a_used_id_is_refused(
+    dev: PrivateMesh, prefix: str, id: str
+) -> None:
     writes = [
         lambda mesh, key: mesh.set(key, {"a": 1}, id=id),
         lambda mesh, key: mesh.patch(key, {"a": 1}, id=id),
@@ -190,7 +192,9 @@ async def test_another_write_under_a_used_id_is_refused(dev: DevMesh, prefix: st
 
 
 @PREFIXES
-async def test_a_retried_no_op_does_not_overwrite_a_later_write(dev: DevMesh, prefix: str) -> None:
+async def test_a_retried_no_op_does_not_overwrite_a_later_write(
+    dev: PrivateMesh, prefix: str
+) -> None:
     key = prefix + "no-op"
     async with starling.connect("ann") as mesh:
         await mesh.set(key, {"status": "open"})
@@ -203,7 +207,7 @@ async def test_a_retried_no_op_does_not_overwrite_a_later_write(dev: DevMesh, pr
 
 
 @PREFIXES
-async def test_a_repeated_update_does_not_call_the_function(dev: DevMesh, prefix: str) -> None:
+async def test_a_repeated_update_does_not_call_the_function(dev: PrivateMesh, prefix: str) -> None:
     key = prefix + "once"
     async with starling.connect("ann") as mesh:
         await mesh.set(key, 1)
@@ -212,7 +216,7 @@ async def test_a_repeated_update_does_not_call_the_function(dev: DevMesh, prefix
         assert (again.value, again.version) == (0, first.version)
 
 
-async def test_a_repeated_update_waits_for_its_copies(dev: DevMesh) -> None:
+async def test_a_repeated_update_waits_for_its_copies(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         for _ in range(2):
             with pytest.raises(starling.CopiesMissing):
@@ -220,7 +224,7 @@ async def test_a_repeated_update_waits_for_its_copies(dev: DevMesh) -> None:
         assert (await mesh.get("update/copies")).value == 1
 
 
-async def test_an_update_refuses_options_that_it_does_not_have(dev: DevMesh) -> None:
+async def test_an_update_refuses_options_that_it_does_not_have(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.set("update/options", 1)
         for option in ("bogus", "if_version"):

@@ -12,9 +12,9 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 from starling.values import from_json, to_json
 
 NAMES = (f"values{number}" for number in itertools.count())
@@ -130,14 +130,14 @@ PATHS = [state, patch, element, register, task, event, message]
 
 
 @pytest.mark.parametrize("path", PATHS)
-async def test_a_value_comes_back_as_it_was_given(dev: DevMesh, path: Path) -> None:
+async def test_a_value_comes_back_as_it_was_given(dev: PrivateMesh, path: Path) -> None:
     async with starling.connect("ann") as mesh:
         for value in CARRIED:
             assert spelling(await path(mesh, next(NAMES), value)) == spelling(value)
 
 
 @pytest.mark.parametrize("path", PATHS)
-async def test_a_value_that_would_change_is_refused_by_name(dev: DevMesh, path: Path) -> None:
+async def test_a_value_that_would_change_is_refused_by_name(dev: PrivateMesh, path: Path) -> None:
     async with starling.connect("ann") as mesh:
         for value, error, named in REFUSED:
             name = next(NAMES)
@@ -148,7 +148,7 @@ async def test_a_value_that_would_change_is_refused_by_name(dev: DevMesh, path: 
 
 @pytest.mark.parametrize("batch", [None, 4])
 async def test_a_group_receives_emits_and_sets_values_unchanged(
-    dev: DevMesh, batch: int | None
+    dev: PrivateMesh, batch: int | None
 ) -> None:
     async with starling.connect("ann") as mesh:
         name = next(NAMES)
@@ -168,7 +168,7 @@ async def test_a_group_receives_emits_and_sets_values_unchanged(
         await outputs.aclose()
 
 
-async def test_a_result_that_would_change_fails_the_task_with_the_cause(dev: DevMesh) -> None:
+async def test_a_result_that_would_change_fails_the_task_with_the_cause(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         name = next(NAMES)
         mesh.skill(name)(lambda number: REFUSED[number][0])
@@ -181,7 +181,7 @@ async def test_a_result_that_would_change_fails_the_task_with_the_cause(dev: Dev
             )
 
 
-async def test_an_output_that_would_change_is_dead_lettered(dev: DevMesh) -> None:
+async def test_an_output_that_would_change_is_dead_lettered(dev: PrivateMesh) -> None:
     # The event around an output takes one of the 15 levels.
     outputs = [value for value, _, _ in REFUSED] + [nested(15), "x" * 2**21]
     async with starling.connect("ann") as mesh:
@@ -197,7 +197,7 @@ async def test_an_output_that_would_change_is_dead_lettered(dev: DevMesh) -> Non
         assert len([each for each in dead if each["group"] == name]) == len(outputs)
 
 
-async def test_event_set_refuses_in_the_handler(dev: DevMesh) -> None:
+async def test_event_set_refuses_in_the_handler(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         name = next(NAMES)
         errors: asyncio.Queue[type] = asyncio.Queue()
@@ -217,7 +217,7 @@ async def test_event_set_refuses_in_the_handler(dev: DevMesh) -> None:
         assert [await errors.get() for _ in attempts] == [error for _, _, error in attempts]
 
 
-async def test_a_refused_reply_leaves_the_message_unconfirmed(dev: DevMesh) -> None:
+async def test_a_refused_reply_leaves_the_message_unconfirmed(dev: PrivateMesh) -> None:
     async with starling.connect(next(NAMES)) as mesh:
         await mesh.send(mesh.agent, "question")
         inbox = mesh.mail()
@@ -231,7 +231,7 @@ async def test_a_refused_reply_leaves_the_message_unconfirmed(dev: DevMesh) -> N
         await inbox.aclose()
 
 
-async def test_a_failure_reason_may_contain_surrogates(dev: DevMesh) -> None:
+async def test_a_failure_reason_may_contain_surrogates(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         name = next(NAMES)
 
@@ -244,7 +244,7 @@ async def test_a_failure_reason_may_contain_surrogates(dev: DevMesh) -> None:
             await mesh.offer(name)
 
 
-async def test_every_double_comes_back(dev: DevMesh) -> None:
+async def test_every_double_comes_back(dev: PrivateMesh) -> None:
     doubles = list(struct.unpack("5000d", random.Random(1).randbytes(40_000)))
     doubles += [2.0**power for power in range(-1074, 1024)]
     async with starling.connect("ann") as mesh:
@@ -264,7 +264,7 @@ def test_a_tuple_is_sent_as_a_list() -> None:
     assert from_json(to_json({"value": (1, (b"a",))})) == {"value": [1, [b"a"]]}
 
 
-async def test_starling_run_fails_a_task_whose_result_is_too_deep(dev: DevMesh) -> None:
+async def test_starling_run_fails_a_task_whose_result_is_too_deep(dev: PrivateMesh) -> None:
     name = next(NAMES)
     words = [dev.program, "run", "--skill", name, "--", "echo", str(nested(16))]
     with subprocess.Popen(words, env=dev.environment, stdout=subprocess.DEVNULL) as worker:
