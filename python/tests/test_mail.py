@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 from fake_node import fake_node
 
 import starling
+from starling.testing import PrivateMesh
 
 
 async def until(condition: Callable[[], bool], what: object) -> None:
@@ -22,7 +22,7 @@ async def until(condition: Callable[[], bool], what: object) -> None:
     raise AssertionError(f"not within 15 s: {what}")
 
 
-async def test_a_note_says_what_became_of_it(dev: DevMesh) -> None:
+async def test_a_note_says_what_became_of_it(dev: PrivateMesh) -> None:
     async with starling.connect("mia", node=1) as mia:
         note = await mia.send("bob", {"pr": 42}, reason="it blocks the release")
         assert note.state == "kept"
@@ -38,7 +38,7 @@ async def test_a_note_says_what_became_of_it(dev: DevMesh) -> None:
             break
 
 
-async def test_what_was_not_confirmed_comes_again(dev: DevMesh) -> None:
+async def test_what_was_not_confirmed_comes_again(dev: PrivateMesh) -> None:
     async with starling.connect("cid", node=1) as cid:
         for text in ("first", "second"):
             await cid.send("dan", text)
@@ -54,7 +54,7 @@ async def test_what_was_not_confirmed_comes_again(dev: DevMesh) -> None:
             break
 
 
-async def test_the_same_id_is_one_message_and_other_content_is_refused(dev: DevMesh) -> None:
+async def test_the_same_id_is_one_message_and_other_content_is_refused(dev: PrivateMesh) -> None:
     async with starling.connect("eve", node=1) as eve, starling.connect("fay", node=2) as fay:
         notes = [await eve.send("gil", "look", id="m-1") for _ in range(2)]
         assert notes[0].id == notes[1].id == "m-1"
@@ -65,13 +65,13 @@ async def test_the_same_id_is_one_message_and_other_content_is_refused(dev: DevM
         assert sorted(each["text"] for each in mail) == ["another sender's", "look"]
 
 
-async def test_mail_needs_a_name(dev: DevMesh) -> None:
+async def test_mail_needs_a_name(dev: PrivateMesh) -> None:
     async with starling.connect() as nobody:
         with pytest.raises(starling.Invalid):
             await nobody.send("ann", "who am I?")
 
 
-def test_the_blocking_twin(dev: DevMesh) -> None:
+def test_the_blocking_twin(dev: PrivateMesh) -> None:
     with starling.connect_sync("hal") as hal:
         note = hal.send("hal", "remember the milk")
         for message in hal.mail():
@@ -80,7 +80,7 @@ def test_the_blocking_twin(dev: DevMesh) -> None:
             break
 
 
-async def test_messages_are_listed_looked_up_and_acknowledged_by_id(dev: DevMesh) -> None:
+async def test_messages_are_listed_looked_up_and_acknowledged_by_id(dev: PrivateMesh) -> None:
     async with starling.connect("ivy", node=1) as ivy, starling.connect("j/o%e", node=2) as joe:
         assert await joe.messages() == []
         waiting = asyncio.create_task(joe.messages(unread=True, wait=30))
@@ -96,13 +96,13 @@ async def test_messages_are_listed_looked_up_and_acknowledged_by_id(dev: DevMesh
             await ivy.message("nothing")
 
 
-async def test_a_note_becomes_undeliverable_when_its_time_is_over(dev: DevMesh) -> None:
+async def test_a_note_becomes_undeliverable_when_its_time_is_over(dev: PrivateMesh) -> None:
     async with starling.connect("kim") as kim:
         note = await kim.send("nobody", "hello", keep=0.05)
         await until(lambda: note.state == "undeliverable", note)
 
 
-async def test_a_message_is_acknowledged_after_its_stream_has_ended(dev: DevMesh) -> None:
+async def test_a_message_is_acknowledged_after_its_stream_has_ended(dev: PrivateMesh) -> None:
     async with starling.connect("lea") as lea:
         note = await lea.send("lea", "later")
         mail = lea.mail()
@@ -113,7 +113,7 @@ async def test_a_message_is_acknowledged_after_its_stream_has_ended(dev: DevMesh
 
 
 async def test_a_program_handles_a_message_once_if_its_node_restarts(
-    dev: DevMesh, tmp_path: Path
+    dev: PrivateMesh, tmp_path: Path
 ) -> None:
     runs, go = tmp_path / "runs", tmp_path / "go"
     script = f"cat >> {runs}; until [ -e {go} ]; do sleep 0.05; done"
@@ -125,7 +125,7 @@ async def test_a_program_handles_a_message_once_if_its_node_restarts(
                 await until(runs.exists, "the first run")
                 deliveries = pam.events("starling/receipt/oli", since="start")
                 await anext(deliveries)
-                await asyncio.to_thread(dev.kill, 3)
+                await asyncio.to_thread(dev.kill, 3, restart_after=0)
                 await asyncio.wait_for(anext(deliveries), 60)  # the node has delivered it again
                 await deliveries.aclose()
                 go.touch()
@@ -138,7 +138,7 @@ async def test_a_program_handles_a_message_once_if_its_node_restarts(
     assert texts == ["first", "second"]
 
 
-async def test_a_model_sends_lists_and_answers_messages(dev: DevMesh) -> None:
+async def test_a_model_sends_lists_and_answers_messages(dev: PrivateMesh) -> None:
     async def use(mesh: starling.Mesh, tool: str, **arguments: object) -> dict[str, Any]:
         body = {"arguments": arguments, "agent": mesh.agent}
         return dict(json.loads((await mesh.request("POST", "/v1/tools/" + tool, body))["text"]))
@@ -178,7 +178,7 @@ async def test_a_reply_that_the_node_cannot_commit_raises() -> None:
         await mail.aclose()
 
 
-async def test_a_sender_sees_why_a_failing_handler_gave_up(dev: DevMesh) -> None:
+async def test_a_sender_sees_why_a_failing_handler_gave_up(dev: PrivateMesh) -> None:
     attempts = []
     async with starling.connect("quin", node=1) as quin, starling.connect("rae", node=2) as rae:
         with pytest.raises(starling.Invalid, match="attempts=-1"):
@@ -196,7 +196,7 @@ async def test_a_sender_sees_why_a_failing_handler_gave_up(dev: DevMesh) -> None
     assert attempts == ["seven"] * 3 + ["7"]
 
 
-async def test_a_handler_may_call_reply(dev: DevMesh) -> None:
+async def test_a_handler_may_call_reply(dev: PrivateMesh) -> None:
     async def awaits(message: starling.Message) -> None:
         await message.reply("one")
 

@@ -1,6 +1,7 @@
 """The Python reference, from the names that the package exports and their source."""
 
 import ast
+import importlib
 import inspect
 import re
 from collections.abc import Iterator
@@ -17,6 +18,10 @@ INTERNAL = {"of", "begin", "end", "conclude"}
 INTRODUCTION = """This page lists the public names of the `starling` package. Durations are in
 seconds. `SyncMesh` has the methods of `Mesh` without `await`. For examples, start with the
 [tutorial](../start.md) and the [guides](../README.md#guides)."""
+
+TESTING = """This module has the two functions and the classes that follow, up to the exceptions.
+Its pytest fixture `starling_mesh` is a `PrivateMesh`. See
+[testing an agent](../guides/testing.md)."""
 
 
 def definition(thing: Any) -> tuple[Any, list[str]]:
@@ -82,6 +87,8 @@ def attribute_rows(tree: ast.ClassDef, lines: list[str]) -> Iterator[tuple[str, 
 
 def class_blocks(cls: type) -> Iterator[str]:
     owners = [definition(each) for each in cls.__mro__ if each.__module__.startswith("starling")]
+    if cls.__module__.startswith("starling.testing"):
+        del owners[1:]  # a fake's other members are listed under the real class
     yield f"## {cls.__name__}"
     yield md.prose(ast.get_docstring(owners[0][0]) or "")
     rows = [row for tree, lines in owners for row in attribute_rows(tree, lines)]
@@ -103,6 +110,17 @@ def exception_blocks(exceptions: list[type]) -> Iterator[str]:
         yield md.prose(inspect.cleandoc(each.__doc__ or ""))
 
 
+def testing_blocks() -> Iterator[str]:
+    public = vars(importlib.import_module("starling.testing")).values()
+    yield "## starling.testing"
+    yield md.wrap(TESTING)
+    for function in filter(inspect.isfunction, public):
+        heading = f"### starling.testing.{function.__name__}"
+        yield from function_blocks(definition(function)[0], heading)
+    for cls in filter(inspect.isclass, public):
+        yield from class_blocks(cls)
+
+
 def render(_: Program) -> str:
     public = [
         thing
@@ -117,4 +135,5 @@ def render(_: Program) -> str:
     for cls in sorted(classes, key=lambda each: each.__name__ != "Mesh"):
         if cls not in exceptions:
             blocks += class_blocks(cls)
+    blocks += testing_blocks()
     return md.page("Python API", "the Python package", [*blocks, *exception_blocks(exceptions)])

@@ -20,10 +20,10 @@ import sys
 
 HERE = pathlib.Path(__file__).parent
 PACKAGE = HERE.parents[1] / "python"
-sys.path[:0] = [str(PACKAGE), str(PACKAGE / "tests")]
-from dev_mesh import PATIENCE, DevMesh  # noqa: E402
-
+sys.path[:0] = [str(PACKAGE)]
 import starling  # noqa: E402
+from starling.testing import PrivateMesh  # noqa: E402
+from starling.testing.private_mesh import PATIENCE  # noqa: E402
 
 CLIENTS = ("cpp", "asyncio", "blocking", "run")
 KINDS = ("skill", "group", "mail", "subscriber")
@@ -90,7 +90,7 @@ class Stage:
     def __init__(self, dev, mesh, client, kind, ways):
         self.dev, self.mesh, self.client, self.kind, self.ways = dev, mesh, client, kind, ways
         self.name = f"{client}-{kind}-{ways[0]}"
-        self.log = dev.place / self.name
+        self.log = dev.directory / self.name
         self.log.touch()
         self.limit = 2 if ways[0] in ("timeout", "stuck") else 0
         self.grace = 0.5 if ways[0] in ("grace", "stuck") else 3600
@@ -114,7 +114,7 @@ class Stage:
     async def start(self):
         with open(f"{self.log}.err", "a", encoding="utf-8") as errors:
             self.process = await asyncio.create_subprocess_exec(
-                *self.words(), env={**self.dev.environment, "PYTHONPATH": str(self.dev.place)},
+                *self.words(), env={**self.dev.environment, "PYTHONPATH": str(self.dev.directory)},
                 stdout=errors, stderr=errors)
 
         async def has_joined():
@@ -245,7 +245,7 @@ async def play_all(dev):
 
 
 if __name__ == "__main__":
-    with contextlib.closing(DevMesh(nodes=1)) as one:
+    with contextlib.closing(PrivateMesh(nodes=1)) as one:
         os.environ.update(one.environment)
         # Compiled once, instead of by each of more than a hundred workers.
         compileall.compile_dir(shutil.copytree(PACKAGE / "starling", one.place / "starling"),

@@ -120,6 +120,8 @@ class FakeMessage(_HandledMessage, Message[T]):
         data: The data. The other arguments set the attributes of Message with the same names.
     """
 
+    data: T
+
     def __init__(
         self, data: T, *, sender: str = "test", id: str = "", reply_to: str = "", attempt: int = 1
     ) -> None:
