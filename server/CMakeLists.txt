@@ -26,6 +26,7 @@ target_sources(starling_server PRIVATE
   routes/openapi.cpp
   routes/port.cpp
   routes/request_headers.cpp
+  routes/response_schemas.cpp
   routes/routes.cpp
   routes/routes_agents.cpp
   routes/routes_agreement.cpp
@@ -51,4 +52,15 @@ target_sources(starling_server PRIVATE
   tools/tools_results.cpp
   tools/tools_state.cpp
   tools/tools_tasks.cpp
+  ${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
 )
+
+# The schemas of the responses are text, which routes/response_schemas.cpp reads.
+file(READ routes/schemas.txt schemas_text)
+file(READ routes/responses.txt responses_text)
+configure_file(routes/response_texts.cpp.in response_texts.cpp @ONLY)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
+  routes/schemas.txt routes/responses.txt)
+# A unit of its own, so that a change of the text does not recompile the server.
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
+  TARGET_DIRECTORY starling_server PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

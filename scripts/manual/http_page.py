@@ -1,12 +1,6 @@
-"""The route reference, from `starling openapi`.
+"""The references of the routes and of their responses, from `starling openapi`."""
 
-The OpenAPI document does not describe response bodies. routes.toml adds them, and puts the routes
-in reading order.
-"""
-
-import tomllib
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 from . import markdown as md
@@ -19,11 +13,48 @@ INTRODUCTION = """This page lists every route and its request fields. The
 [HTTP responses](http-responses.md) describes the documents that the routes return. Fields whose
 names end in `_ms` are durations in milliseconds."""
 
+RESPONSES_INTRODUCTION = """This page describes the JSON documents that the [routes](http.md)
+return, under their names in the OpenAPI document. Commands print the same documents with `--json`.
+A member whose name ends in `_ms` is a duration in milliseconds, and a timestamp is an RFC 3339
+string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
+[JavaScript clients](../guides/typescript.md#large-integers) must allow for."""
 
-def type_name(schema: Json) -> str:
-    if schema.get("type") == "array":
-        return f"array of {type_name(schema['items'])}s"
-    return str(schema.get("type", "any"))
+# The routes of each section, by the first word of the path after /v1, or by method and path.
+SECTIONS = {
+    "Node and members": "status, ready, members, GET /v1/events, mesh, leave, admit, backup, "
+    "disturb, connect, healthz, readyz, metrics",
+    "State": "state, history, conflicts, GET /v1/watch, policy",
+    "Contracts": "contracts",
+    "Events": "events, groups, dead-events",
+    "Messages": "mail, inbox",
+    "Registers, leases, decisions and claims": "registers, leases, holds, acts, watch, decisions, "
+    "claims",
+    "Agents": "agents, session",
+    "Tools for language models": "tools",
+    "Tasks": "tasks, serve, dead-letters",
+    "Bids": "bids",
+}
+TOPICS = [(topic, name) for name, topics in SECTIONS.items() for topic in topics.split(", ")]
+
+
+def type_name(schema: Json, page: str = "") -> str:
+    """A type in words. Named types link to their heading on `page`."""
+    if "$ref" in schema:
+        name = schema["$ref"].rpartition("/")[2]
+        return f"[{name}]({page}#{md.anchor(name)})"
+    if "anyOf" in schema:
+        return " or ".join(type_name(each, page) for each in schema["anyOf"])
+    if "enum" in schema:
+        return ", ".join(f"`{each}`" for each in schema["enum"])
+    if "const" in schema:
+        return f"`{str(schema['const']).lower()}`"
+    kind = schema.get("type", "any")
+    if isinstance(kind, list):
+        return " or ".join(type_name({**schema, "type": each}, page) for each in kind)
+    if kind == "array":
+        plural = "s" if "type" in schema["items"] else ""
+        return f"array of {type_name(schema['items'], page)}{plural}"
+    return "timestamp" if kind == "string" and schema.get("format") == "date-time" else str(kind)
 
 
 def field_rows(operation: Json) -> Iterator[tuple[str, str, str, str]]:
@@ -40,27 +71,71 @@ def field_rows(operation: Json) -> Iterator[tuple[str, str, str, str]]:
         yield f"`{field['name']}`", field["in"], kind, md.escape(field["description"])
 
 
+def response_text(operation: Json) -> str:
+    sentences = []
+    for status, response in operation["responses"].items():
+        if "$ref" in response:
+            continue
+        sentences.append("Response:" if status == "200" else f"Status {status}:")
+        for media_type, content in response.get("content", {}).items():
+            if media_type == "text/plain":
+                sentences.append("plain text.")
+            elif media_type != "application/problem+json":
+                sentences.append(type_name(content["schema"], "http-responses.md") + ".")
+        if response["description"] != operation["summary"]:
+            sentences.append(md.sentence(response["description"]))
+    return md.wrap(" ".join(sentences))
+
+
+def topic_index(route: str) -> int:
+    topics = [topic for topic, _ in TOPICS]
+    word = route.split()[1].removeprefix("/v1").split("/")[1]
+    if route not in topics and word not in topics:
+        raise SourceError(f"{route} has no section; add {word} to scripts/manual/http_page.py")
+    return topics.index(route if route in topics else word)
+
+
 def render(program: Program) -> str:
     operations = {
         f"{method.upper()} {path}": operation
         for path, methods in program.json("openapi")["paths"].items()
         for method, operation in methods.items()
     }
-    sections = tomllib.loads(Path(__file__).with_name("routes.toml").read_text(encoding="utf-8"))
-    listed = {route for routes in sections.values() for route in routes}
-    if differing := sorted(listed ^ operations.keys()):
-        raise SourceError(
-            f"the program and scripts/manual/routes.toml differ in {', '.join(differing)}; "
-            "add or remove these routes in that file"
-        )
     blocks = [md.wrap(INTRODUCTION)]
-    for section, routes in sections.items():
-        blocks.append(f"## {section}")
-        for route, response in routes.items():
-            blocks += [
-                f"### `{route}`",
-                md.wrap(md.sentence(operations[route]["summary"])),
-                md.table(("Field", "In", "Type", "Description"), field_rows(operations[route])),
-                md.wrap(f"Response: {response.replace('](#', '](http-responses.md#')}."),
-            ]
+    for route in sorted(operations, key=topic_index):
+        if (heading := f"## {TOPICS[topic_index(route)][1]}") not in blocks:
+            blocks.append(heading)
+        blocks += [
+            f"### `{route}`",
+            md.wrap(md.sentence(operations[route]["summary"])),
+            md.table(("Field", "In", "Type", "Description"), field_rows(operations[route])),
+            response_text(operations[route]),
+        ]
     return md.page("HTTP routes", "`starling openapi`", blocks)
+
+
+def member_rows(schema: Json) -> Iterator[tuple[str, str, str]]:
+    for name, member in schema["properties"].items():
+        presence = "" if name in schema.get("required", []) else ", optional"
+        yield f"`{name}`", type_name(member) + presence, md.escape(member["description"])
+
+
+def event_rows(schema: Json) -> Iterator[tuple[str, str, str]]:
+    for event in schema["oneOf"]:
+        name, data = (type_name(event["properties"][part]) for part in ("event", "data"))
+        yield name, data, md.escape(event["description"])
+
+
+def schema_body(schema: Json) -> str:
+    if "oneOf" in schema:
+        return md.table(("Event", "Data", "Description"), event_rows(schema))
+    if "properties" in schema:
+        return md.table(("Member", "Type", "Description"), member_rows(schema))
+    return md.wrap(f"One of {type_name(schema)}.") if "enum" in schema else ""
+
+
+def render_responses(program: Program) -> str:
+    blocks = [md.wrap(RESPONSES_INTRODUCTION)]
+    for name, schema in program.json("openapi")["components"]["schemas"].items():
+        blocks += [f"## {name}", md.wrap(md.escape(schema["description"])), schema_body(schema)]
+    return md.page("HTTP responses", "`starling openapi`", blocks)

@@ -16,6 +16,7 @@ PAGES = {
     "cli": cli_page.render,
     "errors": errors_page.render,
     "http": http_page.render,
+    "http-responses": http_page.render_responses,
     "metrics": metrics_page.render,
     "python": python_page.render,
 }

@@ -4,13 +4,13 @@
 #include "server/common/words.hpp"
 #include "server/routes/cloud_events.hpp"
 #include "server/routes/request_headers.hpp"
+#include "server/routes/response_schemas.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/version.hpp>
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <string>
 #include <utility>
@@ -21,19 +21,19 @@ namespace {
 Value::Map schema_of(Field::Kind kind) {
     switch (kind) {
         case Field::text:
-            return {{"type", "string"}};
+            return schema_of_type("string");
         case Field::texts:
-            return {{"type", "array"}, {"items", Value::Map{{"type", "string"}}}};
+            return schema_of_type("[string]");
         case Field::number:
-            return {{"type", "integer"}};
+            return schema_of_type("int");
         case Field::flag:
-            return {{"type", "boolean"}};
+            return schema_of_type("bool");
         case Field::duration:
-            return {{"type", "integer"}, {"minimum", 0}};
+            return {{"type", "integer"}, {"format", "int64"}, {"minimum", 0}};
         case Field::value:
             return {};
         case Field::maps:
-            return {{"type", "array"}, {"items", Value::Map{{"type", "object"}}}};
+            return schema_of_type("[object]");
     }
     return {};
 }
@@ -91,7 +91,7 @@ Value::Map other_bodies_of(const Route& route) {
         add(merge_patch_type, {}, "the patch itself (RFC 7396); other fields go into the query");
     }
     if (takes_cloud_events(route)) {
-        add(cloud_event_type, {{"type", "object"}}, "a CloudEvent in the JSON format");
+        add(cloud_event_type, schema_of_type("object"), "a CloudEvent in the JSON format");
         add(cloud_event_batch_type, schema_of(Field::maps),
             "up to 256 CloudEvents; the response has an item for each");
         add("*/*", {}, "the data of a CloudEvent whose attributes are in ce- headers");
@@ -117,23 +117,41 @@ Value::Map body_of(const Route& route) {
     return {{"required", is_required}, {"content", std::move(content)}};
 }
 
-Value::Map answers_of(const Route& route) {
-    const bool is_document = route.answer == Answer::document || route.answer == Answer::late;
-    const std::string type = is_document                      ? "application/json"
-                             : route.answer == Answer::events ? "text/event-stream"
-                                                              : "text/plain";
-    const Value::Map schema{{"type", is_document ? "object" : "string"}};
-    const Value::Map refusal{{"$ref", "#/components/responses/Refusal"}};
-    Value::Map success{{"description", std::string(route.summary)},
-                       {"content", Value::Map{{type, Value::Map{{"schema", schema}}}}}};
-    Value::Map answers{{"4XX", refusal}, {"5XX", refusal}};
+std::string media_type_of(const Route& route) {
+    if (route.answer == Answer::events) return "text/event-stream";
+    return route.answer == Answer::text ? "text/plain" : "application/json";
+}
+
+Value::Map error_content() {
+    return {{"application/problem+json", Value::Map{{"schema", schema_of_type("Error")}}}};
+}
+
+Value::Map answer_of(const Route& route, const ResponseSchema& response) {
+    const bool is_plain = response.description.empty();
+    Value::Map answer{
+        {"description", is_plain ? std::string(route.summary) : response.description}};
+    if (response.schema.is_null()) return answer;
+    // A status of its own hides 5XX, although the server can still respond with an error.
+    Value::Map content = response.status.starts_with('5') ? error_content() : Value::Map{};
+    content[media_type_of(route)] = Value::Map{{"schema", response.schema}};
+    answer["content"] = std::move(content);
     if (has_etag(route)) {
         const Value::Map etag{{"description", "the version, if the key holds one plain value"},
                               {"schema", schema_of(Field::text)}};
-        success["headers"] = Value::Map{{"ETag", etag}};
+        answer["headers"] = Value::Map{{"ETag", etag}};
+    }
+    return answer;
+}
+
+Value::Map answers_of(const Route& route) {
+    const Value::Map refusal{{"$ref", "#/components/responses/Refusal"}};
+    Value::Map answers{{"4XX", refusal}, {"5XX", refusal}};
+    for (const ResponseSchema& response : response_schemas(route.method, route.path)) {
+        answers[response.status] = answer_of(route, response);
+    }
+    if (has_etag(route)) {
         answers["304"] = Value::Map{{"description", "the key matches If-None-Match"}};
     }
-    answers["200"] = std::move(success);
     return answers;
 }
 
@@ -173,27 +191,8 @@ Value::Map operation_of(const Route& route) {
 }
 
 Value::Map components() {
-    constexpr std::array<std::pair<std::string_view, std::string_view>, 5> fields{
-        {{"code", "the error code, such as E303"},
-         {"name", "the error name, such as key_missing"},
-         {"message", "what failed and why, as display text"},
-         {"hint", "the next step, as display text"},
-         {"changed", "no, yes or unknown: whether the request had an effect"}}};
-    Value::Map properties;
-    Value::List required;
-    for (const auto& [name, help] : fields) {
-        properties[std::string(name)] =
-            Value::Map{{"type", "string"}, {"description", std::string(help)}};
-        required.emplace_back(std::string(name));
-    }
-    const Value::Map error{{"type", "object"},
-                           {"properties", std::move(properties)},
-                           {"required", std::move(required)}};
-    const Value::Map schema{{"$ref", "#/components/schemas/Error"}};
-    const Value::Map refusal{
-        {"description", "an error"},
-        {"content", Value::Map{{"application/problem+json", Value::Map{{"schema", schema}}}}}};
-    return {{"schemas", Value::Map{{"Error", error}}},
+    const Value::Map refusal{{"description", "an error"}, {"content", error_content()}};
+    return {{"schemas", named_schemas()},
             {"responses", Value::Map{{"Refusal", refusal}}},
             {"securitySchemes",
              Value::Map{{"token", Value::Map{{"type", "http"},

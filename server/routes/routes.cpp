@@ -68,6 +68,28 @@ std::string one_after_the_other(const std::vector<std::string_view>& words,
     return text;
 }
 
+bool has_path(std::span<const Route> rows, std::string_view shape) {
+    return std::ranges::any_of(
+        rows, [shape](const Route& route) { return leads_to(parts_of(route), shape); });
+}
+
+// Names the right path if the request only has the prefix /v1 wrong.
+Error unknown_path(std::span<const Route> rows, const HttpRequest& request) {
+    const std::string prefix = "/v1";
+    const std::string path = printable(request.path);
+    Error error{ErrorCode::not_found, "route_unknown", "there is no path " + path,
+                "starling explain E802", Changed::no};
+    if (has_path(rows, prefix + request.shape)) {
+        error.message += ": the prefix /v1 is missing";
+        error.hint = "use " + prefix + path;
+    } else if (request.shape.starts_with(prefix) &&
+               has_path(rows, request.shape.substr(prefix.size()))) {
+        error.message += ": this route does not have the prefix /v1";
+        error.hint = "use " + path.substr(prefix.size());
+    }
+    return error;
+}
+
 // Why no row fits: the path, the method, or what follows the name.
 HttpResponse refusal(std::span<const Route> rows, const HttpRequest& request) {
     std::set<std::string_view> methods;
@@ -82,11 +104,7 @@ HttpResponse refusal(std::span<const Route> rows, const HttpRequest& request) {
         name = parts.name;
         tails.push_back(parts.tail.substr(1));
     }
-    if (methods.empty()) {
-        return problem({ErrorCode::not_found, "route_unknown",
-                        "there is no path " + printable(request.path), "starling explain E802",
-                        Changed::no});
-    }
+    if (methods.empty()) return problem(unknown_path(rows, request));
     if (!tails.empty()) {
         return problem({ErrorCode::not_found, "route_unknown",
                         fmt::format("a {} takes {}", name, one_after_the_other(tails, " or ")),

@@ -3,9 +3,9 @@
 
     curl, http.client, urllib, Node's http, Go's net/http ──> one story ──> a mesh of one
 
-Each answer has the status that the story expects, and the content type that the OpenAPI document
-names.  A route that the story leaves out fails the test.  Node and Go are left out where they are
-not installed.
+Each response has the status that the story expects. Each response and each event that the story
+reads matches the OpenAPI document, and has no member that the document lacks. A route that the
+story leaves out fails the test. Node and Go are left out where they are not installed.
 """
 
 import collections
@@ -21,6 +21,8 @@ import time
 import urllib.error
 import urllib.parse
 import urllib.request
+
+from openapi_check import OpenApi
 
 PROGRAM = os.environ["STARLING_PROGRAM"]
 CLIENTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients")
@@ -74,6 +76,19 @@ def by_urllib(stack, method, url, authorization, sent):
     return Answer(answer.status, answer.headers["Content-Type"], answer)
 
 
+def events_in(stream):
+    fields = {}
+    for line in stream:
+        name, _, value = line.decode().rstrip("\n").partition(": ")
+        if name in ("event", "id"):
+            fields[name] = value
+        elif name == "data":
+            fields[name] = json.loads(value)
+        elif not name and fields:
+            yield fields
+            fields = {}
+
+
 class Talk:
     """A client at a node of its own."""
 
@@ -88,10 +103,8 @@ class Talk:
         self.url = json.loads(self.node.stdout.readline())["url"].rstrip("/")
         with open(self.place + "/node/http.token", encoding="ascii") as file:
             self.authorization = "Bearer " + file.read().strip()
-        paths = json.loads(subprocess.check_output([PROGRAM, "openapi"]))["paths"]
-        self.routes = {f"{method.upper()} {path}": next(iter(each["responses"]["200"]["content"]))
-                       for path, methods in paths.items() for method, each in methods.items()}
-        self.left = set(self.routes)
+        self.api = OpenApi(json.loads(subprocess.check_output([PROGRAM, "openapi"])))
+        self.left = set(self.api.routes)
 
     def send(self, stack, route, name, fields):
         method, path = route.split()
@@ -108,22 +121,21 @@ class Talk:
             answer = self.send(stack, route, name, fields)
             body = answer.body.read().decode()
         assert answer.status == status, (route, answer.status, body)
-        kind = self.routes[route] if status == 200 else "application/problem+json"
-        assert answer.type.startswith(kind), (route, answer.type)
-        document = json.loads(body) if kind.endswith("json") else body
+        document = json.loads(body) if "json" in answer.type else body
+        self.api.check(route, status, answer.type, document)
         assert status == 200 or (document["message"] and document["hint"]), (route, body)
         return document
 
     def stream(self, route, name=None, /, **fields):
         """Gives a function that waits for the next event of a name; the stream stays open."""
         answer = self.send(self.stack, route, name, fields)
-        assert answer.status == 200 and answer.type.startswith(self.routes[route]), (route, answer)
+        assert answer.status == 200, (route, answer)
 
         def wait_for(event):
-            for line in answer.body:
-                if line.decode().strip() == "event: " + event:
-                    return json.loads(next(each for each in answer.body
-                                           if each.startswith(b"data:"))[5:])
+            for each in events_in(answer.body):
+                self.api.check(route, 200, answer.type, each)
+                if each["event"] == event:
+                    return each["data"]
             raise AssertionError(f"{route} ended without {event}")
         return wait_for
 
@@ -164,10 +176,12 @@ def state(ask):
     assert len(ask("GET /v1/state", prefix=key)["items"]) == 2
     assert len(ask("GET /v1/history/{key}", key)["items"]) == 2
     assert ask("GET /v1/conflicts")["items"] == []
+    assert ask("PUT /v1/state/{key}", key, status=412, value=1, if_version="")["current"]["key"]
     ask("DELETE /v1/state/{key}", key)
     ask("GET /v1/state/{key}", key, status=404)
     assert ask("POST /v1/policy/check", policy={})["warnings"] == []
     ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})
+    assert not ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})["new"]
     assert len(ask("GET /v1/contracts")["items"]) == 1
     assert ask("GET /v1/contracts/{contract}", "count/1")["schema"] == {"type": "integer"}
     ask("POST /v1/contracts/{contract}/check", "count", value=1)
@@ -230,12 +244,18 @@ def agreement(ask):
     ask.stream("GET /v1/holds/{lease}", "claim/" + claim)("held")
     ask("POST /v1/claims", id=claim, patterns=["src/**"])
     assert len(ask("GET /v1/claims")["items"]) == 1
+    refused = ask.stream("POST /v1/claims/{claim}/hold", "01" * 16, patterns=["src/a"])("error")
+    assert refused["current"]["id"] == claim
     ask("DELETE /v1/claims/{claim}", claim)
     ask.stream("POST /v1/claims/{claim}/hold", "cd" * 16, patterns=["docs/"])("held")
-    act = ask.stream("POST /v1/acts/{key}/begin", "starling/acts/a", what=TEXT)("held")
+    ask("PUT /v1/state/{key}", "starling/acts/a", value={})
+    acting = ask.stream("POST /v1/acts/{key}/begin", "starling/acts/a", what=TEXT)
+    act = acting("held")
+    assert ask("GET /v1/state/{key}", "starling/acts/a")["items"][0]["acts"]
     refused = ask("POST /v1/acts/{key}/end", "starling/acts/a", status=400, id="x" * 201)
     assert refused["name"] == "act_malformed"
     ask("POST /v1/acts/{key}/end", "starling/acts/a", id=act["id"])
+    assert acting("over")["id"] == act["id"]
 
 
 def tasks(ask):
@@ -261,6 +281,9 @@ def tasks(ask):
     ask("DELETE /v1/dead-letters/{task}", dead)
     ask("DELETE /v1/tasks/{task}", ask("POST /v1/tasks", skill="nobody")["id"])
     assert ask("GET /v1/tasks")["items"]
+    ask("POST /v1/tasks", skill="echo")
+    ask("DELETE /v1/tasks/{task}", worker("task")["id"])
+    assert worker("stop")["why"] == "cancelled"
 
 
 def bids(ask):
@@ -273,7 +296,16 @@ def bids(ask):
     ask("POST /v1/tasks", skill="paint", bid_within_ms=10_000)
     assert ask("POST /v1/bids/{request}/fail", worker("bid")["id"], reason=TEXT)["counts"]
     assert len(ask("POST /v1/bids", skill="echo")["items"]) == 1
+    assert any(each["workers"] for each in ask("GET /v1/agents")["items"])
     assert ask("POST /v1/session/drain", session=session)["counts"]
+
+
+def mismatches(ask):
+    """The comparison with the document notices each kind of difference."""
+    written = ask("PUT /v1/state/{key}", "mismatch", value=1)
+    for wrong in ({**written, "extra": 1}, {**written, "copies": "1"}, {**written, "copies": None},
+                  {"version": written["version"]}):
+        assert ask.api.differences("PUT /v1/state/{key}", 200, "application/json", wrong), wrong
 
 
 def clients(folder):
@@ -291,12 +323,12 @@ def main():
         for name, client in clients(folder).items():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
-                for part in (node, state, events, mail, agreement, tasks, bids):
+                for part in (node, state, events, mail, agreement, tasks, bids, mismatches):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0
                 assert not ask.left, f"the story leaves out {sorted(ask.left)}"
-            print(f"{name}: {len(ask.routes)} routes", flush=True)
+            print(f"{name}: {len(ask.api.routes)} routes", flush=True)
 
 
 if __name__ == "__main__":

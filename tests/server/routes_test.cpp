@@ -111,6 +111,16 @@ TEST_CASE("a path, a method or an action that there is not is answered with thos
     CHECK(action.message == "a lease takes acquire, renew or release");
 }
 
+TEST_CASE("a path with a missing or surplus /v1 is answered with the right path", "[cli][routes]") {
+    const ServedAlone served;
+    const Error missing = served.ask("GET", "/state/price/a");
+    CHECK(missing.name == "route_unknown");
+    CHECK(missing.message == "there is no path /state/price/a: the prefix /v1 is missing");
+    CHECK(missing.hint == "use /v1/state/price/a");
+    CHECK(served.ask("GET", "/v1/metrics").hint == "use /metrics");
+    CHECK(served.ask("GET", "/nothing").message == "there is no path /nothing");
+}
+
 TEST_CASE("a name may be the word of an action, and may hold slashes", "[cli][routes]") {
     const ServedAlone served;
     const auto complaint = [&](const std::string& path) {

@@ -1,0 +1,80 @@
+// tests/cli/clients_test.py compares real responses with the schemas. This covers the optional and
+// nested members that a mesh of one node does not produce.
+#include "server/routes/response_schemas.hpp"
+
+#include "server/documents/documents.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <set>
+
+namespace starling::cli::response_schemas_test {
+namespace {
+
+using Names = std::set<std::string>;
+
+void add_names(const Value::Map& document, Names& names) {
+    for (const auto& [name, unused] : document) names.insert(name);
+}
+
+template <class... Documents>
+Names names_of(const Documents&... documents) {
+    Names names;
+    (add_names(document_of(documents), names), ...);
+    return names;
+}
+
+TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]") {
+    Entry siblings;
+    siblings.type = KeyType::multi_value;
+    Entry strict;
+    strict.type = KeyType::strict;
+    PastChange act;
+    act.act = "began";
+    StateChange change;
+    change.phase = Phase::change;
+    MemberEvent event;
+    event.phase = Phase::change;
+    TaskInfo task;
+    task.result.emplace();
+    task.offer.emplace();
+    const std::pair<const char*, Names> documents[]{
+        {"MemberPage", names_of(MemberPage{})},
+        {"EntryPage", names_of(EntryPage{})},
+        {"ChangePage", names_of(HistoryPage{})},
+        {"ConflictPage", names_of(ContestPage{})},
+        {"TaskPage", names_of(TaskPage{})},
+        {"AgentPage", names_of(AgentPage{})},
+        {"Status", names_of(Status{})},
+        {"Member", names_of(Member{})},
+        {"MemberEvent", names_of(event)},
+        {"Agent", names_of(AttachedAgent{})},
+        {"Entry", names_of(siblings, strict)},
+        {"Act", names_of(Act{})},
+        {"Conflict", names_of(Contest{})},
+        {"ConcurrentValue", names_of(Rival{})},
+        {"StateEvent", names_of(change)},
+        {"Change", names_of(act)},
+        {"Decision", names_of(Decision{})},
+        {"Vote", names_of(Vote{})},
+        {"Task", names_of(task)},
+        {"Offer", names_of(TaskOffer{})},
+        {"Attempt", names_of(TaskAttempt{})},
+        {"Worker", names_of(WorkerInfo{})},
+        {"Bid", names_of(Bid{})},
+        {"BidRequest", names_of(BidRequest{})},
+        {"BidEntry", names_of(BidEntry{})},
+    };
+    const Value schemas = named_schemas();
+    for (const auto& [schema, names] : documents) {
+        INFO(schema);
+        const auto* properties = at(at(schemas, schema), "properties").as<Value::Map>();
+        REQUIRE(properties != nullptr);
+        Names listed;
+        add_names(*properties, listed);
+        CHECK(listed == names);
+    }
+}
+
+}  // namespace
+}  // namespace starling::cli::response_schemas_test
