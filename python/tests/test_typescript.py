@@ -1,0 +1,104 @@
+"""The TypeScript example, with types generated from the OpenAPI document.
+
+scripts/python installs its npm packages. Without them these tests are skipped, or fail when
+CI=true.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from dev_mesh import PATIENCE, DevMesh
+
+ROOT = Path(__file__).parents[2]
+EXAMPLE = ROOT / "examples/typescript"
+PACKAGES = ROOT / "build/typescript/node_modules"
+
+# The compiler fails unless it rejects each line below a @ts-expect-error.
+MISTAKES = """
+import { connect, ok, type Schemas } from "./starling.js";
+const client = connect();
+// @ts-expect-error
+await client.GET("/v1/task");
+// @ts-expect-error
+await client.POST("/v1/tasks", { body: { skill: 7 } });
+// @ts-expect-error
+(await ok(client.GET("/v1/status"))).redy;
+// @ts-expect-error
+(await ok(client.GET("/v1/tasks"))).items[0]?.state === "finished";
+// @ts-expect-error
+(sent: Schemas["WorkerStream"]) => sent.event === "stop" && sent.data.payload;
+await client.POST("/v1/state", { body: { steps: [{ key: "a", value: 1 }] } });
+"""
+
+
+@pytest.fixture(scope="module")
+def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    if not (shutil.which("npm") and PACKAGES.exists()):
+        give_up = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
+        give_up("npm or the example's packages are missing; scripts/python installs them")
+    folder = shutil.copytree(EXAMPLE, tmp_path_factory.mktemp("typescript") / "greeter")
+    (folder / "node_modules").symlink_to(PACKAGES)
+    (folder / "mistakes.ts").write_text(MISTAKES)
+    (folder / "bin").mkdir()
+    (folder / "bin/starling").symlink_to(os.environ["STARLING_PROGRAM"])
+    environment = {**os.environ, "PATH": f"{folder / 'bin'}:{os.environ['PATH']}"}
+    built = subprocess.run(
+        ["npm", "run", "build"], cwd=folder, env=environment, capture_output=True, text=True
+    )
+    assert built.returncode == 0, built.stdout + built.stderr
+    return folder
+
+
+def start(project: Path, dev: DevMesh, script: str, *words: str) -> subprocess.Popen[str]:
+    environment = {**dev.environment, "PATH": f"{project / 'bin'}:{os.environ['PATH']}"}
+    command = ["node", f"dist/{script}.js", *words]
+    return subprocess.Popen(
+        command, cwd=project, env=environment, stdout=subprocess.PIPE, encoding="utf-8"
+    )
+
+
+@pytest.fixture
+def worker(project: Path, dev: DevMesh) -> Iterator[subprocess.Popen[str]]:
+    with start(project, dev, "worker") as process:
+        yield process
+        process.kill()
+
+
+def greeting(project: Path, dev: DevMesh, name: str) -> str:
+    with start(project, dev, "offer", name) as client:
+        return client.communicate(timeout=PATIENCE)[0]
+
+
+def test_the_worker_completes_and_fails_tasks_and_stops_cleanly(
+    project: Path, dev: DevMesh, worker: subprocess.Popen[str]
+) -> None:
+    name = "Zoë\u2028😀" * 4000  # a line separator, and characters that span chunks
+    assert greeting(project, dev, name) == f"Hello, {name}!\n"
+    dev.run("task", "offer", "greet", "7", "--key", "seven", "--attempts", "1", "--wait")
+    failed = json.loads(dev.run("task", "show", "seven", "--json").stdout)
+    assert failed["attempts"][0]["reason"] == "TypeError: the payload must be a name"
+    worker.terminate()
+    assert worker.wait(PATIENCE) == 0
+
+
+def test_the_worker_reconnects_after_its_node_restarts(
+    project: Path, dev: DevMesh, worker: subprocess.Popen[str]
+) -> None:
+    assert greeting(project, dev, "Ann") == "Hello, Ann!\n"
+    dev.run("dev", "restart", "dev-1").check_returncode()
+    offer = dev.run("task", "offer", "greet", "Bob", "--node", "dev-2", "--wait", "--timeout", "1m")
+    assert offer.stdout == "Hello, Bob!\n", offer.stderr
+
+
+def test_the_guide_shows_the_code_of_the_example() -> None:
+    guide = (ROOT / "docs/guides/typescript.md").read_text()
+    shown = re.findall(r"^```typescript\n(.*?)^```$", guide, re.M | re.S)
+    assert shown == [(EXAMPLE / name).read_text() for name in ("worker.ts", "offer.ts")]
