@@ -1,4 +1,8 @@
 cmake_minimum_required(VERSION 3.25)
+if(SKBUILD)
+  include(cmake/starling_pip.cmake)
+  starling_require_compiler()
+endif()
 project(starling VERSION 0.1.0 LANGUAGES CXX
   DESCRIPTION "Decentralized peer-to-peer agent runtime")
 
@@ -76,6 +80,9 @@ if(STARLING_BUILD_SIM)
 endif()
 if(STARLING_BUILD_PROGRAMS)
   starling_program()
+  if(SKBUILD)
+    starling_install_for_pip()
+  endif()
 endif()
 if(STARLING_BUILD_EXAMPLES AND EXISTS ${PROJECT_SOURCE_DIR}/examples/CMakeLists.txt)
   add_subdirectory(examples)

@@ -38,10 +38,12 @@ nav:
       - guides/agents.md
       - guides/testing.md
       - guides/http.md
+      - guides/typescript.md
       - guides/mcp.md
       - guides/embedding.md
       - guides/simulation.md
   - Operations:
+      - operations/install.md
       - operations/deploy.md
       - operations/nodes.md
       - operations/security.md

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -78,3 +80,54 @@ def test_a_new_agent_is_never_written_over_a_file(tmp_path: Path) -> None:
     again = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True)
     assert (again.returncode, "agent.py: File exists" in again.stderr) == (1, True)
     assert (tmp_path / "agent.py").read_text() == text
+
+
+def test_both_distributions_have_the_same_metadata() -> None:
+    import starling
+
+    whole, client = (
+        tomllib.loads((folder / "pyproject.toml").read_text())["project"]
+        for folder in (ROOT, ROOT / "python")
+    )
+    assert client.pop("dynamic") == ["version"]
+    assert whole == {**client, "version": starling.__version__, "readme": "python/README.md"}
+
+
+def packages_in(text: str) -> set[str]:
+    """The arguments of the only apt-get command in a text."""
+    (command,) = re.findall(r"sudo apt-get install (.*)", text.replace("\\\n", ""))
+    return set(command.split())
+
+
+def test_one_message_names_the_missing_compiler_or_libraries(tmp_path: Path) -> None:
+    """CMake as pip runs it, on a system where it finds no program, or no library."""
+
+    def missing(build: str, *hidden: str) -> set[str]:
+        settings = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["scikit-build"]
+        words = ["cmake", "-S", ROOT, "-B", tmp_path / build, "-DSKBUILD=2"]
+        words += [f"-D{name}={value}" for name, value in settings["cmake"]["define"].items()]
+        words += ["-GNinja", f"-DCMAKE_MAKE_PROGRAM={shutil.which('ninja')}"]
+        words += [f"-DCMAKE_FIND_ROOT_PATH={tmp_path}/empty"]
+        words += [f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}=ONLY" for kind in hidden]
+        environment = {**os.environ, "CXX": "", "PKG_CONFIG_LIBDIR": str(tmp_path)}
+        done = subprocess.run(words, env=environment, capture_output=True, text=True)
+        assert done.stderr.count("CMake Error") == 1, done.stderr
+        return packages_in(done.stderr)
+
+    everything = missing("compiler", "PROGRAM")
+    libraries = missing("libraries", "PACKAGE", "LIBRARY", "INCLUDE")
+    assert libraries | {"g++", "pkg-config"} == everything
+    documented = packages_in((ROOT / "docs/operations/install.md").read_text())
+    assert documented == everything | {"python3-venv"}
+
+
+def test_without_the_program_the_error_says_how_to_install_it(tmp_path: Path) -> None:
+    def hint() -> str:
+        code = "import starling\ntry: starling.connect_sync('a').__enter__()\n"
+        code += "except starling.NoNode as error: print(error.hint)"
+        folders = {"PATH": str(tmp_path), "XDG_RUNTIME_DIR": str(tmp_path)}
+        return run(sys.executable, "-c", code, folder=tmp_path, STARLING_PROGRAM="", **folders)
+
+    assert "`pip install .` at the root" in hint()
+    (tmp_path / "starling").symlink_to(os.environ["STARLING_PROGRAM"])
+    assert hint() == "run starling dev in another terminal\n"

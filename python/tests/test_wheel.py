@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import platform
 import re
 import signal
 import subprocess
@@ -33,6 +35,31 @@ def test_the_wheel_has_each_licence_and_nothing_of_this_machine(wheel: Path) -> 
         assert all(f"{Path(metadata).parent}/licenses/{name}" in names for name in told)
         for name in names:
             assert os.fsencode(ROOT) not in files.read(name), name
+
+
+def test_the_wheel_is_stripped_and_needs_no_newer_libraries_than_its_tag(
+    wheel: Path, tmp_path: Path
+) -> None:
+    if platform.freedesktop_os_release().get("VERSION_CODENAME") != "bookworm":
+        pytest.skip("the tag depends on the system's libraries, and is known for Debian 12")
+    assert wheel.name.endswith("-manylinux_2_34_x86_64.whl")
+    with zipfile.ZipFile(wheel) as files:
+        files.extractall(tmp_path)
+    binaries = [*tmp_path.glob("*/data/bin/*"), *tmp_path.rglob("*.so*")]
+    assert len(binaries) > 2
+    for path in binaries:
+        words = ["readelf", "--wide", "--sections", "--version-info", path]
+        shown = subprocess.check_output(words, text=True)
+        assert not re.search(r"\.symtab|\.debug_|GLIBCXX_3\.4\.3\d|GLIBC_2\.3[5-9]", shown), path
+
+
+def test_each_bundled_library_has_its_licence(wheel: Path) -> None:
+    with zipfile.ZipFile(wheel) as files:
+        names = files.namelist()
+        bill = json.loads(files.read(next(name for name in names if "/sboms/audit" in name)))
+    packages = {each["name"] for each in bill["components"] if each["purl"].startswith("pkg:deb")}
+    assert "libzmq5" in packages
+    assert {f"LICENSE-{package}" for package in packages} <= {Path(name).name for name in names}
 
 
 def test_a_stranger_has_a_mesh_and_an_agent(
