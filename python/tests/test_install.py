@@ -11,7 +11,8 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from dev_mesh import DevMesh
+
+from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
 FIRST = (ROOT / "docs/guides/python.md").read_text().split("```python\n")[1].split("```")[0]
@@ -29,7 +30,7 @@ def run(*words: str | Path, folder: Path, **environment: str) -> str:
 
 @pytest.mark.parametrize("source", ["folder", "wheel", "repository"])
 def test_the_first_example_runs_where_it_is_installed(
-    dev: DevMesh, tmp_path: Path, source: str
+    dev: PrivateMesh, tmp_path: Path, source: str
 ) -> None:
     if source == "folder":
         what = str(ROOT / "python")
@@ -53,7 +54,7 @@ def test_the_first_example_runs_where_it_is_installed(
     assert not list((ROOT / "python").glob("*.egg-info")), "the checkout stays as it was"
 
 
-def test_the_version_is_that_of_the_program(dev: DevMesh) -> None:
+def test_the_version_is_that_of_the_program(dev: PrivateMesh) -> None:
     import starling
 
     assert dev.run("version").stdout.startswith(f"starling {starling.__version__},")
@@ -69,7 +70,7 @@ def test_the_program_and_the_package_write_the_same_agent(tmp_path: Path) -> Non
         run(*words, "new", "ann.py", folder=tmp_path / name)
         texts.add((tmp_path / name / "ann.py").read_text())
     assert len(texts) == 1
-    assert 'starling.connect("ann")' in texts.pop()
+    assert 'starling.Agent("ann")' in texts.pop()
 
 
 def test_a_new_agent_is_never_written_over_a_file(tmp_path: Path) -> None:

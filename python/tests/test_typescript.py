@@ -15,7 +15,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
+
+from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
 EXAMPLE = ROOT / "examples/typescript"
@@ -57,7 +59,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def start(project: Path, dev: DevMesh, script: str, *words: str) -> subprocess.Popen[str]:
+def start(project: Path, dev: PrivateMesh, script: str, *words: str) -> subprocess.Popen[str]:
     environment = {**dev.environment, "PATH": f"{project / 'bin'}:{os.environ['PATH']}"}
     command = ["node", f"dist/{script}.js", *words]
     return subprocess.Popen(
@@ -66,19 +68,19 @@ def start(project: Path, dev: DevMesh, script: str, *words: str) -> subprocess.P
 
 
 @pytest.fixture
-def worker(project: Path, dev: DevMesh) -> Iterator[subprocess.Popen[str]]:
+def worker(project: Path, dev: PrivateMesh) -> Iterator[subprocess.Popen[str]]:
     with start(project, dev, "worker") as process:
         yield process
         process.kill()
 
 
-def greeting(project: Path, dev: DevMesh, name: str) -> str:
+def greeting(project: Path, dev: PrivateMesh, name: str) -> str:
     with start(project, dev, "offer", name) as client:
         return client.communicate(timeout=PATIENCE)[0]
 
 
 def test_the_worker_completes_and_fails_tasks_and_stops_cleanly(
-    project: Path, dev: DevMesh, worker: subprocess.Popen[str]
+    project: Path, dev: PrivateMesh, worker: subprocess.Popen[str]
 ) -> None:
     name = "Zoë\u2028😀" * 4000  # a line separator, and characters that span chunks
     assert greeting(project, dev, name) == f"Hello, {name}!\n"
@@ -90,7 +92,7 @@ def test_the_worker_completes_and_fails_tasks_and_stops_cleanly(
 
 
 def test_the_worker_reconnects_after_its_node_restarts(
-    project: Path, dev: DevMesh, worker: subprocess.Popen[str]
+    project: Path, dev: PrivateMesh, worker: subprocess.Popen[str]
 ) -> None:
     assert greeting(project, dev, "Ann") == "Hello, Ann!\n"
     dev.run("dev", "restart", "dev-1").check_returncode()

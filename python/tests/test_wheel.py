@@ -12,7 +12,9 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
+
+from starling.testing import PrivateMesh
 
 ROOT = Path(__file__).parents[2]
 
@@ -77,7 +79,7 @@ def test_a_stranger_has_a_mesh_and_an_agent(
 
     run("python3", "-m", "venv", "venv")
     run("pip", "install", "--quiet", "--no-index", wheel)
-    mesh = DevMesh(3)
+    mesh = PrivateMesh(3)
     try:
         told = mesh.run("new", "agent.py")
         assert "then python3 agent.py" in told.stderr
