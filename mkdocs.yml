@@ -35,6 +35,7 @@ nav:
       - guides/contracts.md
       - guides/patterns.md
       - guides/python.md
+      - guides/typed-values.md
       - guides/agents.md
       - guides/testing.md
       - guides/http.md

@@ -8,6 +8,7 @@ now, they would make it worse. The rules of the mesh let support go first while 
 """
 
 import asyncio
+from typing import Any
 
 import starling
 
@@ -19,19 +20,19 @@ RULES = {
 }
 
 
-def with_rules(rules):
+def with_rules(rules: dict[str, Any] | None) -> dict[str, Any]:
     """Leaves the other rules of the mesh as they are."""
     rules = rules or {}
     return {**rules, "records": {**rules.get("records", {}), "customer/": RULES}}
 
 
-async def send(agent, mail):
+async def send(agent: str, mail: str) -> None:
     """Stands for what cannot be taken back."""
     print(f"{agent} to Acme: {mail}")
     await asyncio.sleep(0.1)
 
 
-async def write(agent, node, mail):
+async def write(agent: str, node: str, mail: str) -> None:
     """Writes to Acme as soon as it is this agent's turn."""
     async with starling.connect(agent, node=node) as mesh:
         while True:
@@ -47,7 +48,7 @@ async def write(agent, node, mail):
                     break
 
 
-async def main():
+async def main() -> None:
     async with starling.connect("support", node="dev-1") as support:
         await support.update("starling/policy", with_rules)
         await support.update(ACME, lambda _: {"ticket": 456})

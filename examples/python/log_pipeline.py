@@ -16,13 +16,16 @@ FILE has lines such as "web-1 ERROR disk full".
 import asyncio
 import sys
 from collections import Counter
+from typing import Any
 
 import starling
 
 TOO_MANY = 10  # errors of one host
 
+Json = dict[str, Any]
 
-def with_errors(rules):
+
+def with_errors(rules: Json | None) -> Json:
     """A majority agrees on each change of syslog/errors. Other rules stay as they are."""
     rules = rules or {}
     return {
@@ -31,14 +34,14 @@ def with_errors(rules):
     }
 
 
-async def parse(mesh):
+async def parse(mesh: starling.Mesh) -> None:
     @mesh.on("syslog.raw", group="parser", out="syslog.parsed", since="start")
-    async def split(line):
+    async def split(line: starling.Event[str]) -> Json:
         host, level, _ = line.data.split(" ", 2)
         return {"host": host, "level": level}
 
 
-async def summarize(mesh):
+async def summarize(mesh: starling.Mesh) -> None:
     @mesh.on(
         "syslog.parsed",
         group="summarizer",
@@ -46,21 +49,21 @@ async def summarize(mesh):
         batch=50,
         since="start",
     )
-    async def count(lines):
+    async def count(lines: list[starling.Event[Json]]) -> Json:
         errors = [line.data["host"] for line in lines if line.data["level"] == "ERROR"]
         return {"lines": len(lines), "errors": Counter(errors)}
 
 
-async def detect(mesh):
+async def detect(mesh: starling.Mesh) -> None:
     await mesh.update("starling/policy", with_errors)
 
-    async def add(summary):
+    async def add(summary: starling.Event[Json]) -> list[str]:
         """The hosts that have too many errors now. Who does this again, after another one died,
         changes nothing and finds the same."""
 
-        def sum_up(seen):
+        def sum_up(seen: Json | None) -> Json:
             seen = seen or {"errors": {}, "alarms": {}}
-            errors = Counter(seen["errors"]) + Counter(summary.data["errors"])
+            errors = Counter[str](seen["errors"]) + Counter(summary.data["errors"])
             alarms = {host: summary.id for host in errors if errors[host] >= TOO_MANY}
             return {"errors": errors, "alarms": alarms | seen["alarms"]}
 
@@ -70,15 +73,15 @@ async def detect(mesh):
     @mesh.on(
         "syslog.summary", group="detector", out="syslog.alarm", batch=50, since="start"
     )
-    async def look(summaries):
+    async def look(summaries: list[starling.Event[Json]]) -> list[str] | None:
         return [host for each in summaries for host in await add(each)] or None
 
 
-async def report(mesh):
+async def report(mesh: starling.Mesh) -> None:
     lines = 0
 
     @mesh.on("syslog.*", since="start")
-    async def show(event):
+    async def show(event: starling.Event) -> None:
         nonlocal lines
         if event.type == "syslog.summary":
             lines += event.data["lines"]
@@ -87,7 +90,7 @@ async def report(mesh):
             print(f"too many errors: {' '.join(event.data)}", flush=True)
 
 
-async def feed(mesh, file):
+async def feed(mesh: starling.Mesh, file: str) -> None:
     with open(file) as lines:
         for number, line in enumerate(lines):
             host = line.partition(" ")[
@@ -96,7 +99,7 @@ async def feed(mesh, file):
             await mesh.publish("syslog.raw", line, subject=host, id=f"{file}:{number}")
 
 
-async def main(stage, *arguments):
+async def main(stage: str, *arguments: str) -> None:
     async with starling.connect(stage) as mesh:
         await globals()[stage](mesh, *arguments)
         if stage != "feed":

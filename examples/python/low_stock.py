@@ -9,25 +9,29 @@ history, so the second one sees what the first one decided.
 """
 
 import asyncio
+from collections.abc import Callable
+from typing import Any
 
 import starling
 
 GOODS = [f"sku-{number}" for number in range(20)]
 
+Plan = dict[str, Any]
 
-def price(plan):
+
+def price(plan: Plan | None) -> Plan:
     """Raises the price unless more is on its way. May run several times for one change."""
     plan = plan or {}
     return {**plan, "price": "keep" if plan.get("reorder") else "raise"}
 
 
-def reorder(plan):
+def reorder(plan: Plan | None) -> Plan:
     """Orders more unless the price went up."""
     plan = plan or {}
     return {**plan, "reorder": plan.get("price") != "raise"}
 
 
-async def answer(agent, node, change):
+async def answer(agent: str, node: str, change: Callable[[Plan | None], Plan]) -> None:
     """Changes the plan of everything that runs low."""
     async with starling.connect(agent, node=node) as mesh:
         async for stock in mesh.watch("stock/"):
@@ -37,7 +41,7 @@ async def answer(agent, node, change):
                 )
 
 
-async def main():
+async def main() -> None:
     async with starling.connect("inventory", node="dev-1") as mesh:
         await mesh.update(
             "starling/policy",  # from now on a majority agrees on each change of a plan

@@ -24,6 +24,13 @@ class Model:
     answers: dict[str, str]  # only for the stand-in
 
 
+@dataclass
+class Reply:
+    text: str
+    model: str
+    cents: float
+
+
 CAPITAL = "What is the capital of France?"
 PROOF = "Prove that there are infinitely many primes."
 TRICK = "What is the capital of Nauru?"
@@ -40,13 +47,13 @@ LARGE = Model(
 )
 
 
-async def call_model(model, question):
+async def call_model(model: Model, question: str) -> str | None:
     """Stand-in: call your provider here. Returns None if the model does not know."""
     await asyncio.sleep(0.01)
     return model.answers.get(question)
 
 
-def estimate_confidence(model, question):
+def estimate_confidence(model: Model, question: str) -> float:
     """Stand-in: use a small classifier, or the model's record on similar questions.
 
     It runs for every question, also when the bid loses, so it must be cheap.
@@ -56,36 +63,38 @@ def estimate_confidence(model, question):
     return 0.4 if question.startswith(("Prove", "Why")) else 0.9
 
 
-async def serve(mesh, model):
-    def bid(question):
+async def serve(mesh: starling.Mesh, model: Model) -> None:
+    def bid(question: str) -> starling.Bid:
         return starling.Bid(
             cost=model.cents_per_word * len(question.split()),
             confidence=estimate_confidence(model, question),
         )
 
     @mesh.skill("answer", slots=8, bid=bid, description="Answers a question.")
-    async def answer(question, task):
+    async def answer(question: str, task: starling.Task) -> Reply:
         text = await call_model(model, question)
         if text is None:  # the bid was too optimistic: the next bidder gets the task
             raise starling.Decline("the model does not know")
-        return {"text": text, "model": model.name, "cents": task.bid.cost}
+        assert task.bid and task.bid.cost is not None
+        return Reply(text, model.name, task.bid.cost)
 
     await mesh.ready()
 
 
-async def ask(client, question, confidence):
+async def ask(client: starling.Mesh, question: str, confidence: float) -> None:
     reply = await client.offer(
         "answer",
         question,
         require=f".bid.confidence >= {confidence}",
         prefer="cheapest",
         within=30,
+        returns=Reply,
     )
     print(f"{question} (confidence {confidence})")
-    print(f"  {reply['model']}, {reply['cents']:.2f} cents: {reply['text']}")
+    print(f"  {reply.model}, {reply.cents:.2f} cents: {reply.text}")
 
 
-async def main():
+async def main() -> None:
     async with (
         starling.connect("small", node="dev-1") as small,
         starling.connect("large", node="dev-2") as large,

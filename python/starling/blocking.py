@@ -5,8 +5,8 @@
 The thread serves skills, renews leases and follows watches while the caller does something else. It
 ends with close(), with the `with` block, or with the program.
 
-Most methods take their signature from Mesh through a ParamSpec. That cannot carry overloads, so
-those are repeated here, and a test compares them with the originals.
+Most methods take their signature from Mesh through a ParamSpec. That cannot carry overloads or the
+default of a type variable, so those signatures are repeated here, and a test compares them.
 """
 
 from __future__ import annotations
@@ -194,7 +194,6 @@ class SyncMesh:
 
     bids = _blocking(Mesh.bids)
     task = _blocking(Mesh.task)
-    result = _blocking(Mesh.result)
     watch_task = _iterating(Mesh.watch_task)
     tasks = _blocking(Mesh.tasks)
     cancel = _blocking(Mesh.cancel)
@@ -212,6 +211,12 @@ class SyncMesh:
     remove_handler = _blocking(Mesh.remove_handler)
     ready = _blocking(Mesh.ready)
     call_tool = _blocking(Mesh.call_tool)
+
+    def result(
+        self, id: str, *, within: float | None = None, returns: type[T] | UnionType | None = None
+    ) -> T:
+        """Waits for a task to end, and returns its result. See Mesh.result."""
+        return self._loop.run(self._mesh.result(id, within=within, returns=returns))
 
     def tools(self, form: Literal["anthropic", "openai"] = "anthropic") -> list[dict[str, Any]]:
         return self._mesh.tools(form)

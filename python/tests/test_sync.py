@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import signal
 import subprocess
 import sys
@@ -10,24 +9,13 @@ import threading
 import time
 
 import pytest
-from dev_mesh import PATIENCE, DevMesh
+from conftest import PATIENCE
 
 import starling
+from starling.testing import PrivateMesh
 
 
-def test_it_has_the_same_names_and_parameters() -> None:
-    def calls(kind: type) -> dict[str, list[str]]:
-        found = inspect.getmembers(kind, inspect.isfunction)
-        return {
-            name: list(inspect.signature(call).parameters)[1:]
-            for name, call in found
-            if not name.startswith("_")
-        }
-
-    assert calls(starling.SyncMesh) == calls(starling.Mesh)
-
-
-def test_it_does_everything_and_leaves_no_thread(dev: DevMesh) -> None:
+def test_it_does_everything_and_leaves_no_thread(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh:
         mesh.set("sync/a", 1)
         assert [record.value for record in mesh.ls("sync/")] == [1]
@@ -52,7 +40,7 @@ def test_it_does_everything_and_leaves_no_thread(dev: DevMesh) -> None:
         mesh.get("sync/a")
 
 
-def test_a_lost_lease_is_told(dev: DevMesh) -> None:
+def test_a_lost_lease_is_told(dev: PrivateMesh) -> None:
     with starling.connect_sync("ann") as mesh, pytest.raises(starling.Lost):
         with mesh.lease("sync-lost", term=0.3) as lease:
             mesh.request("POST", "/v1/leases/sync-lost/release", {"fence": lease.fence})
@@ -108,7 +96,7 @@ def tell(call):
 
 
 @pytest.mark.parametrize("form", PROGRAMS)
-def test_ctrl_c_ends_an_agent_quietly(dev: DevMesh, form: str) -> None:
+def test_ctrl_c_ends_an_agent_quietly(dev: PrivateMesh, form: str) -> None:
     with subprocess.Popen(
         [sys.executable, "-X", "dev", "-c", TELL + PROGRAMS[form]],
         stdout=subprocess.PIPE,

@@ -1,0 +1,129 @@
+"""A user's program. Type checkers must report exactly the lines that end with `# wrong`."""
+
+from dataclasses import dataclass
+from typing import Any, assert_type
+
+import starling
+from starling import Event, Message, Record, Task
+
+
+@dataclass
+class Order:
+    sku: str
+
+
+@dataclass
+class Quote:
+    cents: int
+
+
+async def price(order: Order, task: Task[Order]) -> Quote:
+    await task.progress(order.sku + task.data.sku)
+    await task.progres("half")  # wrong
+    return Quote(task.data.cents)  # wrong
+
+
+def price_in_thread(order: Order, task: starling.BlockingTask[Order]) -> Quote:
+    return Quote(task.atempt)  # wrong
+
+
+def two_values(order: Order, count: int) -> None: ...
+def one_event(event: Event[Order]) -> None: ...
+def any_event(event: Event) -> None: ...
+def batch(events: list[Event[Order]]) -> None: ...
+def letter(message: Message[Order]) -> None: ...
+def bare(order: Order) -> None: ...
+
+
+async def with_asyncio(mesh: starling.Mesh) -> None:
+    await mesh.set("k", Order("a"), reason="r", copies=2, if_version="")
+    await mesh.set("k", 1, resaon="r")  # wrong
+    await mesh.set("k", 1, copies="two")  # wrong
+    await mesh.set(5, 1)  # wrong
+    await mesh.patch("k", {}, wehn=".a")  # wrong
+    await mesh.get("k", lastest=True)  # wrong
+    await mesh.publish("t", 1, subjcet="s")  # wrong
+    await mesh.send("bob", 1, replyto="m")  # wrong
+    await mesh.offer("price", priority=9, attempts=3, within=5)
+    await mesh.offer("price", priorty=9)  # wrong
+    mesh.lease("l", trem=5)  # wrong
+    mesh.skill("price", slot=2)  # wrong
+    mesh.on("t", gruop="g")  # wrong
+
+    mesh.skill(price)
+    mesh.skill("price", slots=2, validate=True)(price_in_thread)
+    mesh.skill("price")(two_values)  # wrong
+    mesh.on("t", group="g", replace=True)(one_event)
+    mesh.on("t")(any_event)
+    mesh.on("t", group="g", batch=5)(batch)
+    mesh.on("t", group="g", batch=5)(one_event)  # wrong
+    mesh.on("t")(batch)  # wrong
+    mesh.on("t")(bare)  # wrong
+    mesh.on_mail(letter)
+    mesh.on_mail(attempts=3)(letter)
+    mesh.on_mail(one_event)  # wrong
+    mesh.skill("bare")(bare)("not an order")  # wrong
+
+    assert_type(await mesh.offer("price"), Any)
+    assert_type(await mesh.offer("price", returns=Quote), Quote)
+    assert_type(await mesh.offer("price", returns=list[Quote]), list[Quote])
+    assert_type(await mesh.offer("price", wait=False), starling.TaskInfo)
+    assert_type(await mesh.result("id"), Any)
+    assert_type(await mesh.result("id", returns=Quote), Quote)
+    assert_type(await mesh.get("k"), Record[Any])
+    assert_type(await mesh.get("k", type="counter"), Record[Any])
+    assert_type((await mesh.get("k", type=Order)).value, Order | None)
+    assert_type((await mesh.register_get("r", type=Order)).value, Order | None)
+    assert_type(await mesh.ls(), list[Record[Any]])
+    assert_type(await mesh.ls(type=Order), list[Record[Order]])
+    assert_type(await anext(mesh.watch(type=Order)), Record[Order | None])
+    assert_type(starling.decode({}, Order), Order)
+    await mesh.offer("price", returns=Quote | None)
+    await mesh.push_contract("order", Order)
+    print((await mesh.offer("price", returns=Quote)).euros)  # wrong
+    order: Order = await mesh.offer("price", returns=Quote)  # wrong
+    print(order)
+
+
+def blocking(mesh: starling.SyncMesh) -> None:
+    mesh.set("k", Order("a"), reason="r", copies=2, if_version="")
+    mesh.set("k", 1, resaon="r")  # wrong
+    mesh.set("k", 1, copies="two")  # wrong
+    mesh.set(5, 1)  # wrong
+    mesh.patch("k", {}, wehn=".a")  # wrong
+    mesh.get("k", lastest=True)  # wrong
+    mesh.publish("t", 1, subjcet="s")  # wrong
+    mesh.send("bob", 1, replyto="m")  # wrong
+    mesh.offer("price", priority=9, attempts=3, within=5)
+    mesh.offer("price", priorty=9)  # wrong
+    mesh.lease("l", trem=5)  # wrong
+    mesh.skill("price", slot=2)  # wrong
+    mesh.on("t", gruop="g")  # wrong
+
+    mesh.skill(price)
+    mesh.skill("price", slots=2, validate=True)(price_in_thread)
+    mesh.skill("price")(two_values)  # wrong
+    mesh.on("t", group="g", replace=True)(one_event)
+    mesh.on("t", group="g", batch=5)(batch)
+    mesh.on("t", group="g", batch=5)(one_event)  # wrong
+    mesh.on("t")(bare)  # wrong
+    mesh.on_mail(letter)
+    mesh.on_mail(one_event)  # wrong
+    with mesh.act("k", "call") as act:
+        act.set(seen=act.record)
+        print(act.recrod)  # wrong
+
+    assert_type(mesh.offer("price"), Any)
+    assert_type(mesh.offer("price", returns=Quote), Quote)
+    assert_type(mesh.offer("price", wait=False), starling.TaskInfo)
+    assert_type(mesh.result("id"), Any)
+    assert_type(mesh.result("id", returns=Quote), Quote)
+    assert_type(mesh.get("k"), Record[Any])
+    assert_type(mesh.get("k", type=Order).value, Order | None)
+    assert_type(mesh.ls(), list[Record[Any]])
+    assert_type(mesh.ls(type=Order), list[Record[Order]])
+    assert_type(next(mesh.watch(type=Order)), Record[Order | None])
+    assert_type(next(mesh.mail()).sender, str)
+    print(mesh.offer("price", returns=Quote).euros)  # wrong
+    order: Order = mesh.offer("price", returns=Quote)  # wrong
+    print(order)
