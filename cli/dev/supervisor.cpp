@@ -185,8 +185,8 @@ void Supervisor::reap() {
         if (member.pause)
             member.start_at = Clock::now() + *std::exchange(member.pause, std::nullopt);
         else
-            terminal_.note("  start it again: starling dev restart " + member.files.name +
-                           dev_name_flag(name_));  // I2
+            terminal_.note(fmt::format("  start it again: starling dev restart {}{}",
+                                       member.files.name, dev_name_flag(name_)));  // I2
     }
 }
 
@@ -215,7 +215,8 @@ Result<Exit> Supervisor::run(const Signals& signals, const Up& up) {
     if (!pointer) return tl::unexpected(pointer.error());
     up(mesh());
     server->watch(signals.fd(), [&] {
-        while (const auto number = signals.take()) is_stopping_ |= *number != SIGCHLD;
+        while (const auto number = signals.take())
+            is_stopping_ = is_stopping_ || *number != SIGCHLD;
     });
     while (!is_stopping_) {
         reap();

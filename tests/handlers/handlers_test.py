@@ -248,6 +248,6 @@ if __name__ == "__main__":
     with contextlib.closing(PrivateMesh(nodes=1)) as one:
         os.environ.update(one.environment)
         # Compiled once, instead of by each of more than a hundred workers.
-        compileall.compile_dir(shutil.copytree(PACKAGE / "starling", one.place / "starling"),
+        compileall.compile_dir(shutil.copytree(PACKAGE / "starling", one.directory / "starling"),
                                quiet=1)
         sys.exit(asyncio.run(play_all(one)))
