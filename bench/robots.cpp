@@ -5,21 +5,29 @@
 //
 // The same orders arrive at the same times under each dispatcher:
 //
-//   central  knows every position and order, has no latency and never fails. Whenever an order
-//            arrives or a robot becomes idle, it pairs the nearest idle robot and waiting order.
-//   load     Starling without bids.
-//   bids     Starling; each robot bids its distance.
+//   central    knows every position and order, has no latency and never fails. Whenever an order
+//              arrives or a robot becomes idle, it pairs the nearest idle robot and waiting order.
+//   planner    is central too, but may give a busy robot its next order. It gives each order to the
+//              robot that reaches the pickup first, which is the rule of `bids`.
+//   load       Starling without bids.
+//   idle_bids  Starling; each idle robot bids its distance.
+//   bids       Starling; each robot without a next order bids its steps until the pickup.
 //
 // With `crash`, a tenth of the nodes are down for the middle third of the orders. Their robots
 // stand still, and other robots start their orders again. The central dispatcher loses the same
-// robots; `to_central_without_crash` compares with one that loses none.
+// robots; `to_central_without_crash` compares with one that loses none. The planner never
+// loses a robot.
 //
 // Each line is one run. `steps` is the total travel, and `order_steps` is the length of the orders,
 // which no dispatcher can shorten. `load` is the percentage of the fleet that the orders keep
-// loaded. The figures are the same on every machine. The exit code is 1 if an order is lost, or if
-// 40 bidding robots at half load drive over 5 % more than with the central dispatcher.
+// loaded. `lead_time_to_central` compares the mean time from the arrival of an order to its
+// delivery, which shows whether less travel was bought with waiting. The figures are the same on
+// every machine. The exit code is 1 if an order is lost, or if 40 robots drive over 5 % more with
+// `bids` than with the central dispatcher.
 #include "examples/warehouse/robots.hpp"
 
+#include <algorithm>
+#include <array>
 #include <iomanip>
 #include <iostream>
 #include <list>
@@ -29,6 +37,7 @@
 namespace {
 
 using warehouse::Cell;
+using warehouse::Dispatch;
 using warehouse::Floor;
 using warehouse::interval_of;
 using warehouse::opening_time;
@@ -44,6 +53,11 @@ using Time = std::chrono::nanoseconds;
 
 constexpr std::size_t half_load = 50;
 
+struct Totals {
+    std::size_t steps = 0;
+    Time lead_time{};  // of all orders together
+};
+
 class Central {
 public:
     Central(const Floor& floor, const Shift& shift)
@@ -56,11 +70,12 @@ public:
         Time due = opening_time;
         for (const Order& order : floor.orders) {
             arriving_.emplace(due, order);
+            totals_.lead_time -= due;
             due += interval;
         }
     }
 
-    std::size_t steps() {
+    Totals run() {
         while (!arriving_.empty() || !waiting_.empty()) {
             const Time now = std::min(first_of(arriving_), first_of(busy_));
             take_due(arriving_, now, waiting_);
@@ -72,7 +87,7 @@ public:
             });
             while (!idle_.empty() && !waiting_.empty()) assign_nearest(now);
         }
-        return steps_;
+        return totals_;
     }
 
 private:
@@ -111,7 +126,7 @@ private:
     void drive(std::size_t robot, const Order& order, Time now) {
         const Time stops_at = crashes(robot) && now < outage_.from ? outage_.from : Time::max();
         for (const Cell stop : order) {
-            for (; positions_[robot] != stop; now += step_time, ++steps_) {
+            for (; positions_[robot] != stop; now += step_time, ++totals_.steps) {
                 if (now + step_time > stops_at) {
                     arriving_.emplace(outage_.from, order);
                     busy_.emplace(outage_.until, robot);
@@ -121,6 +136,7 @@ private:
             }
         }
         busy_.emplace(now, robot);
+        totals_.lead_time += now;
     }
 
     const Floor& floor_;
@@ -131,8 +147,38 @@ private:
     std::multimap<Time, std::size_t> busy_;
     std::multimap<Time, Order> arriving_;
     std::list<Order> waiting_;
-    std::size_t steps_ = 0;
+    Totals totals_;
 };
+
+std::size_t planner_steps(const Floor& floor, std::size_t load) {
+    struct Plan {
+        Cell end = 0;
+        Time has_slot{};  // when the robot starts its last order
+        Time is_idle{};
+    };
+
+    std::vector<Plan> plans;
+    for (const Cell start : floor.starts) plans.push_back({start});
+    const auto time_of = [](std::size_t steps) {
+        return step_time * static_cast<Time::rep>(steps);
+    };
+    const Time interval = interval_of(floor, load);
+    Time due = opening_time;
+    std::size_t steps = 0;
+    for (const Order& order : floor.orders) {
+        const Time now = std::max(due, std::ranges::min(plans, {}, &Plan::has_slot).has_slot);
+        Plan& best = *std::ranges::min_element(plans, {}, [&](const Plan& plan) {
+            const Time drive = time_of(floor.distance(plan.end, order.front()));
+            return plan.has_slot > now ? Time::max() : std::max(now, plan.is_idle) + drive;
+        });
+        const std::size_t trip = floor.distance(best.end, order.front()) + floor.length(order);
+        const Time start = std::max(now, best.is_idle);
+        best = {order.back(), start, start + time_of(trip)};
+        steps += trip;
+        due += interval;
+    }
+    return steps;
+}
 
 double ratio(std::size_t steps, std::size_t to) {
     return static_cast<double>(steps) / static_cast<double>(to);
@@ -141,24 +187,31 @@ double ratio(std::size_t steps, std::size_t to) {
 // Whether every order was delivered, and the goal was met where it applies.
 bool measure(const Floor& floor, const Shift& shift) {
     const auto fleet = simulate(floor, shift);
-    if (!fleet || fleet->delivered.size() != floor.orders.size()) {
+    if (!fleet || fleet->delivered.size() != floor.orders.size() ||
+        fleet->lead_times.size() != floor.orders.size()) {
         std::cerr << (fleet ? "some orders were not delivered" : fleet.error().message) << '\n';
         return false;
     }
-    const std::size_t central = Central(floor, shift).steps();
-    const std::size_t unharmed = Central(floor, {.load = shift.load}).steps();
+    const auto [central, central_lead_time] = Central(floor, shift).run();
+    const std::size_t unharmed = Central(floor, {.load = shift.load}).run().steps;
+    Time lead_time{};
+    for (const auto& [order, time] : fleet->lead_times) lead_time += time;
+    constexpr std::array names{"load", "idle_bids", "bids"};
     std::size_t loaded = 0;
     for (const Order& order : floor.orders) loaded += floor.length(order);
     std::cout << std::boolalpha << std::fixed << std::setprecision(3) << R"({"map": ")"
               << floor.name << R"(", "robots": )" << floor.starts.size() << R"(, "load": )"
-              << shift.load << R"(, "dispatcher": ")" << (shift.bids ? "bids" : "load")
-              << R"(", "crash": )" << shift.crash << R"(, "seed": )" << shift.seed
-              << R"(, "order_steps": )" << loaded << R"(, "steps": )" << fleet->steps
-              << R"(, "central_steps": )" << central << R"(, "to_central": )"
-              << ratio(fleet->steps, central) << R"(, "to_central_without_crash": )"
-              << ratio(fleet->steps, unharmed) << "}\n"
+              << shift.load << R"(, "dispatcher": ")"
+              << names.at(static_cast<std::size_t>(shift.dispatch)) << R"(", "crash": )"
+              << shift.crash << R"(, "seed": )" << shift.seed << R"(, "order_steps": )" << loaded
+              << R"(, "steps": )" << fleet->steps << R"(, "central_steps": )" << central
+              << R"(, "to_central": )" << ratio(fleet->steps, central)
+              << R"(, "to_central_without_crash": )" << ratio(fleet->steps, unharmed)
+              << R"(, "to_planner": )" << ratio(fleet->steps, planner_steps(floor, shift.load))
+              << R"(, "lead_time_to_central": )"
+              << std::chrono::duration<double>(lead_time) / central_lead_time << "}\n"
               << std::flush;
-    const bool has_goal = shift.bids && shift.load == half_load && floor.starts.size() == 40;
+    const bool has_goal = shift.dispatch == Dispatch::bids && floor.starts.size() == 40;
     return !has_goal || fleet->steps * 100 <= central * 105;
 }
 
@@ -177,10 +230,12 @@ int main(int count, char** words) {
     for (const std::size_t load : is_small ? std::vector<std::size_t>{half_load, 75, 100}
                                            : std::vector<std::size_t>{half_load}) {
         const Shift shift{.nodes = is_small ? 10U : 20U, .load = load};
-        std::vector<Shift> runs{{false, shift.nodes, load}, shift};
+        std::vector<Shift> runs{{Dispatch::by_load, shift.nodes, load},
+                                {Dispatch::idle_bids, shift.nodes, load},
+                                shift};
         const std::uint64_t crashes = is_small && load == half_load ? shift.nodes - 1 : 1;
         for (std::uint64_t seed = 1; seed <= crashes; ++seed) {  // each seed crashes other nodes
-            runs.push_back({true, shift.nodes, load, true, seed});
+            runs.push_back({Dispatch::bids, shift.nodes, load, true, seed});
         }
         for (const Shift& run : runs) is_good = measure(*floor, run) && is_good;
     }

@@ -7,6 +7,7 @@
 #include <iostream>
 
 int main(int count, char** words) {
+    using warehouse::Dispatch;
     using warehouse::Floor;
     constexpr std::size_t robots = 40;
     const auto floor = count > 1 ? Floor::load(words[1], robots) : Floor::generate(robots);
@@ -19,7 +20,7 @@ int main(int count, char** words) {
               << '\n';
     std::vector<std::size_t> steps;
     for (const bool bids : {false, true}) {
-        const auto fleet = warehouse::simulate(*floor, {.bids = bids});
+        const auto fleet = warehouse::simulate(*floor, {bids ? Dispatch::bids : Dispatch::by_load});
         if (!fleet) {
             std::cerr << fleet.error().message << '\n';
             return 1;

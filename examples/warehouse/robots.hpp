@@ -1,7 +1,11 @@
-// Warehouse robots that bid their distance to the pickup, so that the nearest idle one gets each
-// order. No agent knows where the others are.
+// Warehouse robots that bid the steps until they reach the pickup, so that each order goes to the
+// robot that gets there first. No agent knows where the others are.
 //
-//   Desk ──offers an order──> mesh ──asks for bids──> each idle Robot ──the nearest drives
+//   Desk ──offers an order──> mesh ──asks for bids──> each Robot with a free slot
+//
+// A robot has two slots: the order that it carries, and its next one. A busy robot can therefore
+// win an order that starts near its destination. With one slot, only idle robots would bid, and in
+// a busy fleet an order would go to the first robot that becomes idle, however far away.
 #pragma once
 
 #include <starling/sim.hpp>
@@ -10,6 +14,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <deque>
+#include <map>
 #include <set>
 #include <string>
 
@@ -25,20 +31,29 @@ struct Fleet {
     std::vector<Cell> positions;
     std::size_t steps = 0;
     std::set<std::string> delivered{};  // the keys of the orders
+    // For each order: the time from its arrival until the desk received its result.
+    std::map<std::size_t, std::chrono::nanoseconds> lead_times{};
+};
+
+enum class Dispatch {
+    by_load,    // the robots do not bid
+    idle_bids,  // one slot per robot
+    bids,       // two slots per robot
 };
 
 class Robot : public starling::Agent {
 public:
-    Robot(const Floor* floor, Fleet* fleet, std::size_t number, bool bids)
-        : floor_(*floor), fleet_(*fleet), number_(number), bids_(bids) {}
+    Robot(const Floor* floor, Fleet* fleet, std::size_t number, Dispatch dispatch)
+        : floor_(*floor), fleet_(*fleet), number_(number), dispatch_(dispatch) {}
 
     void on_start(starling::Ctx& c) override {
         starling::ServeOptions worker{.skills = {"carry"},
+                                      .slots = dispatch_ == Dispatch::bids ? 2U : 1U,
                                       .agent = "robot-" + std::to_string(number_)};
-        // The node asks only while this robot's one slot is free.
-        if (bids_) {
+        // The node asks only while this robot has a free slot.
+        if (dispatch_ != Dispatch::by_load) {
             worker.bidder = [this](const starling::BidRequest& order) {
-                const std::size_t steps = floor_.distance(position(), cell_of(order.payload[0]));
+                const std::size_t steps = steps_until(cell_of(order.payload[0]));
                 return starling::Bid{.cost = static_cast<double>(steps)};
             };
         }
@@ -46,34 +61,60 @@ public:
     }
 
     void on_task(starling::Ctx& c, const starling::Assignment& order) override {
-        order_ = order;
-        visited_ = 0;
-        drive(c);
+        Job& job = jobs_.emplace_back(Job{order.award, order.key});
+        for (const starling::Value& stop : *order.payload.as<starling::Value::List>()) {
+            job.stops.push_back(cell_of(stop));
+        }
+        if (jobs_.size() == 1) drive(c);
     }
 
     // The order went to another robot. Ending it frees the slot.
     void on_stop(starling::Ctx& c, const starling::Award& award, starling::TaskStop) override {
-        if (award.task != order_.award.task || award.epoch != order_.award.epoch) return;
-        c.cancel_timer(next_step_);
+        const auto job = std::find_if(jobs_.begin(), jobs_.end(), [&](const Job& each) {
+            return each.award.task == award.task && each.award.epoch == award.epoch;
+        });
+        if (job == jobs_.end()) return;
+        const bool is_current = job == jobs_.begin();
+        jobs_.erase(job);
         c.fail(award, "stopped");
+        if (!is_current) return;
+        c.cancel_timer(next_step_);
+        drive(c);
     }
 
 private:
+    struct Job {
+        starling::Award award;
+        std::string key;
+        std::deque<Cell> stops{};  // that the robot has not reached yet
+    };
+
     static Cell cell_of(const starling::Value& cell) {
         return static_cast<Cell>(*cell.as<std::int64_t>());
     }
 
     Cell& position() { return fleet_.positions[number_]; }
 
+    // The robot first finishes the orders that it has.
+    std::size_t steps_until(Cell pickup) {
+        Order route{position()};
+        for (const Job& job : jobs_) route.insert(route.end(), job.stops.begin(), job.stops.end());
+        route.push_back(pickup);
+        return floor_.length(route);
+    }
+
     void drive(starling::Ctx& c) {
-        const auto& stops = *order_.payload.as<starling::Value::List>();
-        while (visited_ < stops.size() && position() == cell_of(stops[visited_])) ++visited_;
-        if (visited_ == stops.size()) {
-            fleet_.delivered.insert(order_.key);
-            return c.finish(order_.award, "delivered");
+        while (!jobs_.empty() && jobs_.front().stops.front() == position()) {
+            Job& job = jobs_.front();
+            job.stops.pop_front();
+            if (!job.stops.empty()) continue;
+            fleet_.delivered.insert(job.key);
+            c.finish(job.award, "delivered");
+            jobs_.pop_front();
         }
-        next_step_ = c.after(step_time, [this, &c, stop = cell_of(stops[visited_])] {
-            position() = floor_.step(position(), stop);
+        if (jobs_.empty()) return;
+        next_step_ = c.after(step_time, [this, &c] {
+            position() = floor_.step(position(), jobs_.front().stops.front());
             ++fleet_.steps;
             drive(c);
         });
@@ -82,42 +123,46 @@ private:
     const Floor& floor_;
     Fleet& fleet_;
     std::size_t number_;
-    bool bids_;
-    starling::Assignment order_{};
-    std::size_t visited_ = 0;  // stops of the order
+    Dispatch dispatch_;
+    std::deque<Job> jobs_;  // the current order first
     starling::TimerId next_step_ = 0;
 };
 
 // Offers the orders at a steady rate. The key makes it safe to offer one again.
 class Desk : public starling::Agent {
 public:
-    Desk(const Floor* floor, std::chrono::nanoseconds interval)
-        : floor_(*floor), interval_(interval) {}
+    Desk(const Floor* floor, Fleet* fleet, std::chrono::nanoseconds interval)
+        : floor_(*floor), fleet_(*fleet), interval_(interval) {}
 
     void on_start(starling::Ctx& c) override {
         auto due = opening_time;
         for (std::size_t order = 0; order < floor_.orders.size(); ++order, due += interval_) {
-            c.after(due, [this, &c, order] { offer(c, order); });
+            c.after(due, [this, &c, order] { offer(c, order, c.now()); });
         }
     }
 
 private:
-    void offer(starling::Ctx& c, std::size_t order) {
+    void offer(starling::Ctx& c, std::size_t order, std::chrono::nanoseconds arrived) {
         const Order& stops = floor_.orders[order];
-        c.offer({.skill = "carry",
-                 .payload = starling::Value::List(stops.begin(), stops.end()),
-                 .key = "order-" + std::to_string(order)},
-                [this, &c, order](const starling::Result<starling::TaskInfo>& stored) {
-                    if (!stored) c.after(1s, [this, &c, order] { offer(c, order); });
-                });
+        c.offer(
+            {.skill = "carry",
+             .payload = starling::Value::List(stops.begin(), stops.end()),
+             .key = "order-" + std::to_string(order)},
+            [=, this, &c](const starling::Result<starling::TaskInfo>& stored) {
+                if (!stored) c.after(1s, [=, this, &c] { offer(c, order, arrived); });
+            },
+            [=, this, &c](const starling::Result<starling::TaskInfo>& ended) {
+                if (ended) fleet_.lead_times.emplace(order, c.now() - arrived);
+            });
     }
 
     const Floor& floor_;
+    Fleet& fleet_;
     std::chrono::nanoseconds interval_;
 };
 
 struct Shift {
-    bool bids = true;          // otherwise the mesh assigns orders by load alone
+    Dispatch dispatch = Dispatch::bids;
     std::uint32_t nodes = 10;  // the robots are spread over them
     std::size_t load = 50;     // the percentage of the fleet that the orders keep loaded
     bool crash = false;  // a tenth of the nodes are down during the middle third of the orders
@@ -170,9 +215,9 @@ inline starling::Result<Fleet> simulate(const Floor& floor, const Shift& shift) 
     }
     Fleet fleet{floor.starts};
     starling::sim::World world(scenario);
-    world.spawn_on<Desk>(0, &floor, interval);
+    world.spawn_on<Desk>(0, &floor, &fleet, interval);
     for (std::uint32_t robot = 0; robot < floor.starts.size(); ++robot) {
-        world.spawn_on<Robot>(robot, &floor, &fleet, robot, shift.bids);
+        world.spawn_on<Robot>(robot, &floor, &fleet, robot, shift.dispatch);
     }
     return world.run().and_then(
         [&](const starling::sim::Report& report) -> starling::Result<Fleet> {
