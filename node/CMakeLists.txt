@@ -82,7 +82,6 @@ target_sources(starling_node PRIVATE
   services/tasks/task_waits.cpp
   services/tasks/task_watches.cpp
   services/tasks/worker_bids.cpp
-  services/tasks/worker_contracts.cpp
   services/tasks/worker_service.cpp
   services/tasks/worker_slots.cpp
 )

@@ -1,10 +1,11 @@
-// What a worker declares about itself, and the calls of its bid function.
+#include "node/services/tasks/worker_bids.hpp"
+
 #include "auction/bid_values.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/services/tasks/worker_service.hpp"
 
 #include <charconv>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -47,7 +48,8 @@ std::optional<auction::BidTicket> ticket_in(const std::string& text) {
 
 }  // namespace
 
-Result<auction::Profile> WorkerService::profile_of(const WorkerOptions& options) const {
+Result<auction::Profile> worker_profile(const WorkerOptions& options,
+                                        const std::string& node_name) {
     if (options.bidders > (options.bid ? 0U : 1U)) {
         return refused_worker("the worker has more than one way to bid",
                               "give it either a fixed bid or one bid function");
@@ -59,7 +61,7 @@ Result<auction::Profile> WorkerService::profile_of(const WorkerOptions& options)
     }
     auto labels = labels_in(options.labels);
     if (!labels) return tl::unexpected(labels.error());
-    auction::Profile profile{auction::cut_text(options.agent), node_name_, std::move(*labels),
+    auction::Profile profile{auction::cut_text(options.agent), node_name, std::move(*labels),
                              std::nullopt, options.bidders > 0};
     if (!options.bid) return profile;
     if (options.bid->declined) {
@@ -72,12 +74,12 @@ Result<auction::Profile> WorkerService::profile_of(const WorkerOptions& options)
     return profile;
 }
 
-void WorkerService::tell_bid_requests(const Turn& turn) {
+void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, const Turn& turn) {
     const auction::QuoteWanted* unpacked_for = nullptr;
     AssignmentNews told;
-    for (const auction::BidWanted& wanted : auctions_.take_bids_wanted()) {
+    for (const auction::BidWanted& wanted : auctions.take_bids_wanted()) {
         const CallId server{wanted.ticket.worker.value};
-        if (!servers_.contains(server)) continue;
+        if (!slots.is_serving(server)) continue;
         const auction::QuoteWanted& request = *wanted.request;
         if (std::exchange(unpacked_for, &request) != &request) {
             const auction::TaskSpec& spec = request.spec;
@@ -95,7 +97,8 @@ void WorkerService::tell_bid_requests(const Turn& turn) {
     }
 }
 
-void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
+void submit_worker_bid(auction::Auctions& auctions, CallId call, const BidAnswerAsk& ask,
+                       const Turn& turn) {
     const auto ticket = ticket_in(ask.request);
     if (!ticket) {
         return turn.out.answer(
@@ -105,7 +108,7 @@ void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
                     "use the id that came with the request", Changed::no}});
     }
     const auto answer = [&](auction::BidOutcome outcome, const auction::Price& price) {
-        return auctions_.bid(*ticket, outcome, price, turn.now, turn.out);
+        return auctions.bid(*ticket, outcome, price, turn.now, turn.out);
     };
     if (ask.failed || ask.bid.declined) {
         const auto outcome =

@@ -4,12 +4,15 @@
 #include "base/limits.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/tasks/task_values.hpp"
+#include "node/services/tasks/worker_bids.hpp"
 
 #include <algorithm>
 #include <utility>
 
 namespace starling::node {
 namespace {
+
+constexpr Duration contract_comes_within = std::chrono::seconds{1};
 
 // A result that is neither accepted nor refused by then goes on being offered, unheard.  Its
 // custodians have to fetch a long one.
@@ -34,6 +37,30 @@ TaskStop stop_of(auction::StopReason reason) {
 
 }  // namespace
 
+void WorkerService::on(CallId call, const TaskServeAsk& ask, const Turn& turn) {
+    auto profile = worker_profile(ask.options, node_name_);
+    if (!profile) return turn.out.answer(call, Failed{profile.error()});
+    if (slots_.add_server(call, ask.options, std::move(*profile), turn)) return;
+    turn.out.answer(call, task_failure(ErrorCode::invalid, "worker_refused",
+                                       "the node rejected the worker's skills or slots",
+                                       "use skill names of 1 to 256 bytes; a node serves at "
+                                       "most 64 skills with 4,096 slots"));
+}
+
+void WorkerService::on(CallId call, const WorkersDrainAsk& ask, const Turn& turn) {
+    turn.out.answer(call, Ok{TaskReport{slots_.drain_session(ask.session, turn.now)}});
+}
+
+// The call stays open while the slot is lent.
+void WorkerService::on(CallId call, const SlotLendAsk& ask, const Turn& turn) {
+    const auto task = TaskId::from_hex(ask.task);
+    if (!task || !slots_.lend(call, *task, turn)) turn.out.answer(call, Ok{Done{}});
+}
+
+void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
+    submit_worker_bid(auctions_, call, ask, turn);
+}
+
 void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) {
     const auto award = award_of(ask.award);
     if (!award) return turn.out.answer(call, Failed{award.error()});
@@ -42,7 +69,7 @@ void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) 
     if (!result) return turn.out.answer(call, Failed{result.error()});
     if (refuses_result(call, *award, ask.result, turn)) return;
     const auto verdict = auctions_.finish(*award, with_position(*result, here_.here(turn)),
-                                          free_slot(*award), turn.now, turn.out);
+                                          slots_.release(*award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
     const BootTime until = turn.now.boot_time + settle_within(*result);
     const auto later = std::ranges::upper_bound(finishes_, until, {}, &Finish::until);
@@ -72,11 +99,8 @@ void WorkerService::end_attempt(CallId call, const Award& text, const auction::F
                                 const Turn& turn) {
     const auto award = award_of(text);
     if (!award) return turn.out.answer(call, Failed{award.error()});
-    const auto busy = slot_of(*award);
-    if (fault.kind == auction::FailureReason::stopped && busy != busy_.end()) {
-        auctions_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, turn.now);
-    }
-    report(call, auctions_.fail(*award, fault, free_slot(*award), turn.now, turn.out), turn);
+    if (fault.kind == auction::FailureReason::stopped) slots_.drain_worker_of(*award, turn.now);
+    report(call, auctions_.fail(*award, fault, slots_.release(*award), turn.now, turn.out), turn);
 }
 
 void WorkerService::on(CallId call, const TaskProgressAsk& ask, const Turn& turn) {
@@ -98,16 +122,15 @@ void WorkerService::report(CallId call, auction::ReportVerdict verdict, const Tu
 }
 
 void WorkerService::on_call_ended(CallId call) {
-    remove_server(call);
-    end_loan(call);
+    slots_.remove_server(call);
+    slots_.end_loan(call);
     std::erase_if(finishes_, [&](const Finish& each) { return each.call == call; });
 }
 
 void WorkerService::on_tick(const Turn& turn) {
-    for (const Slot slot : std::exchange(gone_, {}))
-        auctions_.worker_gone(slot, turn.now, turn.out);
+    slots_.report_removed(turn);
     tell_assignments(turn);
-    tell_bid_requests(turn);
+    send_bid_requests(auctions_, slots_, turn);
     tell_settled(turn);
     tell_stopped(turn);
 }
@@ -158,10 +181,10 @@ void WorkerService::tell_assignments(const Turn& turn) {
 
 void WorkerService::tell_assignment(const auction::Assignment& assignment, bool behind,
                                     const Turn& turn) {
-    const auto found = slots_.find(assignment.worker);
-    if (found == slots_.end()) return;
+    const auto server = slots_.server_of(assignment.worker);
+    if (!server) return;
     const auction::Record& task = assignment.record;
-    busy_[assignment.worker] = {{task.id, assignment.epoch}, task.spec.skill};
+    slots_.occupy(assignment.worker, {task.id, assignment.epoch}, task.spec.skill);
     if (refuses_assignment(assignment, turn)) return;
     AssignmentNews told;
     told.assignment = {award_text(task.id, assignment.epoch),
@@ -177,20 +200,48 @@ void WorkerService::tell_assignment(const auction::Assignment& assignment, bool 
                        behind};
     if (assignment.price) told.assignment.bid = auction::public_bid(*assignment.price);
     // The custodians have stored the task, so this need not wait for the local disk.
-    turn.out.stream(found->second, Ok{std::move(told)}, Gate::open);
+    turn.out.stream(*server, Ok{std::move(told)}, Gate::open);
+}
+
+// I3. Its node did not check it, or had other rules.
+bool WorkerService::refuses_assignment(const auction::Assignment& assignment, const Turn& turn) {
+    const auction::Record& task = assignment.record;
+    if (rules_.policy().contract_of(Governed::tasks, task.spec.skill) == nullptr) return false;
+    const auto fault =
+        rules_.fault_in(Governed::tasks, task.spec.skill, detail::unpacked(task.spec.payload));
+    if (!fault) return false;
+    auction::Fault why{fault->message, false, std::nullopt};
+    if (fault->name == "contract_missing") why.retry_after = contract_comes_within;
+    auctions_.fail({task.id, assignment.epoch}, why, slots_.release({task.id, assignment.epoch}),
+                   turn.now, turn.out);
+    return true;
+}
+
+// I3. Another attempt may do better.
+bool WorkerService::refuses_result(CallId call, const auction::Award& award, const Value& result,
+                                   const Turn& turn) {
+    const std::string* skill = slots_.skill_of(award);
+    if (skill == nullptr) return false;
+    auto fault = rules_.fault_in(Governed::results, *skill, result);
+    if (!fault) return false;
+    auctions_.fail(award, {fault->message, true, std::nullopt}, slots_.release(award), turn.now,
+                   turn.out);
+    fault->changed = Changed::yes;
+    turn.out.answer(call, Failed{std::move(*fault)});
+    return true;
 }
 
 void WorkerService::tell_stopped(const Turn& turn) {
     for (const auction::Stopped& stopped : auctions_.take_stopped()) {
-        const auto found = slots_.find(stopped.worker);
-        if (found == slots_.end()) continue;
+        const auto server = slots_.server_of(stopped.worker);
+        if (!server) continue;
         const auto early = assignments_.take(
             [&](const auction::Assignment& each) { return each.worker == stopped.worker; });
         for (const auction::Assignment& each : early) tell_assignment(each, true, turn);
         AssignmentNews told;
         told.assignment.award = award_text(stopped.task, stopped.epoch);
         told.stop = stop_of(stopped.reason);
-        turn.out.stream(found->second, Ok{std::move(told)}, Gate::open);
+        turn.out.stream(*server, Ok{std::move(told)}, Gate::open);
     }
 }
 

@@ -1,16 +1,15 @@
-// Serves the local programs that work on tasks.
+// Serves the local programs that work on tasks. WorkerSlots tracks their slots, and
+// worker_bids.hpp handles their bids.
 //
 //   serve ──> bid request ──> bid          serve ──> assignment ──> finish | fail | decline
 //   an assignment that no longer counts ──> its program is told to stop it
 //   finish ──> the result is stored and sent ──> accepted | refused | unknown after 5 s or more
 //
 // Invariants:
-//   I1  A slot has at most one assignment, and a serve call has `slots` slots of its own.
-//   I2  A finish is told that it counts only when a majority of the task's custodians accepted it.
-//   I3  While a task waits for tasks that it offered, its serve call has exactly one slot more.
-//   I4  A worker gets a task once this node has the state that the offering node had seen
+//   I1  A finish is told that it counts only when a majority of the task's custodians accepted it.
+//   I2  A worker gets a task once this node has the state that the offering node had seen
 //       (node/kit/position.hpp).
-//   I5  A task whose payload breaks its contract reaches no handler, and a result that breaks its
+//   I3  A task whose payload breaks its contract reaches no handler, and a result that breaks its
 //       contract fails the attempt.
 //
 // Not thread safe.
@@ -22,11 +21,9 @@
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/tasks/worker_slots.hpp"
 
-#include <cstdint>
-#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -40,7 +37,8 @@ public:
         : auctions_(cores.auctions),
           rules_(cores.rules),
           node_name_(cores.setup.name),
-          here_(cores.store) {}
+          here_(cores.store),
+          slots_(cores.auctions) {}
 
     void on(CallId call, const TaskServeAsk& ask, const Turn& turn);
     void on(CallId call, const BidAnswerAsk& ask, const Turn& turn);
@@ -57,34 +55,18 @@ public:
     // A task runs here, or its result is not accepted yet.
     [[nodiscard]] bool is_busy() const;
 
-    [[nodiscard]] bool is_serving(CallId call) const { return servers_.contains(call); }
+    [[nodiscard]] bool is_serving(CallId call) const { return slots_.is_serving(call); }
 
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
 private:
-    using Slot = auction::WorkerId;
-
-    struct Server {
-        std::vector<std::string> skills;
-        std::string session;
-        auction::SlotOwner owner;
-    };
-
-    struct Busy {
-        auction::Award award;
-        std::string skill;
-        std::optional<Slot> lent{};
-        std::set<CallId> waits{};  // the SlotLendAsks of this task
-    };
-
     struct Finish {
         CallId call;
         auction::Award award;
         BootTime until;
     };
 
-    // worker_service.cpp
     void end_attempt(CallId call, const Award& text, const auction::Fault& fault, const Turn& turn);
     static void report(CallId call, auction::ReportVerdict verdict, const Turn& turn);
     void tell_assignments(const Turn& turn);
@@ -92,36 +74,18 @@ private:
     void tell_stopped(const Turn& turn);
     void tell_settled(const Turn& turn);
 
-    // worker_bids.cpp
-    [[nodiscard]] Result<auction::Profile> profile_of(const WorkerOptions& options) const;
-    void tell_bid_requests(const Turn& turn);
-
-    // worker_contracts.cpp: these return true if they ended the attempt
+    // These return true if they ended the attempt.
     [[nodiscard]] bool refuses_assignment(const auction::Assignment& assignment, const Turn& turn);
     [[nodiscard]] bool refuses_result(CallId call, const auction::Award& award, const Value& result,
                                       const Turn& turn);
-
-    // worker_slots.cpp
-    [[nodiscard]] std::optional<Slot> add_slot(CallId server, const Turn& turn);
-    void remove_server(CallId call);
-    void end_loan(CallId wait);
-    void take_back(Slot lent);
-    [[nodiscard]] std::map<Slot, Busy>::iterator slot_of(const auction::Award& award);
-    [[nodiscard]] auction::Afterwards free_slot(const auction::Award& award);
 
     auction::Auctions& auctions_;
     const StandingRules& rules_;
     std::string node_name_;
     Position here_;
     Early<auction::Assignment> assignments_;
-    std::map<CallId, Server> servers_;
-    std::map<Slot, CallId> slots_;
-    std::map<Slot, Busy> busy_;
-    std::map<CallId, Slot> lenders_;  // by SlotLendAsk: the slot of the task that waits
-    std::set<Slot> returning_;        // lent slots that go when their task ends
-    std::vector<Slot> gone_;
+    WorkerSlots slots_;
     std::vector<Finish> finishes_;  // by `until`
-    std::uint64_t last_slot_ = 0;
 };
 
 }  // namespace starling::node

@@ -1,30 +1,26 @@
-// The slots of serve calls, and the slot that a waiting task lends.
-#include "node/services/tasks/task_values.hpp"
-#include "node/services/tasks/worker_service.hpp"
+#include "node/services/tasks/worker_slots.hpp"
+
+#include "base/limits.hpp"
 
 #include <algorithm>
 #include <utility>
 
 namespace starling::node {
 
-void WorkerService::on(CallId call, const TaskServeAsk& ask, const Turn& turn) {
-    auto profile = profile_of(ask.options);
-    if (!profile) return turn.out.answer(call, Failed{profile.error()});
-    servers_[call] = {ask.options.skills,
-                      ask.options.session,
-                      {auction::AgentId{call.value}, std::move(*profile)}};
-    const auto slots = std::clamp<std::uint32_t>(ask.options.slots, 1, limits::list_entries);
+bool WorkerSlots::add_server(CallId call, const WorkerOptions& options, auction::Profile profile,
+                             const Turn& turn) {
+    servers_[call] = {
+        options.skills, options.session, {auction::AgentId{call.value}, std::move(profile)}};
+    const auto slots = std::clamp<std::uint32_t>(options.slots, 1, limits::list_entries);
     for (std::uint32_t slot = 0; slot < slots; ++slot) {
         if (add_slot(call, turn)) continue;
-        turn.out.answer(call, task_failure(ErrorCode::invalid, "worker_refused",
-                                           "the node rejected the worker's skills or slots",
-                                           "use skill names of 1 to 256 bytes; a node serves at "
-                                           "most 64 skills with 4,096 slots"));
-        return remove_server(call);
+        remove_server(call);
+        return false;
     }
+    return true;
 }
 
-std::optional<WorkerService::Slot> WorkerService::add_slot(CallId server, const Turn& turn) {
+std::optional<WorkerSlots::Slot> WorkerSlots::add_slot(CallId server, const Turn& turn) {
     const Slot slot{++last_slot_};
     const Server& serving = servers_.at(server);
     for (const std::string& skill : serving.skills) {
@@ -38,7 +34,7 @@ std::optional<WorkerService::Slot> WorkerService::add_slot(CallId server, const 
     return slot;
 }
 
-void WorkerService::remove_server(CallId call) {
+void WorkerSlots::remove_server(CallId call) {
     if (servers_.erase(call) == 0) return;
     for (const auto& [slot, server] : slots_) {
         if (server != call) continue;
@@ -49,34 +45,59 @@ void WorkerService::remove_server(CallId call) {
     std::erase_if(slots_, [&](const auto& entry) { return entry.second == call; });
 }
 
-void WorkerService::on(CallId call, const WorkersDrainAsk& ask, const Turn& turn) {
-    bool found = false;
-    for (const auto& [serve_call, server] : servers_) {
-        if (ask.session.empty() || server.session != ask.session) continue;
-        auctions_.drain_agent(server.owner.id, turn.now);
-        found = true;
+void WorkerSlots::report_removed(const Turn& turn) {
+    for (const Slot slot : std::exchange(gone_, {})) {
+        auctions_.worker_gone(slot, turn.now, turn.out);
     }
-    turn.out.answer(call, Ok{TaskReport{found}});
 }
 
-// I3. Without the extra slot, tasks of one skill could wait for each other for ever.
-void WorkerService::on(CallId call, const SlotLendAsk& ask, const Turn& turn) {
-    const auto task = TaskId::from_hex(ask.task);
+std::optional<CallId> WorkerSlots::server_of(Slot slot) const {
+    const auto found = slots_.find(slot);
+    return found == slots_.end() ? std::nullopt : std::optional(found->second);
+}
+
+bool WorkerSlots::drain_session(const std::string& session, Moment now) {
+    bool found = false;
+    for (const auto& [call, server] : servers_) {
+        if (session.empty() || server.session != session) continue;
+        auctions_.drain_agent(server.owner.id, now);
+        found = true;
+    }
+    return found;
+}
+
+void WorkerSlots::drain_worker_of(const auction::Award& award, Moment now) {
+    const auto busy = slot_of(award);
+    if (busy == busy_.end()) return;
+    auctions_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, now);
+}
+
+void WorkerSlots::occupy(Slot slot, const auction::Award& award, const std::string& skill) {
+    busy_[slot] = {award, skill};
+}
+
+const std::string* WorkerSlots::skill_of(const auction::Award& award) const {
+    const auto busy = slot_of(award);
+    return busy == busy_.end() ? nullptr : &busy->second.skill;
+}
+
+bool WorkerSlots::lend(CallId wait, const TaskId& task, const Turn& turn) {
     const auto parent = std::ranges::find_if(
         busy_, [&](const auto& each) { return each.second.award.task == task; });
-    if (parent == busy_.end()) return turn.out.answer(call, Ok{Done{}});
+    if (parent == busy_.end()) return false;
     Busy& busy = parent->second;
-    busy.waits.insert(call);
-    lenders_[call] = parent->first;
+    busy.waits.insert(wait);
+    lenders_[wait] = parent->first;
     // The slot of its previous wait may still be busy, and then it serves this wait too.
     if (busy.lent && slots_.contains(*busy.lent)) {
         returning_.erase(*busy.lent);
     } else {
         busy.lent = add_slot(slots_.at(parent->first), turn);
     }
+    return true;
 }
 
-void WorkerService::end_loan(CallId wait) {
+void WorkerSlots::end_loan(CallId wait) {
     const auto lender = lenders_.extract(wait);
     const auto parent = lender ? busy_.find(lender.mapped()) : busy_.end();
     if (parent == busy_.end()) return;
@@ -84,7 +105,7 @@ void WorkerService::end_loan(CallId wait) {
     if (busy.waits.erase(wait) > 0 && busy.waits.empty() && busy.lent) take_back(*busy.lent);
 }
 
-void WorkerService::take_back(Slot lent) {
+void WorkerSlots::take_back(Slot lent) {
     if (busy_.contains(lent)) {
         returning_.insert(lent);
     } else if (slots_.erase(lent) > 0) {
@@ -92,14 +113,13 @@ void WorkerService::take_back(Slot lent) {
     }
 }
 
-std::map<WorkerService::Slot, WorkerService::Busy>::iterator WorkerService::slot_of(
-    const auction::Award& award) {
+std::map<WorkerSlots::Slot, WorkerSlots::Busy>::const_iterator WorkerSlots::slot_of(
+    const auction::Award& award) const {
     return std::ranges::find_if(busy_,
                                 [&](const auto& each) { return each.second.award == award; });
 }
 
-// The handler has reported the end of this award.
-auction::Afterwards WorkerService::free_slot(const auction::Award& award) {
+auction::Afterwards WorkerSlots::release(const auction::Award& award) {
     const auto busy = slot_of(award);
     if (busy == busy_.end()) return auction::Afterwards::waits;
     const Slot slot = busy->first;

@@ -1,0 +1,27 @@
+// Translates between a worker's calls and the bids of the auctions: what the worker declares about
+// itself, the requests to its bid function, and that function's responses.
+//
+// These functions keep no state.
+#pragma once
+
+#include "auction/auctions.hpp"
+#include "node/calls/work.hpp"
+#include "node/kit/turn.hpp"
+#include "node/services/tasks/worker_slots.hpp"
+
+#include <string>
+
+namespace starling::node {
+
+// Errors: worker_refused, for invalid labels, an invalid fixed bid or a long description.
+[[nodiscard]] Result<auction::Profile> worker_profile(const WorkerOptions& options,
+                                                      const std::string& node_name);
+
+// Streams each new bid request to its serve call, unless that call has ended.
+void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, const Turn& turn);
+
+// Answers the call with whether the bid was in time. Errors: bid_malformed.
+void submit_worker_bid(auction::Auctions& auctions, CallId call, const BidAnswerAsk& ask,
+                       const Turn& turn);
+
+}  // namespace starling::node

@@ -1,0 +1,87 @@
+// The slots of the serve calls at this node, and the task that each slot runs.
+//
+//   add_server ─> free ─occupy─> busy ─release─> free
+//                                  └─lend─> its serve call has one more slot, until end_loan
+//
+// Invariants:
+//   I1  A slot has at most one task, and a serve call has `slots` slots of its own.
+//   I2  While a task waits for tasks that it offered, its serve call has exactly one slot more.
+//       Without that slot, tasks of one skill could wait for each other for ever.
+//   I3  The auctions learn that a slot was removed at the next report_removed().
+//
+// Not thread safe.
+#pragma once
+
+#include "auction/auctions.hpp"
+#include "node/calls/work.hpp"
+#include "node/kit/turn.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+class WorkerSlots {
+public:
+    using Slot = auction::WorkerId;
+
+    explicit WorkerSlots(auction::Auctions& auctions) : auctions_(auctions) {}
+
+    // Returns false, and keeps nothing of the call, if the auctions refuse its skills or slots.
+    [[nodiscard]] bool add_server(CallId call, const WorkerOptions& options,
+                                  auction::Profile profile, const Turn& turn);
+    void remove_server(CallId call);
+    void report_removed(const Turn& turn);
+
+    [[nodiscard]] bool is_serving(CallId call) const { return servers_.contains(call); }
+
+    [[nodiscard]] std::optional<CallId> server_of(Slot slot) const;
+
+    // The workers of the session get no more tasks. Returns false if it has none.
+    bool drain_session(const std::string& session, Moment now);
+    // The worker that runs this award gets no more tasks.
+    void drain_worker_of(const auction::Award& award, Moment now);
+
+    void occupy(Slot slot, const auction::Award& award, const std::string& skill);
+    // Null if no slot runs this award.
+    [[nodiscard]] const std::string* skill_of(const auction::Award& award) const;
+    // Call when the handler has ended. The result says whether its slot takes another task.
+    [[nodiscard]] auction::Afterwards release(const auction::Award& award);
+
+    // Lends the task's slot until end_loan(wait). Returns false if the task does not run here.
+    [[nodiscard]] bool lend(CallId wait, const TaskId& task, const Turn& turn);
+    void end_loan(CallId wait);
+
+private:
+    struct Server {
+        std::vector<std::string> skills;
+        std::string session;
+        auction::SlotOwner owner;
+    };
+
+    struct Busy {
+        auction::Award award;
+        std::string skill;
+        std::optional<Slot> lent{};
+        std::set<CallId> waits{};  // the SlotLendAsks of this task
+    };
+
+    [[nodiscard]] std::optional<Slot> add_slot(CallId server, const Turn& turn);
+    void take_back(Slot lent);
+    [[nodiscard]] std::map<Slot, Busy>::const_iterator slot_of(const auction::Award& award) const;
+
+    auction::Auctions& auctions_;
+    std::map<CallId, Server> servers_;
+    std::map<Slot, CallId> slots_;
+    std::map<Slot, Busy> busy_;
+    std::map<CallId, Slot> lenders_;  // by SlotLendAsk: the slot of the task that waits
+    std::set<Slot> returning_;        // lent slots that go when their task ends
+    std::vector<Slot> gone_;
+    std::uint64_t last_slot_ = 0;
+};
+
+}  // namespace starling::node
