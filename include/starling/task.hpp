@@ -242,8 +242,10 @@ namespace calls {
 
 // Begins the clean stop of all workers at this node that have this ServeOptions::session. They get
 // no further tasks, and may finish the running ones. Tasks that they still hold when they
-// disconnect are handed back. `counts` is false if the session has no worker.
-[[nodiscard]] STARLING_EXPORT Request<TaskReport> drain_workers(const std::string& session);
+// disconnect are handed back. With a `skill`, only the serve calls that list it are drained, each
+// with all of its skills. `counts` is false if no worker matches.
+[[nodiscard]] STARLING_EXPORT Request<TaskReport> drain_workers(const std::string& session,
+                                                                const std::string& skill = {});
 
 // Waits until a task is done, dead or cancelled, and returns it as Node::task does. A `wait` of
 // zero has no limit. Errors: task_not_found, result_gone, timed_out.

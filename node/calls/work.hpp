@@ -264,8 +264,9 @@ struct WorkersDrainAsk {
     using Answer = TaskReport;
 
     std::string session;
+    std::string skill{};  // empty: all of the session's workers
 
-    STARLING_FIELDS(session)
+    STARLING_FIELDS(session, skill)
 };
 
 // Answered when the task has ended. With `changes`, each change before that is streamed too.

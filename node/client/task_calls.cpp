@@ -42,8 +42,8 @@ Request<TaskReport> hand_back(const Award& award) {
     return detail::request_of(node::TaskHandBackAsk{award});
 }
 
-Request<TaskReport> drain_workers(const std::string& session) {
-    return detail::request_of(node::WorkersDrainAsk{session});
+Request<TaskReport> drain_workers(const std::string& session, const std::string& skill) {
+    return detail::request_of(node::WorkersDrainAsk{session, skill});
 }
 
 Request<TaskInfo> task_result(const std::string& id, std::chrono::nanoseconds wait) {

@@ -36,8 +36,9 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
 void drain_session(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const std::string session = in.required("session");
+    const std::string skill = in.text("skill");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::drain_workers(session)), exchange, shown_document);
+    answer_with(node.ask(calls::drain_workers(session, skill)), exchange, shown_document);
 }
 
 const std::vector<Route> agent_route_table{
@@ -57,7 +58,8 @@ const std::vector<Route> agent_route_table{
      "/v1/session/drain",
      "begins a clean stop: the session's workers get no new tasks, and may disconnect at no cost",
      drain_session,
-     {{"session", "the same session as in /v1/serve", Field::text, Field::required}}},
+     {{"session", "the same session as in /v1/serve", Field::text, Field::required},
+      {"skill", "drain only the streams of the session that serve this skill"}}},
 };
 
 }  // namespace

@@ -48,7 +48,7 @@ void WorkerService::on(CallId call, const TaskServeAsk& ask, const Turn& turn) {
 }
 
 void WorkerService::on(CallId call, const WorkersDrainAsk& ask, const Turn& turn) {
-    turn.out.answer(call, Ok{TaskReport{slots_.drain_session(ask.session, turn.now)}});
+    turn.out.answer(call, Ok{TaskReport{slots_.drain_session(ask, turn.now)}});
 }
 
 // The call stays open while the slot is lent.

@@ -56,10 +56,11 @@ std::optional<CallId> WorkerSlots::server_of(Slot slot) const {
     return found == slots_.end() ? std::nullopt : std::optional(found->second);
 }
 
-bool WorkerSlots::drain_session(const std::string& session, Moment now) {
+bool WorkerSlots::drain_session(const WorkersDrainAsk& ask, Moment now) {
     bool found = false;
     for (const auto& [call, server] : servers_) {
-        if (session.empty() || server.session != session) continue;
+        if (ask.session.empty() || server.session != ask.session) continue;
+        if (!ask.skill.empty() && std::ranges::count(server.skills, ask.skill) == 0) continue;
         auctions_.drain_agent(server.owner.id, now);
         found = true;
     }

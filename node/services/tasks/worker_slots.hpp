@@ -41,8 +41,8 @@ public:
 
     [[nodiscard]] std::optional<CallId> server_of(Slot slot) const;
 
-    // The workers of the session get no more tasks. Returns false if it has none.
-    bool drain_session(const std::string& session, Moment now);
+    // The matching workers get no more tasks. Returns false if there are none.
+    bool drain_session(const WorkersDrainAsk& ask, Moment now);
     // The worker that runs this award gets no more tasks.
     void drain_worker_of(const auction::Award& award, Moment now);
 
