@@ -179,7 +179,9 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
         case FailureReason::unwanted:
             note_run(work->attempts, work->epoch, from);
             work->runners_up.clear();
-            [[fallthrough]];
+            end_attempt(*work, AttemptEnd::unwanted, message.text, now);
+            ask(*work, Intent::award, now, out);
+            return Verdict::done;
         case FailureReason::declined:
             end_attempt(*work, AttemptEnd::declined, message.text, now);
             ask(*work, Intent::award, now, out);

@@ -197,8 +197,9 @@ bool Announcer::use_bid(const Bid& bid, Moment now, Effects& out) {
 
 // Its round closed before this bid came, and nobody else has it.
 bool Announcer::rests_unsold(const Work& work, const Bid& bid) {
-    return work.stage == Stage::open && work.reason == WaitReason::all_declined &&
-           work.excluded != bid.node;
+    const bool is_unsold =
+        work.reason == WaitReason::all_declined || work.reason == WaitReason::no_bid;
+    return work.stage == Stage::open && is_unsold && work.excluded != bid.node;
 }
 
 const std::string* Announcer::skill_of(const TaskId& task) const {
@@ -268,7 +269,7 @@ void Announcer::decline(Work& work, Moment now, Effects& out) {
         wait_for_worker(work, WaitReason::no_worker, now.boot_time, out);
         return;
     }
-    work.reason = WaitReason::all_declined;
+    work.reason = too_short ? WaitReason::no_bid : WaitReason::all_declined;
     const Duration rest = rest_after_round(rng_, shared_.timing, ++work.empty_rounds);
     const bool at_once = too_short && work.empty_rounds <= widened_at_once;
     work.act_at = at_once ? now.boot_time : now.boot_time + rest;

@@ -25,7 +25,8 @@ WaitReason reason_for(const std::vector<Quote>& rows) {
     if (rows.empty()) return WaitReason::no_agent;
     const auto any = [&](auto test) { return std::ranges::any_of(rows, test, &Quote::outcome); };
     if (any([](BidOutcome each) { return each <= BidOutcome::busy; })) return WaitReason::no_worker;
-    const bool refused = any([](BidOutcome each) { return each != BidOutcome::unmatched; });
+    if (any([](BidOutcome each) { return each >= BidOutcome::late; })) return WaitReason::no_bid;
+    const bool refused = any([](BidOutcome each) { return each == BidOutcome::declined; });
     return refused ? WaitReason::all_declined : WaitReason::no_match;
 }
 

@@ -257,8 +257,10 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     const TaskId task = message.record.id;
     const std::uint32_t attempt = message.run > 0 ? message.run : message.epoch.round;
     const AgentId owner = workers_.at(worker).owner;
+    RosterEntry& entry = *roster_.find(message.record.spec.skill, owner);
+    entry.record.on_started(task, now.boot_time);
     Job job;
-    job.name = {owner, roster_.find(message.record.spec.skill, owner)->profile.agent};
+    job.name = {owner, entry.profile.agent};
     if (message.chosen) job.price = message.chosen->price;
     assignments_.push_back(
         {worker, message.record, message.epoch, attempt, message.deadline_left, job.price});
@@ -292,6 +294,7 @@ bool Participant::ended(const TaskId& task, const Epoch& epoch) const {
 
 void Participant::forget_job(const TaskId& task, Effects& out) {
     const auto job = jobs_.find(task);
+    end_trial(job->second);
     if (job->second.report && job->second.report->result) {
         out.erase(Table::results, task.view());
         long_results_.release(task, Need::report, out);

@@ -202,6 +202,7 @@ private:
     [[nodiscard]] std::optional<WorkerId> chosen_slot(const AcceptProposal& message,
                                                       BootTime now) const;
     [[nodiscard]] bool takes_plain_award(const Worker& worker, const std::string& skill) const;
+    void end_trial(const Job& job);
     void record_end(const Job& job, bool accepted, BootTime now, Effects& out);
 
     // participant_reports.cpp

@@ -140,6 +140,7 @@ void Participant::report(const TaskId& task, Report report, Moment now, Effects&
                               (report.reason == FailureReason::failed && report.fault.retryable &&
                                !report.fault.retry_after);
     if (!report.result && is_own_fault) record_end(job, false, now.boot_time, out);
+    if (!report.result) end_trial(job);
     job.report = std::move(report);
     if (STARLING_MUTANT(60, job.report->result.has_value(), false)) keep(job, out);  // I3
     send_next(task, now, out);

@@ -47,7 +47,8 @@ std::optional<WorkerId> Participant::chosen_slot(const AcceptProposal& message,
     const Chosen& chosen = *message.chosen;
     const RosterEntry* entry = roster_.find(spec.skill, chosen.worker);
     if (entry == nullptr || entry->is_draining) return std::nullopt;
-    if (entry->breaker(now) == Breaker::open && !chosen.despite_breaker) return std::nullopt;
+    const bool is_barred = entry->record.admission(now) == Breaker::open;
+    if (is_barred && !chosen.despite_breaker) return std::nullopt;
     if (Requirement(spec.require, members_.self()).unmet(entry->profile, chosen.price)) {
         return std::nullopt;
     }
@@ -91,6 +92,11 @@ bool Participant::on_bid(const BidTicket& ticket, BidOutcome outcome, const Pric
     const bool in_time = quoter_.on_bid(ticket, outcome, price, out);
     show_workers(quoter_.take_changed(), now);
     return in_time;
+}
+
+void Participant::end_trial(const Job& job) {
+    RosterEntry* entry = roster_.find(job.record.spec.skill, job.name.id);
+    if (entry != nullptr) entry->record.on_ended(job.record.id);
 }
 
 void Participant::record_end(const Job& job, bool accepted, BootTime now, Effects& out) {

@@ -14,11 +14,13 @@ namespace {
 constexpr Duration decline_lasts = std::chrono::minutes{1};
 constexpr Duration last_attempt_waits = std::chrono::minutes{1};
 
-// The clock that wrote the attempt may be ahead of this one.
+// The clock that wrote the attempt may be ahead of this one. A time in the future counts as far as
+// one in the past, so that a clock that is hours off does not exclude a worker for hours.
 Duration age_of(const Attempt& attempt, Moment now) {
-    const std::uint64_t time = std::max(wall_ms(now.wall), attempt.ended_ms);
+    const std::uint64_t time = wall_ms(now.wall);
+    const std::uint64_t apart = std::max(time, attempt.ended_ms) - std::min(time, attempt.ended_ms);
     constexpr std::uint64_t a_day_ms = 86'400'000;
-    return std::chrono::milliseconds{std::min(time - attempt.ended_ms, a_day_ms)};
+    return std::chrono::milliseconds{std::min(apart, a_day_ms)};
 }
 
 bool could_take_it(const Quote& quote) {
@@ -37,8 +39,7 @@ PastAttempts PastAttempts::of(const Record& record, const Attempts& attempts, Mo
             past.failed.insert(worker);
             since_failure = age_of(attempt, now);
         }
-        const bool by_handler = attempt.end == AttemptEnd::declined && attempt.executed;
-        if (by_handler && age_of(attempt, now) < decline_lasts) {
+        if (attempt.end == AttemptEnd::unwanted && age_of(attempt, now) < decline_lasts) {
             past.declined[worker] = attempt.reason;
         }
     }

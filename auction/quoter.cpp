@@ -32,7 +32,7 @@ Quote Quoter::quote_of(AgentId id, const RosterEntry& worker, const Requirement&
                 .price = profile.fixed_bid.value_or(Price{}),
                 .bids = profile.bids(),
                 .is_candidate = true,
-                .breaker = worker.breaker(now),
+                .breaker = worker.record.admission(now),
                 .reliability = worker.record.reliability(now),
                 .free = has_room ? worker.slots.free : 0,
                 .slots = worker.slots.total};

@@ -6,11 +6,6 @@
 
 namespace starling::auction {
 
-Breaker RosterEntry::breaker(BootTime now) const {
-    const Breaker state = record.breaker(now);
-    return state == Breaker::half_open && slots.running > 0 ? Breaker::open : state;
-}
-
 Requirement::Requirement(const std::string& text, const NodeId& self) : text_(text) {
     if (text.empty()) return;
     if (auto parsed = Condition::parse(text)) condition_ = std::move(*parsed);

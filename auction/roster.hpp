@@ -54,9 +54,6 @@ struct RosterEntry {
     [[nodiscard]] bool takes_plain_awards() const {
         return !is_draining && !profile.bids() && record.is_closed();
     }
-
-    // A half-open breaker admits one task at a time.
-    [[nodiscard]] Breaker breaker(BootTime now) const;
 };
 
 // A task's `require`, ready to test workers of this node.

@@ -286,6 +286,7 @@ std::string_view name_of(AttemptEnd end) {
         case AttemptEnd::run_limit:
             return "run_limit";
         case AttemptEnd::declined:
+        case AttemptEnd::unwanted:
             return "declined";
         case AttemptEnd::superseded:
             return "superseded";
@@ -325,7 +326,7 @@ bool Attempt::decode(Reader& in, Attempt& attempt) {
     attempt.node = in.id<NodeId>();
     attempt.started_ms = in.uint();
     attempt.ended_ms = in.uint();
-    attempt.end = take_enum<AttemptEnd>(in, 11);
+    attempt.end = take_enum<AttemptEnd>(in, 12);
     attempt.executed = in.boolean();
     attempt.refused = in.boolean();
     attempt.reason = take_text(in, limits::name_bytes);

@@ -172,10 +172,11 @@ enum class AttemptEnd : std::uint8_t {
     lease_lost,  // it did not renew in time
     left,        // the node left, or handed the task back
     run_limit,   // it took longer than the task's run limit
-    declined,    // the node refused the award or did not answer, or the handler declined
+    declined,    // the node refused the award or did not answer
     superseded,  // an epoch of somebody else ended it
     postponed,   // the worker could not do it now, and said so: no failure
     stopped,     // the worker or its node stopped cleanly: no failure
+    unwanted,    // the handler declined; users see this as `declined` too
 };
 [[nodiscard]] std::string_view name_of(AttemptEnd end);
 

@@ -19,9 +19,18 @@ void TrackRecord::add(Ended ended) {
     recent_.push_back(ended);
 }
 
+void TrackRecord::on_started(const TaskId& task, BootTime now) {
+    if (admission(now) == Breaker::half_open) trial_ = task;
+}
+
+void TrackRecord::on_ended(const TaskId& task) {
+    if (trial_ == task) trial_.reset();
+}
+
 bool TrackRecord::on_accepted(BootTime now) {
     add({now, true});
     failed_in_a_row_.clear();
+    trial_.reset();
     return std::exchange(pause_, Duration{0}) != Duration{0};
 }
 
@@ -48,6 +57,10 @@ std::int64_t TrackRecord::reliability(BootTime now) const {
 Breaker TrackRecord::breaker(BootTime now) const {
     if (is_closed()) return Breaker::closed;
     return now < open_until_ ? Breaker::open : Breaker::half_open;
+}
+
+Breaker TrackRecord::admission(BootTime now) const {
+    return trial_ ? Breaker::open : breaker(now);
 }
 
 }  // namespace starling::auction

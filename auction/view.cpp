@@ -59,6 +59,8 @@ std::string_view name_of(WaitReason reason) {
             return "settling";
         case WaitReason::no_match:
             return "no_match";
+        case WaitReason::no_bid:
+            return "no_bid";
     }
     return "unknown";
 }
@@ -103,7 +105,7 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     view.skill = take_text(in, limits::name_bytes);
     view.key = take_text(in, limits::name_bytes);
     view.state = take_enum<TaskState>(in, 7);
-    view.reason = take_enum<WaitReason>(in, 9);
+    view.reason = take_enum<WaitReason>(in, 10);
     view.source = take_enum<Source>(in, 2);
     view.announcer = in.id<NodeId>();
     view.offered_ms = in.uint();

@@ -23,11 +23,12 @@ enum class WaitReason : std::uint8_t {
     recording,     // too few custodians have it yet
     no_agent,      // no node that is alive advertises the skill
     no_worker,     // all workers with the skill are busy
-    all_declined,  // those who were asked refused or kept silent
+    all_declined,  // those who were asked refused
     backoff,       // it failed and is tried again after a while
     no_majority,   // too few of its custodians are reachable
     settling,      // an epoch is being granted, or an outcome stored
     no_match,      // no worker meets the task's `require`
+    no_bid,        // there is no valid bid, and some bids were late or failed
 };
 [[nodiscard]] std::string_view name_of(WaitReason reason);
 

@@ -1,4 +1,5 @@
 // Which ends of an attempt count, who gets the retry, and how programs follow a task.
+#include "auction/quote_round.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "tests/node/bidding_mesh.hpp"
 
@@ -58,6 +59,48 @@ TEST_CASE("a breaker opens after five tasks, and closes after a good trial", "[n
     CHECK(mesh.winner({}) == "cheap");
     CHECK(listed(mesh, "cheap").breaker == "closed");
     CHECK(mesh.winner({.prefer = "reliable"}) == "good");
+}
+
+// The worker keeps its first task, and fails five others. Then its pause passes.
+Worker& half_open_worker_with_a_task(Mesh& mesh) {
+    Worker& cheap = mesh.serve(1, "cheap", {.slots = 4, .bid = Bid{.cost = 1}});
+    mesh.serve(2, "good", {.bid = Bid{.cost = 5}});
+    cheap.handler = never_ends;
+    mesh.start_task({});
+    mesh.work(50ms);
+    mesh.fail_always(cheap);
+    for (int n = 0; n < 5; ++n) mesh.winner({});
+    REQUIRE(listed(mesh, "cheap").breaker == "open");
+    mesh.work(5s);
+    return cheap;
+}
+
+TEST_CASE("a task from before the breaker opened does not delay the trial", "[node][attempts]") {
+    Mesh mesh;
+    half_open_worker_with_a_task(mesh).handler = {};
+    CHECK(mesh.winner({}) == "cheap");
+    CHECK(listed(mesh, "cheap").breaker == "closed");
+}
+
+TEST_CASE("a half-open breaker admits one trial at a time", "[node][attempts]") {
+    Mesh mesh;
+    Worker& cheap = half_open_worker_with_a_task(mesh);
+    cheap.handler = never_ends;
+    mesh.start_task({});
+    mesh.work(50ms);
+    REQUIRE(cheap.tasks.size() == 7);
+    CHECK(mesh.winner({}) == "good");
+    CHECK(listed(mesh, "cheap").breaker == "half_open");
+
+    mesh.call(1, TaskDeclineAsk{cheap.tasks.back().award, "too big"});
+    mesh.start_task({.key = "cancelled"});
+    mesh.work(50ms);
+    REQUIRE(cheap.tasks.size() == 8);
+    CHECK(mesh.winner({}) == "good");
+
+    CHECK(mesh.ask<TaskInfo>(0, TaskCancelAsk{"cancelled", ""})->state == TaskState::cancelled);
+    cheap.handler = {};
+    CHECK(mesh.winner({}) == "cheap");
 }
 
 TEST_CASE("bad tasks do not halt a skill whose only worker has an open breaker",
@@ -126,6 +169,20 @@ TEST_CASE("a draining worker finishes its task and gets no other", "[node][attem
     CHECK(worker.tasks.size() == 1);
 }
 
+TEST_CASE("a drain with a skill leaves the session's other workers serving", "[node][attempts]") {
+    Mesh mesh;
+    WorkerOptions other({"other"}, 1, "worker");
+    other.session = "worker";
+    const CallId other_worker = mesh.call(1, TaskServeAsk{other});
+    mesh.serve(1, "worker");
+    CHECK_FALSE(mesh.ask<TaskReport>(1, WorkersDrainAsk{"worker", "unknown"})->counts);
+    CHECK(mesh.ask<TaskReport>(1, WorkersDrainAsk{"worker", "other"})->counts);
+    mesh.call(0, TaskOfferAsk{{.skill = "other"}, false});
+    CHECK(mesh.winner({}) == "worker");
+    mesh.work(1s);
+    CHECK(mesh.answers(other_worker).empty());
+}
+
 TEST_CASE("a handler that declines is excluded for a minute, at no cost", "[node][attempts]") {
     Mesh mesh;
     Worker& picky = mesh.serve(1, "picky");
@@ -142,6 +199,25 @@ TEST_CASE("a handler that declines is excluded for a minute, at no cost", "[node
     REQUIRE(mesh.work_until([&] { return picky.tasks.size() == 2; }, 80s));
     CHECK(mesh.end_of(offer).worker == "picky");
     CHECK(listed(mesh, "picky").reliability == 1);
+}
+
+TEST_CASE("an unanswered award whose worker ran the task is not a decline", "[node][attempts]") {
+    auction::Attempts at_coordinator(1);
+    at_coordinator[0].end = auction::AttemptEnd::declined;
+    auction::Attempts at_replica;
+    auction::note_run(at_replica, at_coordinator[0].epoch, at_coordinator[0].node);
+    auction::merge(at_coordinator, at_replica);
+    REQUIRE(at_coordinator[0].executed);
+    CHECK(auction::PastAttempts::of({}, at_coordinator, {}).empty());
+}
+
+TEST_CASE("a clock that was hours ahead does not prolong a decline", "[node][attempts]") {
+    auction::Attempts attempts(1);
+    attempts[0].end = auction::AttemptEnd::unwanted;
+    attempts[0].ended_ms = 2'000;
+    CHECK_FALSE(auction::PastAttempts::of({}, attempts, {}).empty());
+    attempts[0].ended_ms = 7'200'000;
+    CHECK(auction::PastAttempts::of({}, attempts, {}).empty());
 }
 
 TEST_CASE("a task that waits for many tasks lends one slot", "[node][attempts]") {

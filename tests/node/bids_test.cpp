@@ -120,6 +120,33 @@ TEST_CASE("a task that all decline is asked again ever more seldom", "[node][bid
     CHECK(mesh.end_of(finnish).worker == "finn");
 }
 
+TEST_CASE("a task with a late or failed bid waits as no_bid, not all_declined", "[node][bids]") {
+    Mesh mesh;
+    mesh.serve(1, "picky", {.bidder = always(Bid::decline("no"))});
+    Worker& other = mesh.serve(2, "other", {.bidder = always({.cost = -1})});
+    mesh.start_task({.key = "failed"});
+    mesh.work(100ms);
+    CHECK(mesh.show("failed").why == "no_bid");
+    other.bidder = [](const BidRequest&) { return std::nullopt; };
+    mesh.start_task({.key = "late", .bid_within = 50ms});
+    mesh.work(100ms);
+    CHECK(mesh.show("late").why == "no_bid");
+}
+
+TEST_CASE("a plain task whose only node does not respond waits as no_bid", "[node][bids]") {
+    Mesh mesh;
+    mesh.serve(1, "worker");
+    mesh.lost = {Kind::propose};
+    const CallId offer = mesh.start_task({.key = "a"});
+    mesh.work(1s);
+    std::set<std::string> reasons;
+    for (int n = 0; n < 40; ++n, mesh.work(25ms)) reasons.insert(mesh.show("a").why);
+    CHECK(reasons.contains("no_bid"));
+    CHECK_FALSE(reasons.contains("all_declined"));
+    mesh.lost.clear();
+    CHECK(mesh.end_of(offer).worker == "worker");
+}
+
 TEST_CASE("a task below a ceiling waits for the cheap worker, even if a notice is lost",
           "[node][bids]") {
     Mesh mesh;

@@ -56,6 +56,9 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
             return "no free worker for " + skill + ": all of them are busy";
         case auction::WaitReason::all_declined:
             return "no worker for " + skill + " took it; starling task bids shows why";
+        case auction::WaitReason::no_bid:
+            return "no worker for " + skill +
+                   " made a valid bid in time; starling task bids shows why";
         case auction::WaitReason::no_match:
             return "no worker for " + skill +
                    " meets its requirement; starling task bids shows why";
