@@ -51,6 +51,22 @@ struct BidRequest {
     std::chrono::nanoseconds within{};  // an answer after this time is late
 };
 
+// One of several answers to bid requests, for calls::answer_bids.
+struct BidAnswer {
+    std::string request;  // BidRequest::id
+    Bid bid{};
+    bool failed = false;  // the bid function failed, and the reason of `bid` says why
+};
+
+struct BidReceipt {
+    bool counts = false;  // false if the answer was late or invalid
+    std::string error{};  // why it was invalid; the table shows such a bid as failed
+};
+
+struct BidReceipts {
+    std::vector<BidReceipt> items;  // in the order of the answers
+};
+
 // A bid function. It should have no effects, because most bids lose. An exception fails the bid.
 using Bidder = std::function<Bid(const BidRequest& request)>;
 

@@ -231,6 +231,11 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> fail_bid(const std::string& request,
                                                            const std::string& reason);
 
+// Answers several BidRequests of this node in one call. An invalid answer does not affect the
+// others: its receipt has the error.
+[[nodiscard]] STARLING_EXPORT Request<BidReceipts> answer_bids(
+    const std::vector<BidAnswer>& answers);
+
 // Ends a task that this worker does not want. It costs no attempt, and the task does not return to
 // this worker for a minute.
 [[nodiscard]] STARLING_EXPORT Request<TaskReport> decline_task(const Award& award,

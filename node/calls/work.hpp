@@ -31,6 +31,9 @@ STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, withi
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
                   outcome)
 STARLING_DESCRIBE(BidTable, bids, omitted)
+STARLING_DESCRIBE(BidAnswer, request, bid, failed)
+STARLING_DESCRIBE(BidReceipt, counts, error)
+STARLING_DESCRIBE(BidReceipts, items)
 STARLING_DESCRIBE(TaskInfo, id, skill, key, state, why, announcer, custodians, generation, epoch,
                   winner, attempts, executions, stale_refused, offered_ms, result, partial, agent,
                   trace, deadline_left, offer, behind, worker, note, bids, bids_omitted)
@@ -240,6 +243,15 @@ struct BidAnswerAsk {
     STARLING_FIELDS(request, bid, failed)
 };
 
+struct BidAnswersAsk {
+    static constexpr Call call{245, Effect::none};
+    using Answer = BidReceipts;
+
+    std::vector<BidAnswer> answers;
+
+    STARLING_FIELDS(answers)
+};
+
 struct TaskDeclineAsk {
     static constexpr Call call{184, Effect::some};
     using Answer = TaskReport;
@@ -297,6 +309,6 @@ using TaskAsks =
                DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk>;
 using WorkerAsks =
     std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, BidAnswerAsk,
-               TaskDeclineAsk, TaskHandBackAsk, WorkersDrainAsk, SlotLendAsk>;
+               BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk, WorkersDrainAsk, SlotLendAsk>;
 
 }  // namespace starling::node

@@ -34,6 +34,10 @@ Request<TaskReport> fail_bid(const std::string& request, const std::string& reas
     return detail::request_of(node::BidAnswerAsk{request, {.reason = reason}, true});
 }
 
+Request<BidReceipts> answer_bids(const std::vector<BidAnswer>& answers) {
+    return detail::request_of(node::BidAnswersAsk{answers});
+}
+
 Request<TaskReport> decline_task(const Award& award, const std::string& reason) {
     return detail::request_of(node::TaskDeclineAsk{award, reason});
 }

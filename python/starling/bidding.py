@@ -9,24 +9,30 @@ Every way out of a bid function is reported or shows as late, and the worker kee
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
+from .bid_answers import send_answer
 from .bids import NUMBERS, Bid, BidRequest
-from .errors import Decline, Error, Invalid
+from .errors import Decline, Invalid
 from .handlers import arguments_of, check_handler, is_async
 from .local_node import LocalNode, log
-from .named_errors import BidMalformed
 from .records import Document
 from .runs import Run, is_ctrl_c, outcome_of, reason_of
 from .tracing import follow
 from .values import to_json
-from .wire import path_of
 
 BidFunction: TypeAlias = Callable[..., Bid | Awaitable[Bid]]
 
 THREADS_MAX = 256  # of one bid function; a thread that hangs cannot be stopped
+TIMER_STEP = 0.01  # seconds; the shortest time between two searches for late bids
+
+
+class _Job(NamedTuple):
+    task: asyncio.Task[None]
+    request: BidRequest
+    deadline: float
 
 
 class Bidding:
@@ -52,22 +58,13 @@ class Bidding:
             raise Invalid(
                 f"invalid bid={bid!r}", "use starling.Bid(cost=2), or a function that returns one"
             )
-        self._jobs: set[asyncio.Task[None]] = set()
+        self._jobs: dict[str, _Job] = {}  # by the id of the bid request
+        self._timer: asyncio.TimerHandle | None = None  # one for all jobs, as few are late
+        self._timer_at = math.inf
         self._threads: set[Run] = set()
 
     def begin(self, node: LocalNode, document: Document) -> None:
         """Answers a `bid` event in the background."""
-        job = asyncio.create_task(self._answer(node, document))
-        self._jobs.add(job)
-        job.add_done_callback(self._jobs.discard)
-
-    def cancel(self) -> None:
-        """Abandons the open bids. The node fails them when the worker's stream ends."""
-        for job in self._jobs:
-            job.cancel()
-
-    async def _answer(self, node: LocalNode, document: Document) -> None:
-        follow(document["trace"])
         request = BidRequest(
             document["skill"],
             document["payload"],
@@ -76,25 +73,52 @@ class Bidding:
             document["agent"],
             document["within_ms"] / 1000,
         )
-        try:
-            async with asyncio.timeout(request.within):
-                action, fields = await self._outcome(request)
-        except TimeoutError:
+        loop = asyncio.get_running_loop()
+        task = loop.create_task(self._answer(node, document, request))
+        deadline = loop.time() + request.within
+        self._jobs[document["id"]] = _Job(task, request, deadline)
+        if deadline < self._timer_at:
+            self._set_timer(deadline)
+
+    def cancel(self) -> None:
+        """Abandons the open bids. The node fails them when the worker's stream ends."""
+        for job in self._jobs.values():
+            job.task.cancel()
+        self._jobs.clear()
+        self._set_timer(math.inf)
+
+    def _set_timer(self, at: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer, self._timer_at = None, at
+        if at < math.inf:
+            self._timer = asyncio.get_running_loop().call_at(at, self._cancel_late_jobs)
+
+    def _cancel_late_jobs(self) -> None:
+        now = asyncio.get_running_loop().time()
+        for late in [name for name, job in self._jobs.items() if job.deadline <= now]:
+            task, request, _ = self._jobs.pop(late)
+            task.cancel()
             log.warning(
                 "skill %s: the bid function took over %g s; raise bid_within= of the offer",
                 *(request.skill, request.within),
             )
-            return
-        with suppress(Error):  # the node shows the bid as late
-            try:
-                await node.call("POST", path_of("bids", document["id"], *action), fields, safe=True)
-            except BidMalformed as error:
-                log.error("skill %s: %s", request.skill, error.message)
+        first = min((job.deadline for job in self._jobs.values()), default=math.inf)
+        self._set_timer(max(first, now + TIMER_STEP))
 
-    async def _outcome(self, request: BidRequest) -> tuple[tuple[str, ...], Document]:
-        """The end of the path and the fields of the answer."""
+    async def _answer(self, node: LocalNode, document: Document, request: BidRequest) -> None:
+        follow(document["trace"])
         try:
-            return (), {"bid": _fields_of(await self._call(request))}
+            answer = await self._outcome(request)
+        finally:
+            self._jobs.pop(document["id"], None)
+        answer["request"] = document["id"]
+        send_answer(node, request.skill, answer)
+
+    async def _outcome(self, request: BidRequest) -> Document:
+        """Calls the bid function, and returns the fields of the answer."""
+        try:
+            return {"bid": _fields_of(await self._call(request))}
         except BaseException as error:
             job = asyncio.current_task()
             is_cancelled = isinstance(error, asyncio.CancelledError) and job and job.cancelling()
@@ -102,9 +126,9 @@ class Bidding:
                 raise
             outcome = outcome_of(error)
             if isinstance(outcome.error, Decline):
-                return (), {"bid": {"declined": True, "reason": reason_of(outcome.error.why)}}
+                return {"bid": {"declined": True, "reason": reason_of(outcome.error.why)}}
             log.error("skill %s: the bid function failed", request.skill, exc_info=error)
-            return ("fail",), {"reason": outcome.reason}
+            return {"bid": {"reason": outcome.reason}, "failed": True}
 
     async def _call(self, request: BidRequest) -> Bid:
         run = Run("a bid", request)
@@ -123,6 +147,8 @@ class Bidding:
 
 def _fields_of(bid: Bid) -> Document:
     """An integer beyond 64 bits becomes a float, so that the node reports it as out of range."""
-    numbers = {name: getattr(bid, name) for name in NUMBERS}
-    given = {name: float(value) for name, value in numbers.items() if value is not None}
-    return {**given, "reason": reason_of(bid.reason)}
+    fields: Document = {} if bid.reason == "" else {"reason": reason_of(bid.reason)}
+    for name in NUMBERS:
+        if (value := getattr(bid, name)) is not None:
+            fields[name] = float(value)
+    return fields

@@ -46,6 +46,36 @@ void report_failed_bid(Node& node, const HttpRequest& request, const Exchange& e
                 shown_document);
 }
 
+Result<BidAnswer> bid_answer_in(const Value& item) {
+    const auto* fields = item.as<Value::Map>();
+    Fields in(fields == nullptr ? Value::Map{} : *fields);
+    BidAnswer answer{in.required("request"), {}, in.flag("failed")};
+    const Value given = in.required_value("bid");
+    if (const auto error = in.error()) return tl::unexpected(*error);
+    auto bid = bid_from(given);
+    if (!bid) return tl::unexpected(bid.error());
+    answer.bid = std::move(*bid);
+    return answer;
+}
+
+void submit_bids(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Value given = in.required_value("items");
+    const auto* items = given.as<Value::List>();
+    if (items == nullptr) in.fault("items must be a list of objects");
+    if (items == nullptr || in.error()) return exchange.fail(*in.error());
+    std::vector<BidAnswer> answers;
+    for (const Value& item : *items) {
+        auto answer = bid_answer_in(item);
+        if (!answer) {
+            answer.error().message.insert(0, "items[" + std::to_string(answers.size()) + "]: ");
+            return exchange.fail(answer.error());
+        }
+        answers.push_back(std::move(*answer));
+    }
+    answer_with(node.ask(calls::answer_bids(answers)), exchange, shown_document);
+}
+
 const std::vector<Route> bid_route_table{
     {"POST",
      "/v1/bids",
@@ -70,6 +100,14 @@ const std::vector<Route> bid_route_table{
      "reports that the worker could not compute a bid",
      report_failed_bid,
      {{"reason", "the error, for the table of bids"}}},
+    {"POST",
+     "/v1/bid-answers",
+     "answers several `bid` events in one request",
+     submit_bids,
+     {{"items",
+       "objects with `request` (the event's id), `bid` and optionally `failed`, for which the "
+       "bid's reason is the error",
+       Field::maps, Field::required}}},
 };
 
 }  // namespace

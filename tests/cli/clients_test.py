@@ -295,6 +295,9 @@ def bids(ask):
     assert ask("POST /v1/tasks/{task}/decline", task["id"], epoch=task["epoch"])["counts"]
     ask("POST /v1/tasks", skill="paint", bid_within_ms=10_000)
     assert ask("POST /v1/bids/{request}/fail", worker("bid")["id"], reason=TEXT)["counts"]
+    ask("POST /v1/tasks", skill="paint", bid_within_ms=10_000)
+    answer = {"request": worker("bid")["id"], "bid": {"declined": True, "reason": TEXT}}
+    assert ask("POST /v1/bid-answers", items=[answer])["items"][0]["counts"]
     assert len(ask("POST /v1/bids", skill="echo")["items"]) == 1
     assert any(each["workers"] for each in ask("GET /v1/agents")["items"])
     assert ask("POST /v1/session/drain", session=session)["counts"]

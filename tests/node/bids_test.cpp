@@ -200,6 +200,31 @@ TEST_CASE("invalid, late and missing bids are named and cost no attempt", "[node
     CHECK(mesh.ask<TaskReport>(2, BidAnswerAsk{"1.x", {}}).error().name == "bid_malformed");
 }
 
+TEST_CASE("an invalid answer in a batch does not affect the others", "[node][bids]") {
+    Mesh mesh;
+    for (const char* name : {"nan", "fails", "good"}) {
+        Worker& worker = mesh.serve(1, name, {.bidder = always({})});
+        worker.bidder = [](const BidRequest&) { return std::nullopt; };
+    }
+    const CallId offer = mesh.start_task({.key = "a"});
+    mesh.work(50ms);
+    const auto id = [&](std::size_t worker) { return mesh.workers[worker].requests.at(0).id; };
+    const BidAnswersAsk batch{{{"1.x"},
+                               {id(0), {.cost = std::nan("")}},
+                               {id(1), {.reason = "no tariff"}, true},
+                               {id(2), {.cost = 3}},
+                               {id(2), {.cost = 4}}}};
+    const auto receipts = mesh.ask<BidReceipts>(1, batch).value().items;
+    REQUIRE(receipts.size() == 5);
+    CHECK_THAT(receipts[0].error, Catch::Contains("not the id of a bid request"));
+    CHECK_THAT(receipts[1].error, Catch::Contains("NaN"));
+    CHECK((receipts[2].counts && receipts[3].counts));
+    CHECK((!receipts[4].counts && receipts[4].error.empty()));
+    CHECK(mesh.end_of(offer).worker == "good");
+    CHECK(mesh.show("a").bids.at(0).cost == 3);
+    CHECK(mesh.show("a").bids.at(1).outcome == "failed");
+}
+
 TEST_CASE("after three late bids a worker is not waited for until it is on time", "[node][bids]") {
     Mesh mesh;
     mesh.serve(1, "good", {.bid = Bid{.cost = 7}});

@@ -97,30 +97,26 @@ void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, co
     }
 }
 
-void submit_worker_bid(auction::Auctions& auctions, CallId call, const BidAnswerAsk& ask,
-                       const Turn& turn) {
-    const auto ticket = ticket_in(ask.request);
+Result<TaskReport> submit_worker_bid(auction::Auctions& auctions, const BidAnswer& answer,
+                                     const Turn& turn) {
+    const auto ticket = ticket_in(answer.request);
     if (!ticket) {
-        return turn.out.answer(
-            call,
-            Failed{{ErrorCode::invalid, "bid_malformed",
-                    "\"" + auction::cut_text(ask.request) + "\" is not the id of a bid request",
-                    "use the id that came with the request", Changed::no}});
+        return failure(
+            ErrorCode::invalid, "bid_malformed",
+            "\"" + auction::cut_text(answer.request) + "\" is not the id of a bid request",
+            "use the id that came with the request");
     }
-    const auto answer = [&](auction::BidOutcome outcome, const auction::Price& price) {
-        return auctions.bid(*ticket, outcome, price, turn.now, turn.out);
+    const auto submit = [&](auction::BidOutcome outcome, const auction::Price& price) {
+        return TaskReport{auctions.bid(*ticket, outcome, price, turn.now, turn.out)};
     };
-    if (ask.failed || ask.bid.declined) {
-        const auto outcome =
-            ask.failed ? auction::BidOutcome::failed : auction::BidOutcome::declined;
-        const bool in_time = answer(outcome, {.reason = auction::cut_text(ask.bid.reason)});
-        return turn.out.answer(call, Ok{TaskReport{in_time}});
+    if (answer.failed || answer.bid.declined) {
+        return submit(answer.failed ? auction::BidOutcome::failed : auction::BidOutcome::declined,
+                      {.reason = auction::cut_text(answer.bid.reason)});
     }
-    const auto price = auction::price_of(ask.bid);
-    if (price)
-        return turn.out.answer(call, Ok{TaskReport{answer(auction::BidOutcome::lost, *price)}});
-    answer(auction::BidOutcome::failed, {.reason = price.error().message});
-    turn.out.answer(call, Failed{price.error()});
+    const auto price = auction::price_of(answer.bid);
+    if (price) return submit(auction::BidOutcome::lost, *price);
+    submit(auction::BidOutcome::failed, {.reason = price.error().message});
+    return tl::unexpected(price.error());
 }
 
 }  // namespace starling::node

@@ -20,8 +20,8 @@ namespace starling::node {
 // Streams each new bid request to its serve call, unless that call has ended.
 void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, const Turn& turn);
 
-// Answers the call with whether the bid was in time. Errors: bid_malformed.
-void submit_worker_bid(auction::Auctions& auctions, CallId call, const BidAnswerAsk& ask,
-                       const Turn& turn);
+// Returns whether the answer was in time. Errors: bid_malformed.
+[[nodiscard]] Result<TaskReport> submit_worker_bid(auction::Auctions& auctions,
+                                                   const BidAnswer& answer, const Turn& turn);
 
 }  // namespace starling::node

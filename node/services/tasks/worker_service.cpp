@@ -58,7 +58,19 @@ void WorkerService::on(CallId call, const SlotLendAsk& ask, const Turn& turn) {
 }
 
 void WorkerService::on(CallId call, const BidAnswerAsk& ask, const Turn& turn) {
-    submit_worker_bid(auctions_, call, ask, turn);
+    const auto submitted = submit_worker_bid(auctions_, {ask.request, ask.bid, ask.failed}, turn);
+    if (!submitted) return turn.out.answer(call, Failed{submitted.error()});
+    turn.out.answer(call, Ok{*submitted});
+}
+
+void WorkerService::on(CallId call, const BidAnswersAsk& ask, const Turn& turn) {
+    BidReceipts receipts;
+    for (const BidAnswer& answer : ask.answers) {
+        const auto submitted = submit_worker_bid(auctions_, answer, turn);
+        receipts.items.push_back(submitted ? BidReceipt{submitted->counts}
+                                           : BidReceipt{false, submitted.error().message});
+    }
+    turn.out.answer(call, Ok{std::move(receipts)});
 }
 
 void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) {

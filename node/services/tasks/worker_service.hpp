@@ -42,6 +42,7 @@ public:
 
     void on(CallId call, const TaskServeAsk& ask, const Turn& turn);
     void on(CallId call, const BidAnswerAsk& ask, const Turn& turn);
+    void on(CallId call, const BidAnswersAsk& ask, const Turn& turn);
     void on(CallId call, const TaskFinishAsk& ask, const Turn& turn);
     void on(CallId call, const TaskFailAsk& ask, const Turn& turn);
     void on(CallId call, const TaskDeclineAsk& ask, const Turn& turn);

@@ -7,6 +7,7 @@ void use_bid_calls(starling::Node& node, starling::Task& task) {
     use(node.ask(calls::bids({.skill = "sum", .require = ".gpu", .prefer = "fastest"})));
     use(node.ask(calls::answer_bid("1.1", task.bid().value_or(starling::Bid::decline("no")))));
     use(node.ask(calls::fail_bid("1.1", "no tariff")));
+    use(node.ask(calls::answer_bids({{"1.1", {.cost = 2}}, {"1.2", {.cost = 3}}})));
     use(node.ask(calls::decline_task(task.award(), "no")));
     use(node.ask(calls::hand_back(task.award())));
     use(node.ask(calls::drain_workers("session")));
