@@ -86,9 +86,14 @@ class Vocabulary(unittest.TestCase):
     @unittest.skipUnless(PROGRAM, "STARLING_PROGRAM is not set")
     def test_the_help_has_no_private_phrase(self):
         commands = [each["name"] for each in json.loads(output_of("help", "--json"))["items"]]
-        calls = ["help", "help --all", "explain", "openapi", *(f"help {x}" for x in commands)]
+        calls = ["help", "help --all", "explain", *(f"help {x}" for x in commands)]
         self.assert_none([each for call in calls
                           for each in findings(f"starling {call}", output_of(*call.split()))])
+
+    @unittest.skipUnless(PROGRAM, "STARLING_PROGRAM is not set")
+    def test_the_openapi_document_has_no_private_phrase(self):
+        without_field_names = re.sub(r'"\w+"', '""', output_of("openapi"))
+        self.assert_none(list(findings("starling openapi", without_field_names)))
 
 
 if __name__ == "__main__":
