@@ -179,7 +179,8 @@ class LocalNode:
             return await self._exchange(request, self.timeout)
         finally:
             self._busy -= 1
-            self._next_in_line()
+            if self._line:
+                self._next_in_line()
 
     def _next_in_line(self) -> None:
         while self._line:
@@ -189,8 +190,12 @@ class LocalNode:
                 return
 
     async def _exchange(self, request: bytes, seconds: float) -> Reply:
-        connection = self._free_connection() or await self._connect()
-        connection.deadline = end = self._loop.time() + seconds + GRACE
+        now = self._loop.time()
+        connection = self._free_connection(now)
+        if connection is None:
+            connection = await self._connect()
+            now = self._loop.time()
+        connection.deadline = end = now + seconds + GRACE
         if self._looks is None:
             self._look_at_deadlines()
         try:
@@ -218,9 +223,8 @@ class LocalNode:
             self._loop.call_later(LOOK, self._look_at_deadlines) if first < math.inf else None
         )
 
-    def _free_connection(self) -> Connection | None:
+    def _free_connection(self, now: float) -> Connection | None:
         """The one that was used last; the others fall idle and are closed in time."""
-        now = self._loop.time()
         while self._idle and now - self._idle[0][1] > IDLE_SECONDS:
             self._idle.pop(0)[0].close()
         while self._idle:

@@ -15,8 +15,8 @@ import signal
 import sys
 import threading
 import traceback
-from collections.abc import Awaitable, Callable, Hashable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable, Hashable
+from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from types import AsyncGeneratorType, GeneratorType
@@ -29,6 +29,7 @@ REASON_BYTES = 256
 AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
 CLOSED = "closed"  # why a run is stopped when its own client stops
 
+_DATA = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
 _GENERATORS = (GeneratorType, AsyncGeneratorType)
 
 current_run: ContextVar[Run | None] = ContextVar("starling_run", default=None)
@@ -77,7 +78,7 @@ class Run:
                 value = await handler(*arguments)
             else:
                 value = await self._in_thread(handler, arguments)
-            while isinstance(value, Awaitable):
+            while type(value) not in _DATA and isinstance(value, Awaitable):
                 value = await value
         except BaseException as error:
             _end_forked_child(generation, error)
@@ -158,19 +159,6 @@ class Keys:
 
 keys = Keys()  # of the whole process, which may have several clients
 os.register_at_fork(after_in_child=keys.clear)
-
-
-@contextmanager
-def lending_slot() -> Iterator[None]:
-    """Marks the current run, if any, as waiting for a subtask, which may use its slot."""
-    run = current_run.get()
-    if run is not None:
-        run.waits += 1
-    try:
-        yield
-    finally:
-        if run is not None:
-            run.waits -= 1
 
 
 def outcome_of(error: BaseException) -> Outcome:

@@ -76,7 +76,8 @@ class StateReads(Session):
             page = await self._node.call("GET", path)
         except KeyMissing:
             return Record(key)
-        return _typed(Record.of(page["items"][0], page.get("as_of_ms")), shape)
+        record = Record.of(page["items"][0], page.get("as_of_ms"))
+        return record if shape is None else _typed(record, shape)
 
     async def ls(
         self, prefix: str = "", *, type: type[T] | UnionType | None = None

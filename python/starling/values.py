@@ -16,7 +16,7 @@ import json
 import math
 import re
 from base64 import b64decode, b64encode
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, TypeAlias
 
@@ -33,13 +33,27 @@ _Path: TypeAlias = tuple[str | int, ...]
 _REQUEST_LEVELS = LEVELS_MAX + 5  # a request wraps its values; the node checks the exact limit
 _INT_MIN, _INT_MAX = -(2**63), 2**63 - 1
 _SCALARS = {str, float, bool, type(None)}
-_STRINGS = {str}
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 _FORMS = {"$base64", "$base64-text", "$double", "$map"}
-_encode = json.JSONEncoder(
-    separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False
-).encode
-_decode = json.JSONDecoder().decode
+_decode_first = json.JSONDecoder().raw_decode
+
+
+def _encoder() -> Callable[[Any], str]:
+    """JSONEncoder.encode() builds a C encoder for each value. This builds one for all."""
+    usual = json.JSONEncoder(
+        separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False
+    )
+    try:
+        chunks = vars(json.encoder)["c_make_encoder"](
+            None, usual.default, json.encoder.encode_basestring, None, ":", ",", False, False, False
+        )
+        chunks({}, 0)
+    except (KeyError, TypeError):  # the function is not a documented part of Python
+        return usual.encode
+    return lambda value: "".join(chunks(value, 0))
+
+
+_encode = _encoder()
 
 
 def to_json(value: Any) -> bytes:
@@ -49,8 +63,10 @@ def to_json(value: Any) -> bytes:
     and NumberInexact, TextNotUtf8 or ValueTooDeep. A tuple is sent as a list.
     """
     if _is_plain((value,), _REQUEST_LEVELS):
-        with suppress(ValueError):  # infinities, NaN and surrogates need the slow path
+        try:
             return _encode(value).encode()
+        except ValueError:
+            pass  # infinities, NaN and surrogates need the slow path
     return _encode(_spelt(value, ())).encode()
 
 
@@ -63,7 +79,12 @@ def snapshot(name: str, value: Any) -> Any:
 def from_json(text: bytes) -> Any:
     if b'{"$' in text:
         return json.loads(text.decode(), object_hook=_meant)
-    return _decode(text.decode())
+    string = text.decode()
+    if string[:1] == "{":  # skips the two searches for whitespace that loads() makes
+        value, end = _decode_first(string)
+        if string[end:] in ("", "\n"):
+            return value
+    return json.loads(string)
 
 
 def _is_plain(items: Iterable[Any], levels: int) -> bool:
@@ -73,8 +94,9 @@ def _is_plain(items: Iterable[Any], levels: int) -> bool:
         if kind in _SCALARS or (kind is int and _INT_MIN <= item <= _INT_MAX):
             continue
         if kind is dict:
-            if not _STRINGS.issuperset(map(type, item)) or _looks_like_form(item):
-                return False
+            for key in item:
+                if type(key) is not str or key in _FORMS:
+                    return False
             item = item.values()
         elif kind is not list:
             return False

@@ -13,6 +13,7 @@ import math
 import re
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import timedelta
 from typing import Any, TypeAlias, cast
 from urllib.parse import quote
@@ -24,6 +25,7 @@ from .values import from_json, to_json
 Reply: TypeAlias = tuple[int, bytes]  # HTTP status and body
 Event: TypeAlias = tuple[str, Any]  # its name and its document
 
+READ_BYTES = 64 * 1024
 EVENTS_MAX = 256  # that wait for whoever takes them; then the node waits
 
 _NOUNS = {
@@ -31,6 +33,7 @@ _NOUNS = {
     **dict.fromkeys(("tasks", "dead-letters", "mail"), "id"),
 }
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
+_EVENT = re.compile(rb"event: (\w+)\ndata: ").match
 _PLAIN = re.compile(r"[\w.~-]*", re.ASCII).fullmatch  # quote() would change nothing
 
 
@@ -45,10 +48,16 @@ class Unsent(Broken):
 def path_of(*parts: str) -> str:
     """A path with its parts percent-encoded: a slash inside a name is none of the path."""
     try:
-        return "/v1/" + "/".join([part if _PLAIN(part) else quote(part, safe="") for part in parts])
+        return "/v1/" + "/".join(parts if _PLAIN("".join(parts)) else map(_quoted, parts))
     except TypeError:
         wrong = next(part for part in parts if not isinstance(part, str))
         raise not_a_string(_NOUNS.get(parts[0], "name"), wrong) from None
+
+
+def _quoted(part: str) -> str:
+    if _PLAIN(part):
+        return part
+    return part.replace("/", "%2F") if _PLAIN(part.replace("/", "")) else quote(part, safe="")
 
 
 def not_a_string(noun: str, value: object) -> TypeError:
@@ -109,6 +118,13 @@ def document_in(reply: Reply) -> Any:
     raise error_of(status, document)
 
 
+def _with_small_reads(transport: Any) -> asyncio.Transport:
+    """asyncio allocates 256 KiB for each read, for which malloc may map and unmap memory."""
+    with suppress(AttributeError):  # another event loop has buffers of its own
+        transport.max_size = READ_BYTES
+    return cast(asyncio.Transport, transport)
+
+
 class Connection(asyncio.Protocol):
     """Asks one thing after another."""
 
@@ -153,7 +169,7 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
+        self._transport = _with_small_reads(transport)
         self.is_open = True
 
     def data_received(self, data: bytes) -> None:
@@ -223,7 +239,7 @@ class EventStream(asyncio.Protocol):
             self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
+        self._transport = _with_small_reads(transport)
 
     def data_received(self, data: bytes) -> None:
         self._input += data
@@ -262,6 +278,8 @@ class EventStream(asyncio.Protocol):
 
 
 def _event_in(text: bytes) -> Event:
+    if text.count(b"\n") == 1 and (usual := _EVENT(text)):
+        return usual[1].decode(), from_json(text[usual.end() :])
     name, data = "", []
     for line in text.split(b"\n"):
         field, _, value = line.partition(b": ")

@@ -17,7 +17,7 @@ from .generics import T
 from .local_node import log
 from .named_errors import DeadLettered, TaskCancelled, TimedOut, TooManyConnections
 from .records import TaskInfo
-from .runs import lending_slot
+from .runs import current_run
 from .session import Session
 from .shapes import Shape
 from .tracing import fresh_id, handled
@@ -177,13 +177,15 @@ class Work(Session):
         if skill not in self._offered:
             self._offered.add(skill)
             hint = asyncio.create_task(self._tell_if_it_waits(fields), name=f"hint {skill}")
+        if run := current_run.get():
+            run.waits += 1  # its slot may serve the subtask meanwhile
         try:
-            with lending_slot():
-                task = await self._ended(fields, math.inf if within is None else within)
+            return _result_of(await self._ended(fields, within), shape)
         finally:
+            if run:
+                run.waits -= 1
             if hint is not None:
                 hint.cancel()
-        return _result_of(task, shape)
 
     async def _tell_if_it_waits(self, fields: dict[str, Any]) -> None:
         """A misspelt skill looks like a program that hangs: says so, once a skill."""
@@ -198,13 +200,13 @@ class Work(Session):
                     why += f"; the bids are {task.bids}"
                 log.warning("a task for the skill %r waits: %s", fields["skill"], why)
 
-    async def _ended(self, fields: dict[str, Any], within: float) -> TaskInfo:
+    async def _ended(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         """Offers the task and waits for its end."""
         node, outer = self._node, handled.get()
         # The slot of a handler that waits here can do the task that it offers.
         if outer and outer[1] is node:
             fields = {**fields, "within": outer[0]}
-        waits = within + node.timeout
+        waits = math.inf if within is None else within + node.timeout
         until = asyncio.get_running_loop().time() + waits
         if self._waiting < WAITING_MAX:
             self._waiting += 1
