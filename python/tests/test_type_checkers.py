@@ -36,7 +36,8 @@ def mypy(folder: Path) -> Errors:
 
 
 def pyright(folder: Path) -> Errors:
-    settings = {"extraPaths": [str(ROOT / "python")], "typeCheckingMode": "standard"}
+    paths = [str(ROOT / "python"), str(ROOT / "examples" / "python")]
+    settings = {"extraPaths": paths, "typeCheckingMode": "standard"}
     (folder / "pyrightconfig.json").write_text(json.dumps(settings))
     # With --outputjson, the wrapper does not look for a newer version on the internet.
     output = run(folder, "pyright", "--outputjson", "--pythonpath", sys.executable)

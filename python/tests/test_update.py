@@ -227,6 +227,6 @@ async def test_a_repeated_update_waits_for_its_copies(dev: PrivateMesh) -> None:
 async def test_an_update_refuses_options_that_it_does_not_have(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.set("update/options", 1)
-        for option in ("bogus", "if_version"):
-            with pytest.raises(starling.Invalid, match=option):
+        for option, error in (("bogus", TypeError), ("if_version", starling.Invalid)):
+            with pytest.raises(error, match=option):
                 await mesh.update("update/options", lambda value: value, **{option: "1"})

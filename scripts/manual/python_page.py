@@ -15,6 +15,8 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 # Methods that only the package itself calls, although their names have no underscore.
 INTERNAL = {"of", "begin", "end", "conclude"}
 
+SECTION = re.compile(r"(Args|Returns|Raises):\n")
+
 INTRODUCTION = """This page lists the public names of the `starling` package. Durations are in
 seconds. `SyncMesh` has the methods of `Mesh` without `await`. For examples, start with the
 [tutorial](../start.md) and the [guides](../README.md#guides)."""
@@ -41,10 +43,24 @@ def signature(function: Function) -> str:
     return "\n".join([start, *(f"    {parameter}," for parameter in each), end])
 
 
+def section(paragraph: str) -> str:
+    """A docstring's result as a sentence, and its arguments or errors as a table."""
+    title, _, body = paragraph.partition(":\n")
+    if title == "Returns":
+        return md.wrap(f"Returns: {md.escape(' '.join(body.split()))}")
+    entries = [each.strip().partition(": ") for each in re.split(r"\n(?=    \S)", body)]
+    rows = [
+        (", ".join(f"`{name}`" for name in names.split(", ")), md.escape(" ".join(text.split())))
+        for names, _, text in entries
+    ]
+    return md.table(("Argument", "Description") if title == "Args" else ("Raises", "When"), rows)
+
+
 def function_blocks(function: Function, heading: str) -> Iterator[str]:
     yield heading
     yield md.code("text", signature(function))
-    yield md.prose(ast.get_docstring(function) or "")
+    for paragraph in (ast.get_docstring(function) or "").split("\n\n"):
+        yield section(paragraph) if SECTION.match(paragraph) else md.prose(paragraph)
 
 
 def decorators(function: Function) -> set[str]:
