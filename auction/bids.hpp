@@ -134,7 +134,7 @@ struct QuoteTable {
 // Malformed or empty bytes give an empty table.
 [[nodiscard]] QuoteTable table_from(ByteView stored);
 
-// What a digest says about the workers of one skill at one node, besides their slots.
+// A digest's summary of the workers of one skill at one node, apart from their slots.
 struct WorkerMarks {
     std::uint64_t version = 0;  // changes when a waiting task may get a different answer
     bool has_bids = false;

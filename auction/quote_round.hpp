@@ -20,7 +20,7 @@
 
 namespace starling::auction {
 
-// What the earlier attempts of a task mean for its next round.
+// The results of a task's earlier attempts that affect its next round.
 struct PastAttempts {
     std::set<WorkerKey> failed;
     std::map<WorkerKey, std::string> declined;  // within the last minute, with the reason

@@ -1,7 +1,7 @@
 // Answers a runner's request for quotes on behalf of the workers of this node.
 //
 //   quote_wanted ─> labels, slots, fixed bids ─> bid functions ─> quotes
-//   a slot becomes free ─> the runners that asked about its worker are told, once
+//   a slot becomes free ─> the runners that asked about its worker are notified, once
 //
 // Invariants:
 //   I1  A request is answered once: when the bid functions have answered, or after its `within`.
@@ -86,8 +86,8 @@ private:
     std::uint64_t last_number_;
     std::map<std::uint64_t, Request> requests_;  // those with an open bid function
     Timers<std::uint64_t> deadlines_;
-    Timers<LocalWorker> freed_;      // the first askers are told
-    Timers<LocalWorker> left_over_;  // the others are told
+    Timers<LocalWorker> freed_;      // when to notify the first askers
+    Timers<LocalWorker> left_over_;  // when to notify the others
     std::vector<BidWanted> wanted_;
     std::set<std::string> changed_;
 };

@@ -25,7 +25,7 @@
 
 namespace starling::auction {
 
-// What a serve call says about itself.
+// The properties that a worker declares when it registers.
 struct Profile {
     std::string agent{};
     std::string node_name{};

@@ -1,4 +1,4 @@
-// What bidding is worth: the total travel of the robots of examples/warehouse.
+// Measures the benefit of bidding: the total travel of the robots of examples/warehouse.
 //
 //     robots 40|400 [FOLDER]     FOLDER has the problems of the League of Robot Runners;
 //                                without it, the map is generated

@@ -1,4 +1,4 @@
-# What the build does differently for `pip install .`, which pyproject.toml configures.
+# The build settings for `pip install .`, which pyproject.toml configures.
 
 # Call it before project(), whose own error names no package. CMake cannot look for libraries
 # without a compiler, so the message lists all of them.

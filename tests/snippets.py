@@ -15,7 +15,7 @@ SNIPPET = re.compile(r"^```cpp\n(.*?)^```", re.S | re.M)
 INCLUDE = re.compile(r"^#include .*", re.M)
 DEFINITION = re.compile(r"^(struct|class|template|STARLING_SIM_TEST|[\w:<>]+ \w+\(.*\) \{$)", re.M)
 
-# What the snippets use without declaring it.
+# The names that the snippets use without declaring them.
 CONTEXT = """
 using namespace std::chrono_literals;
 extern starling::Result<starling::Node> node;

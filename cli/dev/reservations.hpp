@@ -1,4 +1,4 @@
-// What a dev mesh reserves while it runs, so that meshes on one machine never collide: its ports,
+// A running dev mesh reserves these, so that meshes on one machine never collide: its ports,
 // its runtime directory and its data directory.
 //
 // A reservation is a descriptor. The kernel releases it when the process ends, even after SIGKILL.

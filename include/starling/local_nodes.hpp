@@ -1,4 +1,4 @@
-// What the starling program shares with connect(): how clients find the nodes of this user, and
+// Shared by the starling program and connect(): how clients find the nodes of this user, and
 // the node's end of a connection. Nothing here is a stable interface.
 //
 //   starling node ──> RUNTIME/node-PID.json ──┬──find_node()──> the path of a socket

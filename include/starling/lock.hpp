@@ -1,4 +1,4 @@
-// What acts (act.hpp) and claims (claim.hpp) have in common.
+// The types that acts (act.hpp) and claims (claim.hpp) share.
 //
 //   refused
 //   acquired ──> renewed ──> renewed .. ──> released

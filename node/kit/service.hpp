@@ -12,8 +12,8 @@
 // Invariants:
 //   I1  After each input of the node, but for bare heartbeats and tables of members, every service
 //       gets a tick; else when its deadline is due.  A tick may come early, or for nothing.
-//   I2  Services do not know each other. A service uses a lower one through Cores::calls. What one
-//       needs of the whole node is in node/core/requests.cpp.
+//   I2  Services do not know each other. A service uses a lower one through Cores::calls. Requests
+//       that need the whole node are handled in node/core/requests.cpp.
 //
 // Not thread safe.
 #pragma once

@@ -32,7 +32,7 @@ Registration: TypeAlias = Callable[[Mesh], object]
 
 @dataclass(eq=False)
 class Definition:
-    """What the decorators of an Agent have collected, and the runs that use it."""
+    """The handlers that an Agent's decorators have collected, and the runs that use them."""
 
     handlers: dict[Hashable, Registration] = field(default_factory=dict)
     startup: list[Callable[[], object]] = field(default_factory=list)

@@ -152,7 +152,7 @@ def _is_typed_dict(kind: Any) -> bool:
 
 
 def _aliased(kind: Any) -> Any:
-    """What a NewType or a `type` statement stands for, or None."""
+    """The type behind a NewType or a `type` statement, or None."""
     if type(kind).__name__ == "TypeAliasType":
         return kind.__value__
     return kind.__supertype__ if isinstance(kind, typing.NewType) else None

@@ -1,4 +1,4 @@
-"""What a forked child must not share with its parent: connections to the node.
+"""Keeps a forked child from sharing its parent's connections to the node.
 
 The node releases a client's leases and tasks when its connections close. A child that kept copies
 of them would keep those alive after the parent's death, so the child drops them during the fork.

@@ -17,7 +17,7 @@ from typing import Any, TypeAlias
 from .encoding import plain
 
 Schema: TypeAlias = dict[str, Any]
-# What each union made of each list or map during one decoding. Without it, the time for a recursive
+# Each union's result for each list or map during one decoding. Without it, the time for a recursive
 # union would grow exponentially with the depth of the value.
 Memo: TypeAlias = dict[tuple[int, int], Any]
 

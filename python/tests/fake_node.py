@@ -12,7 +12,7 @@ from typing import Any
 Asked = tuple[str, str, Any]  # method, path, fields
 DROP = "drop"  # ends the connection instead of answering
 HANG = "hang"  # never answers
-# What connect() and close() ask.
+# The responses to the requests of connect() and close().
 CONNECTING: dict[str, Any] = {"/v1/status": {}, "/v1/session": [], "/v1/session/drain": {}}
 
 

@@ -1,4 +1,4 @@
-// What a public Node is made of: a backend, and everything that the program's side of it needs.
+// The implementation of a public Node: its backend, and the inbox of the program's handlers.
 //
 //   Node::get() ──ask──> backend ──answer──> Call in a Pending       subscribe ──> Watch
 //

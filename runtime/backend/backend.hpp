@@ -1,4 +1,4 @@
-// What answers the calls of a public Node: a driver in this process, or a connection to a node in
+// A backend serves the calls of a Node: a driver in this process, or a connection to a node in
 // another process. Requests and responses are the encoded structs of node/calls.
 //
 // Thread safe. In a child of fork() a backend is closed, and touches no lock.

@@ -24,7 +24,7 @@ public:
     NodeConnection(std::shared_ptr<Descriptor> fd, std::string path)
         : socket(std::move(fd)), path_(std::move(path)) {}
 
-    // Waits for the first frame. From then on `on_lost` is told if the connection ends.
+    // Waits for the first frame. From then on `on_lost` is called if the connection ends.
     Result<LocalNodeState> greeting(BootTime deadline, Lost on_lost) {
         std::unique_lock held(lock_);
         greeted_.wait_for(held, deadline - read_clocks().boot_time,

@@ -46,7 +46,7 @@ void tell_mesh(ToolCall& call) {
     });
 }
 
-// What a model needs to choose and call a skill. A worker without any of it is left out.
+// The details that a model needs to choose and call a skill. A worker with none is left out.
 Value::List shown_workers(const AttachedAgent& agent) {
     Value::List workers;
     for (const WorkerInfo& worker : agent.workers) {

@@ -1,4 +1,4 @@
-// What runners ask, hear and award in rounds of quotes.
+// Checks the requests, quotes and awards of rounds of quotes.
 //
 // Invariants:
 //   plain_tasks_skip_quotes  quotes are asked only for a task that has `require` or `prefer`, whose

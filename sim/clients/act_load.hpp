@@ -5,14 +5,14 @@
 //          ├──> one in eight closes its stream, and then tries to end the act
 //          └──> its node crashes: it resumes the act, or ends it without resuming
 //
-// An agent that is told that its act is lost tries to end it anyway. One agent in three writes the
+// An agent that learns that its act is lost tries to end it anyway. One agent in three writes the
 // steps itself (WriteStep::begin), without a lease and on a record of their own. So one often
 // begins while another is at work, as after a long partition.
 //
 // Invariants:
 //   acts_are_exclusive       no two agents can be certain of an act on one record at the same time
 //   acts_end_in_turn         an act does not end once another one began behind it
-//   broken_acts_are_told     an act that began, and whose end nobody asked for, is told to one that
+//   broken_acts_are_told     an act that began, and whose end nobody asked for, reaches one that
 //                            began later, or stands in the record in the end
 //   lost_acts_write_nothing  the field of an act that was reported lost is never written
 //

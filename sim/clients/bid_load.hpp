@@ -48,7 +48,7 @@ private:
         std::optional<TaskInfo> shown{};
     };
 
-    // What a worker does a little later: it sends the request, or disconnects if there is none.
+    // A worker's delayed action: it sends the request, or disconnects if there is none.
     struct Action {
         CallKey worker;
         Bytes request;

@@ -53,7 +53,7 @@ private:
         WorkReport report;
         std::vector<std::uint64_t> events;
         std::set<std::string> subjects;
-        bool hangs = false;  // until it is told to stop
+        bool hangs = false;  // until it gets a stop notice
     };
 
     using RunKey = std::pair<std::uint32_t, std::string>;  // host and delivery

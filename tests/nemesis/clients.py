@@ -42,7 +42,7 @@ Job = Coroutine[Any, Any, None]
 
 @dataclass
 class Run:
-    """What all clients share."""
+    """The state that all clients share."""
 
     seed: int
     history: History = field(default_factory=History)

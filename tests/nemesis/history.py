@@ -1,4 +1,4 @@
-"""What the clients did and saw. It is the only input of the checkers.
+"""The clients' operations and their results. It is the only input of the checkers.
 
 Times are seconds of the test process's monotonic clock.
 """
@@ -42,7 +42,7 @@ class Item:
 
 @dataclass(frozen=True)
 class Output:
-    """What the consumer group emitted for an event. `count` numbers the events of a subject."""
+    """The consumer group's output for an event. `count` numbers the events of a subject."""
 
     id: str
     subject: str
@@ -106,7 +106,7 @@ class Edit:
 
 @dataclass
 class Replica:
-    """What one node shows after the faults."""
+    """The state of one node after the faults."""
 
     values: dict[str, Any]
     latest: dict[str, Any]  # strict keys, read from a quorum

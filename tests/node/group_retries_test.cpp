@@ -105,7 +105,7 @@ TEST_CASE("a batch that asks for a retry is redelivered by subject", "[node][gro
     CHECK(done == 20);
 }
 
-TEST_CASE("a handler that times out is told to stop, and its subject waits until it has",
+TEST_CASE("a handler that times out gets a stop notice, and its subject waits until it ends",
           "[node][groups]") {
     Mesh mesh(1);
     Program ann = mesh.join(0, {.limit = 100ms, .max_attempts = 2, .backoff = 0s, .grace = 300ms});

@@ -67,7 +67,7 @@ LastOfOrigins far_ahead(const Checkpoint& checkpoint) {
     return count > done_few ? last : LastOfOrigins();
 }
 
-// What a floor covers is done, so an estimate of where a subject is unfinished begins above it.
+// Events below a floor are done, so a subject's first unfinished event must be above it.
 std::optional<Floor> above_floor(const Checkpoint& checkpoint, const Floor& place) {
     if (!checkpoint.is_below_floor(place)) return place;
     const Floor& floor = *std::ranges::lower_bound(checkpoint.floors, place);

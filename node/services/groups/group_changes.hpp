@@ -1,4 +1,4 @@
-// What operators change about a group: reset, remove, requeue or drop dead letters, and acknowledge
+// An operator's changes to a group: reset, remove, requeue or drop dead letters, and acknowledge
 // an event without a delivery.
 //
 //   request ──> its records, one after the other: read, change, write ──all committed──> response

@@ -26,7 +26,7 @@
 
 namespace starling::node {
 
-// What was handled.
+// The events of one delivery, from which the ids of its outputs are derived.
 struct HandledEvents {
     std::string_view group;
     std::uint64_t reset = 0;

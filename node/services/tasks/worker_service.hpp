@@ -2,11 +2,11 @@
 // worker_bids.hpp handles their bids.
 //
 //   serve ──> bid request ──> bid          serve ──> assignment ──> finish | fail | decline
-//   an assignment that no longer counts ──> its program is told to stop it
+//   an assignment that no longer counts ──> its worker gets a stop notice
 //   finish ──> the result is stored and sent ──> accepted | refused | unknown after 5 s or more
 //
 // Invariants:
-//   I1  A finish is told that it counts only when a majority of the task's custodians accepted it.
+//   I1  A finish succeeds only after a majority of the task's custodians has accepted it.
 //   I2  A worker gets a task once this node has the state that the offering node had seen
 //       (node/kit/position.hpp).
 //   I3  A task whose payload breaks its contract reaches no handler, and a result that breaks its
