@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager, nullcontext
 from contextvars import ContextVar
 from typing import Any, TypeVar, Unpack, overload
 
+from .agent_record import AlsoNamesRecords
 from .agent_run import AgentRun, Definition, Registration, cancel_and_wait
 from .bidding import Bidding, BidFunction
 from .bids import Bid
@@ -36,7 +37,7 @@ Hook = TypeVar("Hook", bound=Callable[[], object])
 is_loading = ContextVar("starling_loading", default=False)  # `python -m starling run` imports
 
 
-class Agent:
+class Agent(metaclass=AlsoNamesRecords):
     """An agent whose handlers are declared before it connects: `agent = starling.Agent("pricing")`.
 
     Its decorators return the function unchanged, so a test can import and call it. Start the agent

@@ -127,3 +127,12 @@ def blocking(mesh: starling.SyncMesh) -> None:
     print(mesh.offer("price", returns=Quote).euros)  # wrong
     order: Order = mesh.offer("price", returns=Quote)  # wrong
     print(order)
+
+
+def with_an_agent() -> None:
+    agent = starling.Agent("pricing", grace=5)
+    assert_type(agent, starling.Agent)
+    starling.Agent("pricing", grase=5)  # wrong
+    agent.skill("price", slots=2)(price)
+    agent.skill("price", slot=2)  # wrong
+    agent.on("order.*")(bare)  # wrong
