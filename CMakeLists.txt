@@ -62,7 +62,7 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
 endif()
 
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)
-target_link_libraries(starling_base PRIVATE ${STARLING_MSGPACK} ${STARLING_HASHES})
+target_link_libraries(starling_base PRIVATE ${STARLING_MSGPACK} ${STARLING_HASHES} PkgConfig::re2)
 target_link_libraries(starling_journal PRIVATE SQLite::SQLite3)
 target_link_libraries(starling_runtime PRIVATE
   cppzmq ${STARLING_HASHES} fmt::fmt Threads::Threads)

@@ -15,13 +15,25 @@ target_sources(starling_base PRIVATE
   interner.cpp
   json_numbers.cpp
   json_schema.cpp
-  json_schema_parse.cpp
   merge_patch.cpp
   mutant.cpp
   nearest.cpp
   probes.cpp
   quick_hash.cpp
   rng.cpp
+  schema/comparison.cpp
+  schema/comparison_members.cpp
+  schema/explain.cpp
+  schema/formats.cpp
+  schema/graph.cpp
+  schema/parse.cpp
+  schema/pattern.cpp
+  schema/pattern_automaton.cpp
+  schema/pattern_sets.cpp
+  schema/pattern_syntax.cpp
+  schema/references.cpp
+  schema/validate.cpp
+  schema/value_sets.cpp
   schema_changes.cpp
   task_state.cpp
   trace.cpp

@@ -75,7 +75,61 @@ std::weak_ordering rank(const Value& a, const Value& b) {
     return std::weak_ordering::equivalent;  // null
 }
 
+// The magnitude of a number as digits x 10^exponent, without trailing zeros in the digits.
+struct DecimalForm {
+    std::uint64_t digits = 0;
+    int exponent = 0;
+};
+
+DecimalForm shortest_form(double real) {
+    std::array<char, 32> text{};
+    const char* end =
+        std::to_chars(text.data(), text.data() + text.size(), real, std::chars_format::scientific)
+            .ptr;
+    DecimalForm form;
+    int length = 0;
+    const char* at = text.data();
+    for (; *at != 'e'; ++at) {
+        if (*at == '-' || *at == '.') continue;
+        form.digits = form.digits * 10 + static_cast<std::uint64_t>(*at - '0');
+        ++length;
+    }
+    std::from_chars(at + (at[1] == '+' ? 2 : 1), end, form.exponent);
+    form.exponent -= length - 1;
+    return form;
+}
+
+std::optional<DecimalForm> decimal_form(const Value& number) {
+    DecimalForm form;
+    if (const auto whole = whole_in(number)) {
+        const auto bits = static_cast<std::uint64_t>(*whole);
+        form.digits = *whole < 0 ? 0 - bits : bits;
+    } else {
+        const auto* real = number.as<double>();
+        if (real == nullptr || *real - *real != 0.0) return std::nullopt;
+        form = shortest_form(*real);
+    }
+    for (; form.digits != 0 && form.digits % 10 == 0; form.digits /= 10) ++form.exponent;
+    return form;
+}
+
 }  // namespace
+
+bool is_multiple(const Value& number, const Value& divisor) {
+    const auto top = decimal_form(number);
+    const auto bottom = decimal_form(divisor);
+    if (!top || !bottom || bottom->digits == 0) return false;
+    if (top->digits == 0) return true;
+    if (top->exponent < bottom->exponent) return false;
+    // The power of ten must cancel what the digits leave of the divisor.
+    std::uint64_t rest = bottom->digits / std::gcd(top->digits, bottom->digits);
+    for (int power = bottom->exponent; power < top->exponent; ++power) {
+        const std::uint64_t common = std::gcd(rest, std::uint64_t{10});
+        if (common == 1) break;
+        rest /= common;
+    }
+    return rest == 1;
+}
 
 bool is_number(const Value& value) {
     return value.as<std::int64_t>() != nullptr || value.as<double>() != nullptr;

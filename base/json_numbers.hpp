@@ -23,6 +23,10 @@ namespace starling::json {
 // Unordered unless both are numbers.
 [[nodiscard]] std::partial_ordering order_of(const Value& a, const Value& b);
 
+// Divides the shortest decimal forms exactly, so 19.99 is a multiple of 0.01. False unless both are
+// finite numbers and the divisor is not zero.
+[[nodiscard]] bool is_multiple(const Value& number, const Value& divisor);
+
 // Whether JSON calls them equal, lists and maps with all that is in them.
 [[nodiscard]] bool equal(const Value& a, const Value& b);
 

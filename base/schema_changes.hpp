@@ -11,8 +11,10 @@
 //   I1  Without a breach no value breaks: whatever the writer's schema takes, the reader's takes.
 //       One exception makes growing possible: in an object that is open to any field, one that the
 //       writer's schema does not name counts as unused.
-//   I2  In doubt it is a breach: a change that breaks nothing may be refused, when only several
-//       keywords together would show it.
+//   I2  In doubt it is a breach, which is marked as undecided: a change that breaks nothing may be
+//       refused.
+//   I3  A subschema that is unchanged, with all that it refers to, never causes a breach.
+//   I4  The work is limited. Beyond the limit the breach is undecided.
 //
 // Pure functions, thread safe.
 #pragma once
@@ -49,9 +51,10 @@ inline constexpr std::array<std::pair<std::string_view, SchemaLevel>, 7> schema_
 [[nodiscard]] std::optional<SchemaLevel> schema_level(std::string_view name);
 
 struct Breach {
-    std::string rule;         // its place in the schemas: /properties/percent/type
-    std::string what;         // "the old schema takes a string, the new one an integer"
-    bool is_forward = false;  // who has the old schema cannot read what the new one allows
+    std::string rule;           // its place in the schemas: /properties/percent/type
+    std::string what;           // "the old schema takes a string, the new one an integer"
+    bool is_forward = false;    // who has the old schema cannot read what the new one allows
+    bool is_undecided = false;  // the change may be harmless, but the comparison cannot show it
 };
 
 // The first way in which the change breaks the level.

@@ -49,5 +49,5 @@ set(STARLING_HASHES PkgConfig::sodium PkgConfig::xxhash)
 
 # What the objects of the user library need at link time.
 set(STARLING_PRIVATE_DEPENDENCIES
-  cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3
+  cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} PkgConfig::re2 SQLite::SQLite3
   fmt::fmt Threads::Threads)

@@ -35,6 +35,7 @@ macro(starling_find_packages)
   endif()
   starling_find_library(libsodium-dev sodium libsodium)
   starling_find_library(libxxhash-dev xxhash libxxhash)
+  starling_find_library(libre2-dev re2 re2)  # matches the patterns of contracts in linear time
   starling_find_library(libzmq3-dev starling_libzmq libzmq)
   if(starling_libzmq_FOUND)
     starling_find(cppzmq-dev cppzmq CONFIG)

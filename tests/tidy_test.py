@@ -81,6 +81,7 @@ LINES = {
                                   'syslog(1, "x");', 'SPDLOG_INFO("x");'],
     ("msgpack", "base/a.cpp"): ["#include <msgpack.hpp>", "msgpack::sbuffer buffer;"],
     ("msgpack", "runtime/api/a.cpp"): ["#include <msgpack.hpp>"],
+    ("re2", "base/a.cpp"): ["#include <re2/re2.h>", "RE2::FullMatch(a, b);"],
     ("sqlite", "runtime/api/a.cpp"): ["#include <sqlite3.h>", "sqlite3_open(p, &db);"],
     ("zmq", "cli/a.cpp"): ["#include <zmq.hpp>", "zmq::context_t c;", "zmq_close(s);"],
     ("zmq", "sim/a.cpp"): ["#include <zmq.h>"],

@@ -94,11 +94,17 @@ constexpr std::string_view push_notes =
     "and FULL both. With _TRANSITIVE, the check covers all earlier versions. Without --level, a "
     "push uses the previous level, or FULL for the first version. The same schema with another "
     "level creates a new version. In an object that allows additional fields, a field that a "
-    "version does not name is assumed to be unused. Keywords: type, enum, const, anyOf, $ref "
-    "within the schema, minimum, maximum, exclusiveMinimum, exclusiveMaximum, minLength, "
-    "maxLength, items, minItems, maxItems, uniqueItems, properties, required, "
-    "additionalProperties, minProperties, maxProperties. Other keywords are rejected, except "
-    "annotations such as title, description and format.";
+    "version does not name is assumed to be unused. If compatibility cannot be decided, as for a "
+    "changed pattern, the push "
+    "is refused and says so. Schemas are JSON Schema 2020-12 or draft 7, as pydantic, zod and "
+    "TypeBox write them. Keywords: type, enum, const, $ref within the schema, allOf, anyOf, oneOf, "
+    "not, if, then, else, minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf, "
+    "minLength, maxLength, pattern, items, prefixItems, contains, minContains, maxContains, "
+    "minItems, maxItems, uniqueItems, unevaluatedItems, properties, patternProperties, "
+    "additionalProperties, propertyNames, required, dependentRequired, dependentSchemas, "
+    "minProperties, maxProperties, unevaluatedProperties. format is checked only if the root has "
+    "\"assertFormats\": true, or a list of formats there. Other keywords are rejected, except "
+    "annotations such as title and description, and those that begin with x-.";
 
 const std::vector<Command> contract_table{
     {.name = "contract push",

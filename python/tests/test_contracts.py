@@ -51,7 +51,7 @@ async def test_a_version_follows_the_last_one_at_its_level(dev: DevMesh) -> None
             "ct.a/2",
         ]
         with pytest.raises(starling.ContractMalformed, match="/properties/a/pattern"):
-            await mesh.push_contract("ct.a", {"properties": {"a": {"pattern": "x"}}})
+            await mesh.push_contract("ct.a", {"properties": {"a": {"pattern": "("}}})
         with pytest.raises(starling.ContractMissing):
             await mesh.contract("ct.none")
 

@@ -96,9 +96,27 @@ def data(place):
 def http(place):
     status, error = place.http("POST", "/v1/contracts/discount/check", {"value": 1})
     assert (status, error["name"]) == (400, "broken_contract"), error
-    status, error = place.http("POST", "/v1/contracts/new", {"schema": {"items": {"not": {}}}})
+    status, error = place.http("POST", "/v1/contracts/new", {"schema": {"items": {"not": 1}}})
     assert (status, error["rule"]) == (400, "/items/not"), error
     assert place.http("GET", "/v1/contracts/new")[0] == 404
+
+
+def undecided_change(place):
+    """The push says that it cannot decide, and the steps in its hint work."""
+    def push(pattern, *options):
+        path = file_of(place, "sku.json", json.dumps({"type": "string", "pattern": pattern}))
+        return ["contract", "push", path, *options]
+
+    place.json(*push("^[0-9]+$"))
+    error = place.refused(5, "breaking_change", *push(r"^\d+$"))
+    assert error["message"].startswith("cannot decide whether sku is compatible with sku/1"), error
+    assert error["rule"] == "/pattern" and "NONE and then again with FULL" in error["hint"], error
+    place.json(*push(r"^\d+$", "--level", "NONE"))
+    assert place.json(*push(r"^\d+$", "--level", "FULL"))["contract"] == "sku/3"
+    inner = {"$id": "inner", "$defs": {"a": True}, "items": {"$ref": "#/$defs/a"}}
+    schema = {"$defs": {"a": False}, "items": inner}
+    status, error = place.http("POST", "/v1/contracts/ambiguous", {"schema": schema})
+    assert (status, error["rule"]) == (400, "/items/items/$ref"), error
 
 
 def table(name):
@@ -137,6 +155,7 @@ def changes(place):
 
 if __name__ == "__main__":
     with Place() as one:
-        for part in (files, versions, data, http, level_changes_without_the_schema, changes):
+        for part in (files, versions, data, http, level_changes_without_the_schema,
+                     undecided_change, changes):
             part(one)
     print("contracts: all parts passed")

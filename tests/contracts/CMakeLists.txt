@@ -1,5 +1,6 @@
 starling_test(contracts
   SOURCES schema_test.cpp schema_changes_test.cpp schema_suite_test.cpp
+    schema_keywords_test.cpp schema_patterns_test.cpp schema_soundness_test.cpp
   COMPONENTS cli
   LIBRARIES cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3 spdlog::spdlog
     Boost::program_options nlohmann_json::nlohmann_json fmt::fmt Threads::Threads

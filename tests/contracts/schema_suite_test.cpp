@@ -1,17 +1,15 @@
-// The public test suite of JSON Schema (json-schema-org/JSON-Schema-Test-Suite), as far as schemas
-// have only keywords that contracts know.
+// Runs json-schema-org/JSON-Schema-Test-Suite for draft 2020-12. A schema may be refused, but an
+// accepted one must give every verdict that the suite expects.
 #include "base/json_schema.hpp"
-#include "server/common/json.hpp"
 
 #include <catch2/catch.hpp>
 
-#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <iterator>
-#include <map>
+#include <set>
 #include <string>
 
 namespace starling {
@@ -19,72 +17,82 @@ namespace {
 
 namespace fs = std::filesystem;
 
-fs::path folder() {
-    if (const char* named = std::getenv("STARLING_SCHEMA_SUITE")) return named;
+fs::path suite_folder() {
+    const char* named = std::getenv("STARLING_SCHEMA_SUITE");
     const char* source = std::getenv("STARLING_SOURCE_DIR");
-    return fs::path(source == nullptr ? "." : source) / "../shared/data/json-schema-test-suite";
+    const fs::path beside =
+        fs::path(source == nullptr ? "." : source) / "../shared/data/json-schema-test-suite";
+    fs::path tests = (named == nullptr ? beside : fs::path(named)) / "tests/draft2020-12";
+    if (fs::exists(tests)) return tests;
+    std::cerr << "skipped: there is no " << tests.string() << "\n";
+    std::exit(77);
 }
 
-std::string text_of(const fs::path& path) {
+Value::List groups_in(const fs::path& path) {
     std::ifstream file(path, std::ios::binary);
-    return {std::istreambuf_iterator<char>(file), {}};
+    const auto groups = Value::from_json(std::string(std::istreambuf_iterator<char>(file), {}));
+    REQUIRE(groups);
+    return *groups->as<Value::List>();
 }
 
 struct Tally {
-    std::size_t schemas = 0;
+    std::size_t groups = 0;
+    std::size_t accepted = 0;
     std::size_t values = 0;
-    std::size_t refused = 0;  // schemas
 };
 
-void try_group(const Value& group, Tally& tally) {
-    const auto schema = Schema::parse(cli::at(group, "schema"));
-    if (!schema) {
-        ++tally.refused;
-        CHECK(schema.error().name == "contract_malformed");
-        return;
-    }
-    ++tally.schemas;
-    for (const Value& test : cli::list_at(group, "tests")) {
+// Returns why a push would refuse the schema, or nothing.
+std::string try_group(const Value& group, const Value& document, Tally& tally) {
+    ++tally.groups;
+    const auto schema = Schema::parse(document);
+    if (!schema) return schema.error().message;
+    if (schema->ambiguity()) return schema->ambiguity()->message;
+    ++tally.accepted;
+    for (const Value& test : *group["tests"].as<Value::List>()) {
         ++tally.values;
-        INFO(cli::text_at(group, "description") << ": " << cli::text_at(test, "description"));
-        CHECK(schema->fault_in(cli::at(test, "data")).has_value() !=
-              (cli::at(test, "valid") == Value(true)));
+        INFO(group["description"].json() << ": " << test["description"].json());
+        CHECK(schema->fault_in(test["data"]).has_value() != (test["valid"] == Value(true)));
     }
+    return {};
 }
 
-TEST_CASE("values are judged as the public test suite says", "[.][suite]") {
-    const fs::path tests = folder() / "tests/draft2020-12";
-    if (!fs::exists(tests)) {
-        std::cerr << "skipped: there is no " << tests.string() << "\n";
-        std::exit(77);
-    }
-    std::map<std::string, Tally> tallies;
-    for (const auto& entry : fs::directory_iterator(tests)) {
+TEST_CASE("values get the verdicts of the public test suite", "[.][suite]") {
+    // Only these have schemas that need other documents or dynamic scopes.
+    const std::set<std::string> partial{"defs",      "dynamicRef",       "ref",
+                                        "refRemote", "unevaluatedItems", "unevaluatedProperties",
+                                        "vocabulary"};
+    Tally tally;
+    for (const auto& entry : fs::directory_iterator(suite_folder())) {
         if (entry.path().extension() != ".json") continue;
         const std::string name = entry.path().stem().string();
         INFO(name);
-        const auto groups = cli::json_value(text_of(entry.path()));
-        REQUIRE(groups);
-        for (const Value& group : *groups->as<Value::List>()) try_group(group, tallies[name]);
+        for (const Value& group : groups_in(entry.path())) {
+            const std::string refusal = try_group(group, group["schema"], tally);
+            if (!partial.contains(name)) CHECK(refusal == std::string());
+        }
     }
-    // Nothing is left out of these.
-    for (const char* whole :
-         {"type", "enum", "const", "required", "minimum", "maximum", "exclusiveMinimum",
-          "exclusiveMaximum", "minLength", "maxLength", "minItems", "maxItems", "minProperties",
-          "maxProperties", "boolean_schema", "format", "default", "content"}) {
-        INFO(whole);
-        CHECK(tallies[whole].refused == 0);
-        CHECK(tallies[whole].schemas > 0);
+    std::cout << tally.accepted << " of " << tally.groups << " groups accepted, " << tally.values
+              << " values validated\n";
+    CHECK(tally.accepted * 100 > tally.groups * 85);
+}
+
+TEST_CASE("patterns and formats get the verdicts of the suite's optional tests", "[.][suite]") {
+    Tally tally;
+    for (const std::string name :
+         {"ecmascript-regex", "non-bmp-regex", "float-overflow", "dependencies-compatibility",
+          "anchor", "id", "format/date-time", "format/date", "format/time", "format/duration",
+          "format/email", "format/hostname", "format/ipv4", "format/ipv6", "format/uri",
+          "format/uri-reference", "format/uuid", "format/json-pointer"}) {
+        INFO(name);
+        for (const Value& group : groups_in(suite_folder() / "optional" / (name + ".json"))) {
+            // The guide states that hostname does not decode Punycode.
+            if (group["description"].json().find("punycode") != std::string::npos) continue;
+            Value::Map document = *group["schema"].as<Value::Map>();
+            document["assertFormats"] = true;
+            CHECK(try_group(group, document, tally) == std::string());
+        }
     }
-    Tally all;
-    for (const auto& [name, tally] : tallies) {
-        all.schemas += tally.schemas;
-        all.values += tally.values;
-        all.refused += tally.refused;
-    }
-    std::cout << all.schemas << " schemas judged " << all.values << " values, " << all.refused
-              << " schemas have other keywords\n";
-    CHECK(all.values > 450);
+    std::cout << tally.groups << " optional groups, " << tally.values << " values validated\n";
 }
 
 }  // namespace

@@ -9,24 +9,6 @@
 namespace starling {
 namespace {
 
-// "": the value is fine; else the place in the value and the rule.
-std::string fault(const std::string& schema_text, const std::string& value_text) {
-    const auto found = schema(schema_text).fault_in(read_json(value_text));
-    return found ? found->place + " " + found->rule : "";
-}
-
-std::string words(const std::string& schema_text, const std::string& value_text) {
-    const auto found = schema(schema_text).fault_in(read_json(value_text));
-    return found ? found->what : "";
-}
-
-std::string refusal(const std::string& text) {
-    const auto parsed = Schema::parse(read_json(text));
-    if (parsed) return "";
-    CHECK(parsed.error().name == "contract_malformed");
-    return parsed.error().message;
-}
-
 constexpr const char* order = R"({
     "$schema": "https://json-schema.org/draft/2020-12/schema", "title": "An order",
     "type": "object", "required": ["sku", "count"], "additionalProperties": false,
@@ -157,17 +139,10 @@ TEST_CASE("a reference stands for a part of the schema", "[schema]") {
     CHECK(refusal(R"({"$ref": "#/$defs/none"})").starts_with("/$ref: "));
     CHECK(refusal(R"({"$ref": "https://example.com/a.json"})").starts_with("/$ref: "));
     CHECK(refusal(R"({"$ref": 1})").starts_with("/$ref: "));
-    CHECK(refusal(R"({"$defs": {"a": {}}, "items": {"$ref": "#/$defs/a", "type": "null"}})") ==
-          "/items/type: only annotations may appear beside $ref");
-    CHECK(refusal(R"({"items": {"$ref": "#"}})") ==
-          "/items/items/$ref: # refers to itself, and "
-          "recursive schemas are not supported");
 }
 
 TEST_CASE("a schema with a keyword that contracts do not know is refused by its name", "[schema]") {
-    for (const char* keyword :
-         {"pattern", "patternProperties", "allOf", "oneOf", "not", "if", "$dynamicRef",
-          "prefixItems", "contains", "multipleOf", "dependentRequired"}) {
+    for (const char* keyword : {"nullable", "$recursiveRef", "$vocabulary", "formatMinimum"}) {
         const std::string part = std::string("{\"") + keyword + "\": {}}";
         CHECK(refusal(R"({"properties": {"a": {"items": )" + part + "}}}") ==
               std::string("/properties/a/items/") + keyword +
@@ -196,7 +171,12 @@ TEST_CASE("a keyword with a wrong value is refused with its place", "[schema]") 
     CHECK(place(R"({"required": [1]})") == "/required");
     CHECK(place(R"({"properties": []})") == "/properties");
     CHECK(place(R"({"properties": {"a": 1}})") == "/properties/a");
-    CHECK(place(R"({"items": [{}]})") == "/items");
+    CHECK(place(R"({"items": [{}], "prefixItems": [{}]})") == "/items");
+    CHECK(place(R"({"multipleOf": 0})") == "/multipleOf");
+    CHECK(place(R"({"pattern": 1})") == "/pattern");
+    CHECK(place(R"({"patternProperties": {"(": {}}})") == "/patternProperties/(");
+    CHECK(place(R"({"dependentRequired": {"a": "b"}})") == "/dependentRequired/a");
+    CHECK(place(R"({"allOf": []})") == "/allOf");
     CHECK(place(R"({"minimum": "1"})") == "/minimum");
     CHECK(place(R"({"exclusiveMinimum": true})") == "/exclusiveMinimum");
     CHECK(place(R"({"minLength": -1})") == "/minLength");

@@ -116,7 +116,7 @@ TEST_CASE("a transitive level asks all versions", "[node][contracts]") {
 
 TEST_CASE("what is no contract is refused, and a version never changes", "[node][contracts]") {
     Mesh mesh(1);
-    CHECK(name_of(mesh.push(0, "a/1", Map{{"pattern", "x"}})) == "contract_malformed");
+    CHECK(name_of(mesh.push(0, "a/1", Map{{"pattern", "("}})) == "contract_malformed");
     CHECK(name_of(mesh.push(0, "a/1", Map{}, "ALL")) == "contract_malformed");
     CHECK(name_of(mesh.push(0, "a", Map{})) == "contract_malformed");
     CHECK(name_of(mesh.push(0, "a/01", Map{})) == "contract_malformed");

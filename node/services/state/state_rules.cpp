@@ -63,6 +63,30 @@ std::optional<Error> option_without_effect(const WriteStep& step, const WriteOpt
     return std::nullopt;
 }
 
+Error breaking_change_of(const ContractName& earlier, const Breach& breach,
+                         const std::string& level) {
+    const std::string before = earlier.text();
+    const std::string detail =
+        " at " + (breach.rule.empty() ? "its root" : breach.rule) + ": " + breach.what;
+    Error error{ErrorCode::conflict, "breaking_change",
+                earlier.name + " is incompatible with " + before + detail,
+                "keep what " + level +
+                    " requires, push it under another name, or use --level NONE once no client "
+                    "uses " +
+                    before,
+                Changed::no};
+    if (breach.is_undecided) {
+        error.message =
+            "cannot decide whether " + earlier.name + " is compatible with " + before + detail;
+        error.hint =
+            "leave that part unchanged; or, if you know that the change is safe, push it with the "
+            "level NONE and then again with " +
+            level.substr(0, level.find('_'));
+    }
+    error.rule = breach.rule;
+    return error;
+}
+
 }  // namespace
 
 const Policy& StateService::policy(const Turn& turn) {
@@ -170,6 +194,7 @@ std::optional<Error> StateService::fault_in_contract(WriteStep& step, const Turn
     }
     const auto next = Contract::from(step.value);
     if (!next) return next.error();
+    if (next->schema.ambiguity()) return next->schema.ambiguity();
     const auto versions = versions_of(named->name, store_, turn.out);
     const std::uint64_t last = versions.empty() ? 0 : versions.rbegin()->first;
     if (named->version != last + 1) {
@@ -184,18 +209,7 @@ std::optional<Error> StateService::fault_in_contract(WriteStep& step, const Turn
     for (auto each = versions.rbegin(); each != versions.rend(); ++each) {
         if (each->first != last && !level.transitive) break;
         const auto breach = breach_of(each->second.schema, next->schema, level);
-        if (!breach) continue;
-        const std::string before = ContractName{named->name, each->first}.text();
-        Error error{
-            ErrorCode::conflict, "breaking_change",
-            named->name + " is incompatible with " + before + " at " +
-                (breach->rule.empty() ? "its root" : breach->rule) + ": " + breach->what,
-            "keep what " + level_name +
-                " requires, push it under another name, or use --level NONE once no client uses " +
-                before,
-            Changed::no};
-        error.rule = breach->rule;
-        return error;
+        if (breach) return breaking_change_of({named->name, each->first}, *breach, level_name);
     }
     Value::Map record = *step.value.as<Value::Map>();
     record["level"] = level_name;
