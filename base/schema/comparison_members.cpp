@@ -33,16 +33,17 @@ bool mentions(const Subschema& part, const std::string& name) {
            });
 }
 
-// Whether the keywords of `to` itself evaluate every item and field that those of `from` do.
-bool evaluates_as_much(const Subschema& from, const Subschema& to) {
+// Whether the keywords of `to` itself evaluate all items, or all fields, that those of `from` do.
+bool evaluates_as_much(const Subschema& from, const Subschema& to, Link Subschema::*keyword) {
+    if (keyword == &Subschema::unevaluated_items) {
+        return from.items == nullptr && from.prefix.size() <= to.prefix.size();
+    }
     const auto has_field = [&](const auto& field) { return to.fields.contains(field.first); };
     const auto has_pattern = [&](const PatternField& each) {
         return schema_for_pattern(to, each.pattern) != nullptr;
     };
     return std::ranges::all_of(from.fields, has_field) &&
-           std::ranges::all_of(from.pattern_fields, has_pattern) &&
-           (from.further == nullptr || to.further != nullptr) &&
-           (from.items == nullptr || to.items != nullptr) && from.prefix.size() <= to.prefix.size();
+           std::ranges::all_of(from.pattern_fields, has_pattern) && from.further == nullptr;
 }
 
 }  // namespace
@@ -103,7 +104,7 @@ bool Comparison::contains_fits(const ValueSet& from, const Subschema& to, Place 
         matches = {std::max(matches.min, part->contains_count.min),
                    std::min(matches.max, part->contains_count.max)};
     }
-    if (to.contains_count.has(matches.min) && to.contains_count.has(matches.max)) return true;
+    if (matches.min >= to.contains_count.min && matches.max <= to.contains_count.max) return true;
     return undecided(place + "/contains", "does not guarantee the same matching items",
                      "requires them");
 }
@@ -118,7 +119,7 @@ bool Comparison::unevaluated_fits(const ValueSet& from, const Subschema& to,
         const auto is_same_keyword = [&](Link one, Link other) {
             return one->step == other->step && prover_.is_same(one, other);
         };
-        return prover_.is_same(part->*keyword, rest) && evaluates_as_much(*part, to) &&
+        return prover_.is_same(part->*keyword, rest) && evaluates_as_much(*part, to, keyword) &&
                prover_.is_same(part->contains, to.contains) &&
                part->references.size() == to.references.size() &&
                std::ranges::equal(before, after, is_same_keyword);

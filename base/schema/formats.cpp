@@ -9,6 +9,11 @@
 namespace starling::schemas {
 namespace {
 
+// Never destroyed, because a node's thread may still validate while the process exits.
+const RE2& lasting_re2(const std::string& syntax) {
+    return *new RE2(syntax);
+}
+
 bool is_whole_match(std::string_view text, const RE2& syntax) {
     return RE2::FullMatch({text.data(), text.size()}, syntax);
 }
@@ -19,7 +24,7 @@ int two_digits(std::string_view text, std::size_t at) {
 
 // RFC 3339, full-date.
 bool is_date(std::string_view text) {
-    static const RE2 syntax(R"(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))");
+    static const RE2& syntax = lasting_re2(R"(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))");
     if (!is_whole_match(text, syntax)) return false;
     const int year = two_digits(text, 0) * 100 + two_digits(text, 2);
     const bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
@@ -29,8 +34,8 @@ bool is_date(std::string_view text) {
 
 // RFC 3339, full-time. A leap second ends the last minute of a day in UTC.
 bool is_time(std::string_view text) {
-    static const RE2 syntax(R"((?:[01]\d|2[0-3]):[0-5]\d:(?:[0-5]\d|60)(?:\.\d+)?)"
-                            R"((?:[Zz]|[+-](?:[01]\d|2[0-3]):[0-5]\d))");
+    static const RE2& syntax = lasting_re2(R"((?:[01]\d|2[0-3]):[0-5]\d:(?:[0-5]\d|60)(?:\.\d+)?)"
+                                           R"((?:[Zz]|[+-](?:[01]\d|2[0-3]):[0-5]\d))");
     if (!is_whole_match(text, syntax)) return false;
     if (two_digits(text, 6) < 60) return true;
     constexpr int day = 24 * 60;
@@ -49,7 +54,7 @@ bool is_date_time(std::string_view text) {
 
 // RFC 3339, appendix A.
 bool is_duration(std::string_view text) {
-    static const RE2 syntax([] {
+    static const RE2& syntax = lasting_re2([] {
         const std::string time = R"(T(?:\d+H(?:\d+M(?:\d+S)?)?|\d+M(?:\d+S)?|\d+S))";
         return R"(P(?:(?:\d+Y(?:\d+M(?:\d+D)?)?|\d+M(?:\d+D)?|\d+D)(?:)" + time + ")?|" + time +
                R"(|\d+W))";
@@ -79,12 +84,12 @@ std::string ipv6_syntax() {
 }
 
 bool is_ipv4(std::string_view text) {
-    static const RE2 syntax(ipv4_syntax());
+    static const RE2& syntax = lasting_re2(ipv4_syntax());
     return is_whole_match(text, syntax);
 }
 
 bool is_ipv6(std::string_view text) {
-    static const RE2 syntax(ipv6_syntax());
+    static const RE2& syntax = lasting_re2(ipv6_syntax());
     return is_whole_match(text, syntax);
 }
 
@@ -93,12 +98,12 @@ bool is_ip(std::string_view text) {
 }
 
 bool is_ipv4_prefix(std::string_view text) {
-    static const RE2 syntax(ipv4_syntax() + R"((?:/(?:3[0-2]|[12]?\d))?)");
+    static const RE2& syntax = lasting_re2(ipv4_syntax() + R"((?:/(?:3[0-2]|[12]?\d))?)");
     return is_whole_match(text, syntax);
 }
 
 bool is_ipv6_prefix(std::string_view text) {
-    static const RE2 syntax(ipv6_syntax() + R"((?:/(?:12[0-8]|1[01]\d|[1-9]?\d))?)");
+    static const RE2& syntax = lasting_re2(ipv6_syntax() + R"((?:/(?:12[0-8]|1[01]\d|[1-9]?\d))?)");
     return is_whole_match(text, syntax);
 }
 
@@ -108,15 +113,16 @@ bool is_ip_prefix(std::string_view text) {
 
 // RFC 1123. The Punycode in a label is not decoded.
 bool is_hostname(std::string_view text) {
-    static const RE2 syntax(R"([[:alnum:]](?:[[:alnum:]-]{0,61}[[:alnum:]])?)"
-                            R"((?:\.[[:alnum:]](?:[[:alnum:]-]{0,61}[[:alnum:]])?)*)");
+    static const RE2& syntax =
+        lasting_re2(R"([[:alnum:]](?:[[:alnum:]-]{0,61}[[:alnum:]])?)"
+                    R"((?:\.[[:alnum:]](?:[[:alnum:]-]{0,61}[[:alnum:]])?)*)");
     return text.size() <= 253 && is_whole_match(text, syntax);
 }
 
 // RFC 5321, Mailbox.
 bool is_email(std::string_view text) {
-    static const RE2 local(R"([\w!#$%&'*+/=?^`{|}~-]+(?:\.[\w!#$%&'*+/=?^`{|}~-]+)*)"
-                           R"(|"(?:[ !#-\[\]-~]|\\[ -~])*")");
+    static const RE2& local = lasting_re2(R"([\w!#$%&'*+/=?^`{|}~-]+(?:\.[\w!#$%&'*+/=?^`{|}~-]+)*)"
+                                          R"(|"(?:[ !#-\[\]-~]|\\[ -~])*")");
     const std::size_t at = text.rfind('@');
     if (at == std::string_view::npos || !is_whole_match(text.substr(0, at), local)) return false;
     const std::string_view domain = text.substr(at + 1);
@@ -140,17 +146,18 @@ std::string uri_syntax(bool is_relative) {
 }
 
 bool is_uri(std::string_view text) {
-    static const RE2 syntax(uri_syntax(false));
+    static const RE2& syntax = lasting_re2(uri_syntax(false));
     return is_whole_match(text, syntax);
 }
 
 bool is_uri_reference(std::string_view text) {
-    static const RE2 syntax(uri_syntax(true));
+    static const RE2& syntax = lasting_re2(uri_syntax(true));
     return is_whole_match(text, syntax) || is_uri(text);
 }
 
 bool is_uuid(std::string_view text) {
-    static const RE2 syntax("[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}");
+    static const RE2& syntax =
+        lasting_re2("[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}");
     return is_whole_match(text, syntax);
 }
 
@@ -161,18 +168,18 @@ bool is_uuid_of(std::string_view text) {
 }
 
 bool is_json_pointer(std::string_view text) {
-    static const RE2 syntax("(?:/(?:[^~/]|~[01])*)*");
+    static const RE2& syntax = lasting_re2("(?:/(?:[^~/]|~[01])*)*");
     return is_whole_match(text, syntax);
 }
 
 bool is_base64(std::string_view text) {
-    static const RE2 syntax("[[:alnum:]+/]*={0,2}");
+    static const RE2& syntax = lasting_re2("[[:alnum:]+/]*={0,2}");
     return text.size() % 4 == 0 && is_whole_match(text, syntax);
 }
 
 // Padding is optional: pydantic writes it, and zod does not.
 bool is_base64url(std::string_view text) {
-    static const RE2 syntax(R"((?:[\w-]{4})*(?:[\w-]{2}(?:==)?|[\w-]{3}=?)?)");
+    static const RE2& syntax = lasting_re2(R"((?:[\w-]{4})*(?:[\w-]{2}(?:==)?|[\w-]{3}=?)?)");
     return is_whole_match(text, syntax);
 }
 

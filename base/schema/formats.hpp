@@ -10,7 +10,7 @@ namespace starling::schemas {
 struct Format {
     std::string_view name;
     std::string_view example;
-    bool (*accepts)(std::string_view text);
+    bool (*accepts)(std::string_view text) = nullptr;
 };
 
 // Null if there is no check for this format.

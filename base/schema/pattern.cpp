@@ -152,7 +152,7 @@ std::uint64_t steps_per_four_bytes(const Measures& measures) {
 struct Pattern::Compiled {
     std::string source;
     Term tree;
-    Measures measures;
+    std::uint64_t steps_per_four_bytes = 0;  // of re2
     PropertyMatchers properties;
     std::unique_ptr<RE2> re2;
     std::optional<Automaton> automaton;  // if there is no re2
@@ -167,7 +167,7 @@ tl::expected<Pattern, std::string> Pattern::compile(std::string_view source) {
     const auto made = std::make_shared<Compiled>();
     made->source = source;
     made->tree = std::move(*tree);
-    const Measures& measures = made->measures = measure(made->tree);
+    const Measures measures = measure(made->tree);
     if (measures.terms > terms_max) {
         return Refusal("its repeat counts are too large, so limit the length with maxLength");
     }
@@ -185,6 +185,7 @@ tl::expected<Pattern, std::string> Pattern::compile(std::string_view source) {
         });
     } else {
         made->size += measures.re2_size;
+        made->steps_per_four_bytes = steps_per_four_bytes(measures);
         made->re2 = compile_re2(re2_syntax(made->tree));
         if (!made->re2) return Refusal("RE2 cannot compile it");
     }
@@ -196,7 +197,7 @@ tl::expected<Pattern, std::string> Pattern::compile(std::string_view source) {
 bool Pattern::search(std::string_view text, Budget& budget) const {
     if (compiled_->automaton) return compiled_->automaton->search(text, budget);
     constexpr std::uint64_t call_steps = 8;
-    return budget.spend(call_steps + text.size() * steps_per_four_bytes(compiled_->measures) / 4) &&
+    return budget.spend(call_steps + text.size() * compiled_->steps_per_four_bytes / 4) &&
            RE2::PartialMatch({text.data(), text.size()}, *compiled_->re2);
 }
 

@@ -22,8 +22,8 @@ std::uint64_t characters_in(const std::string& text) {
         text, [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U; }));
 }
 
-// Each check returns whether the value is valid. The first failure builds the fault, and its callers
-// prepend their steps. Trials, such as the alternatives of an anyOf, build none.
+// Each check returns whether the value is valid. The first failure builds the fault, and its
+// callers prepend their steps. Trials, such as the alternatives of an anyOf, build none.
 class Validation {
 public:
     Validation(Budget& budget, bool is_explaining)
@@ -50,6 +50,7 @@ private:
     static constexpr std::size_t depth_max = 512;  // 32 in-place levels for each level of a value
     static constexpr std::size_t verdicts_max = 100'000;
     static constexpr std::uint64_t cached_from_steps = 64;
+    static constexpr std::uint64_t lookup_steps = 4;
 
     template <class Words>
     bool fail(std::string_view rule, const Words& words) {
@@ -84,6 +85,7 @@ private:
     // verdicts keeps the work polynomial.
     bool check_cached(const Subschema& schema, const Value& value) {
         const std::pair key(schema.id, &value);
+        if (!verdicts_.empty()) budget_.spend(lookup_steps);
         const auto known = verdicts_.find(key);
         if (known != verdicts_.end() && (known->second || !is_explaining_)) return known->second;
         const std::uint64_t before = budget_.used();

@@ -8,9 +8,9 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
-from dev_mesh import DevMesh
 
 import starling
+from starling.testing import PrivateMesh
 
 ORDER = {
     "type": "object",
@@ -35,7 +35,7 @@ async def governed(mesh: starling.Mesh, **sections: dict[str, Any]) -> AsyncIter
     await mesh.set("starling/policy", rules)
 
 
-async def test_a_version_follows_the_last_one_at_its_level(dev: DevMesh) -> None:
+async def test_a_version_follows_the_last_one_at_its_level(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh, starling.connect("bob", node="dev-2") as other:
         assert await mesh.push_contract("ct.a", ORDER) == "ct.a/1"
         assert await mesh.push_contract("ct.a", ORDER, level="FULL") == "ct.a/1"
@@ -56,7 +56,7 @@ async def test_a_version_follows_the_last_one_at_its_level(dev: DevMesh) -> None
             await mesh.contract("ct.none")
 
 
-async def test_same_schema_with_another_level_makes_a_new_version(dev: DevMesh) -> None:
+async def test_same_schema_with_another_level_makes_a_new_version(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         assert await mesh.push_contract("ct.level", ORDER, level="NONE") == "ct.level/1"
         assert await mesh.push_contract("ct.level", ORDER, level="FULL") == "ct.level/2"
@@ -64,7 +64,7 @@ async def test_same_schema_with_another_level_makes_a_new_version(dev: DevMesh) 
             await mesh.push_contract("ct.level", {"type": "string"})
 
 
-async def test_versions_that_are_pushed_at_once_all_count(dev: DevMesh) -> None:
+async def test_versions_that_are_pushed_at_once_all_count(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as one, starling.connect("bob", node="dev-2") as two:
         pushed = await asyncio.gather(
             *(
@@ -75,7 +75,7 @@ async def test_versions_that_are_pushed_at_once_all_count(dev: DevMesh) -> None:
         assert sorted(pushed) == [f"ct.many/{n}" for n in range(1, 5)]
 
 
-async def test_a_value_that_breaks_a_contract_is_refused_with_its_rule(dev: DevMesh) -> None:
+async def test_a_value_that_breaks_a_contract_is_refused_with_its_rule(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.push_contract("ct.order", ORDER)
         await mesh.check_contract("ct.order", GOOD)
@@ -104,7 +104,7 @@ async def test_a_value_that_breaks_a_contract_is_refused_with_its_rule(dev: DevM
                 await mesh.offer("ct-order", BAD)
 
 
-async def test_a_subscriber_gets_no_event_that_breaks_its_contract(dev: DevMesh) -> None:
+async def test_a_subscriber_gets_no_event_that_breaks_its_contract(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         for order in (BAD, GOOD):
             await mesh.publish("ct-old", order)
@@ -119,7 +119,7 @@ async def test_a_subscriber_gets_no_event_that_breaks_its_contract(dev: DevMesh)
             assert await seen.get() == GOOD
 
 
-async def test_a_result_that_breaks_its_contract_is_tried_again(dev: DevMesh) -> None:
+async def test_a_result_that_breaks_its_contract_is_tried_again(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.push_contract("ct.result", ORDER)
         async with governed(mesh, results={"ct-again": {"contract": "ct.result/1"}}):
@@ -131,7 +131,7 @@ async def test_a_result_that_breaks_its_contract_is_tried_again(dev: DevMesh) ->
             assert await mesh.offer("ct-again") == GOOD
 
 
-async def test_a_blocking_mesh_has_contracts(dev: DevMesh) -> None:
+async def test_a_blocking_mesh_has_contracts(dev: PrivateMesh) -> None:
     def work() -> None:
         with starling.connect_sync("ann") as mesh:
             name = mesh.push_contract("ct.sync", ORDER)

@@ -184,7 +184,7 @@ void gather(Link link, const Value* value, Links& all) {
     below.insert(below.end(), part.all_of.begin(), part.all_of.end());
     schemas::Budget budget(Schema::steps_max);
     const auto matches = [&](Link each) {
-        return value && schemas::accepts(*each, *value, budget);
+        return value != nullptr && schemas::accepts(*each, *value, budget);
     };
     for (const Links* alternatives : {&part.any_of, &part.one_of}) {
         const auto first = std::ranges::find_if(*alternatives, matches);

@@ -41,19 +41,20 @@ struct Tally {
     std::size_t values = 0;
 };
 
-// Returns why a push would refuse the schema, or nothing.
-std::string try_group(const Value& group, const Value& document, Tally& tally) {
+void try_group(const Value& group, const Value& document, bool may_refuse, Tally& tally) {
     ++tally.groups;
     const auto schema = Schema::parse(document);
-    if (!schema) return schema.error().message;
-    if (schema->ambiguity()) return schema->ambiguity()->message;
+    if (const auto refusal = schema ? schema->ambiguity() : schema.error()) {
+        INFO(refusal->message);
+        CHECK(may_refuse);
+        return;
+    }
     ++tally.accepted;
     for (const Value& test : *group["tests"].as<Value::List>()) {
         ++tally.values;
         INFO(group["description"].json() << ": " << test["description"].json());
         CHECK(schema->fault_in(test["data"]).has_value() != (test["valid"] == Value(true)));
     }
-    return {};
 }
 
 TEST_CASE("values get the verdicts of the public test suite", "[.][suite]") {
@@ -67,8 +68,7 @@ TEST_CASE("values get the verdicts of the public test suite", "[.][suite]") {
         const std::string name = entry.path().stem().string();
         INFO(name);
         for (const Value& group : groups_in(entry.path())) {
-            const std::string refusal = try_group(group, group["schema"], tally);
-            if (!partial.contains(name)) CHECK(refusal == std::string());
+            try_group(group, group["schema"], partial.contains(name), tally);
         }
     }
     std::cout << tally.accepted << " of " << tally.groups << " groups accepted, " << tally.values
@@ -89,7 +89,7 @@ TEST_CASE("patterns and formats get the verdicts of the suite's optional tests",
             if (group["description"].json().find("punycode") != std::string::npos) continue;
             Value::Map document = *group["schema"].as<Value::Map>();
             document["assertFormats"] = true;
-            CHECK(try_group(group, document, tally) == std::string());
+            try_group(group, document, false, tally);
         }
     }
     std::cout << tally.groups << " optional groups, " << tally.values << " values validated\n";

@@ -131,11 +131,11 @@ TEST_CASE("a value fits one of several alternatives", "[schema]") {
 }
 
 TEST_CASE("a reference stands for a part of the schema", "[schema]") {
-    const std::string order = R"({"$defs": {"a/b": {"type": "integer"},
+    const std::string lines = R"({"$defs": {"a/b": {"type": "integer"},
         "line": {"properties": {"n": {"$ref": "#/$defs/a~1b", "title": "Number"}}}},
         "items": {"$ref": "#/$defs/line"}})";
-    CHECK(fault(order, R"([{"n": 1}])").empty());
-    CHECK(fault(order, R"([{"n": "1"}])") == "/0/n /items/properties/n/type");
+    CHECK(fault(lines, R"([{"n": 1}])").empty());
+    CHECK(fault(lines, R"([{"n": "1"}])") == "/0/n /items/properties/n/type");
     CHECK(refusal(R"({"$ref": "#/$defs/none"})").starts_with("/$ref: "));
     CHECK(refusal(R"({"$ref": "https://example.com/a.json"})").starts_with("/$ref: "));
     CHECK(refusal(R"({"$ref": 1})").starts_with("/$ref: "));
