@@ -23,6 +23,7 @@
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/groups/group_partition.hpp"
+#include "quorum/quorum.hpp"
 
 #include <cstdint>
 #include <map>
@@ -42,6 +43,7 @@ namespace starling::node {
 struct GroupContext {
     crdt::Store& store;
     const gossip::Gossip& gossip;
+    const quorum::Quorum& quorum;
     const StandingRules& rules;
     ServiceCalls& calls;
     NodeId self;

@@ -18,6 +18,8 @@ constexpr Duration gathers_for = std::chrono::milliseconds{250};
 constexpr std::size_t backlog_min = 64;      // events that wait in a slot
 constexpr std::uint64_t handled_beside = 4;  // batches that a dead owner is taken to have had
 constexpr std::size_t tries_stored = 256;
+constexpr std::size_t outputs_carried_max = 16;
+constexpr std::size_t entry_overhead = 24;  // lengths and times of an output or a key
 constexpr std::size_t slot_record_bytes = limits::value_bytes - 1024;
 
 // Stores as much history as fits, that of crashes first. The owner's memory has all of it.
@@ -34,17 +36,21 @@ void store_tries(SlotRecord& record, const std::map<Floor, EventTries>& all) {
     }
 }
 
+std::size_t bytes_in(const std::vector<GroupOutput>& outputs) {
+    std::size_t bytes = 0;
+    for (const GroupOutput& each : outputs) {
+        bytes += entry_overhead + each.type.size() + each.contents.size() + each.agent.size() +
+                 each.trace.size();
+    }
+    return bytes;
+}
+
 }  // namespace
 
 std::size_t Settled::bytes() const {
-    constexpr std::size_t around = 24;  // lengths and times
     std::size_t bytes = rejected ? keys.size() * (DeadEvent().bytes() + rejected->size()) : 0;
-    for (const GroupOutput& each : outputs) {
-        bytes += around + each.type.size() + each.contents.size() + each.agent.size() +
-                 each.trace.size();
-    }
-    for (const GroupSet& each : sets) bytes += around + each.key.size() + each.value.size();
-    return bytes;
+    for (const GroupSet& each : sets) bytes += entry_overhead + each.key.size() + each.value.size();
+    return bytes + bytes_in(outputs);
 }
 
 void GroupPartition::settle(Settled settled, BootTime now) {
@@ -70,15 +76,24 @@ bool GroupPartition::is_gathering(BootTime now) const {
            bytes < group_output_bytes / 2;
 }
 
+// Keys cannot be carried: every node applies those of each commit separately.
+bool GroupPartition::can_carry() const {
+    if (done.empty() || !record.sets.values.empty()) return false;
+    return record.outputs.size() <= outputs_carried_max &&
+           bytes_in(record.outputs) + done.front().bytes() <= group_output_bytes;
+}
+
 SlotRecord GroupPartition::commit(bool may_pass, WallTime now) {
     SlotRecord next = record;
-    next.first_output = next.next_output();
-    next.outputs.clear();
+    if (is_spread) {
+        next.first_output = next.next_output();
+        next.outputs.clear();
+    }
     if (!done.empty()) next.gathered = 0;
     if (!done.empty() || has_survived) next.deaths = 0;
     std::vector<GroupSet>& sets = next.sets.values;
     sets.clear();
-    for (std::size_t bytes = 0; !done.empty(); done.pop_front()) {
+    for (std::size_t bytes = bytes_in(next.outputs); !done.empty(); done.pop_front()) {
         Settled& first = done.front();
         bytes += first.bytes();
         const bool fits =
@@ -122,7 +137,9 @@ SlotRecord GroupPartition::taken(const GroupMember& owner, std::uint32_t batch) 
     next.owner = owner;
     if (record.owner.is_nobody()) return next;
     ++next.deaths;
-    next.repeated += std::min<std::uint64_t>(handled_beside * batch + next.gathered, queue.size());
+    // One commit may have been in progress while the reports for the next one came in.
+    const std::uint64_t uncommitted = handled_beside * batch + 2 * next.gathered;
+    next.repeated += std::min<std::uint64_t>(uncommitted, queue.size());
     for (EventTries& tries : next.tries) {
         if (!tries.in_flight) continue;
         ++tries.attempts;
@@ -146,6 +163,17 @@ std::optional<SlotRecord> GroupPartition::tidied(const Checkpoint& known) {
     const std::size_t listed = record.checkpoint.done.size();
     const bool is_shorter = listed >= SlotQueue::window / 2 && next.checkpoint.done.size() < listed;
     return lost > 0 || is_shorter ? std::optional(std::move(next)) : std::nullopt;
+}
+
+bool GroupPartition::answer_committing(const Turn& turn) {
+    const auto is_left = [&](const QueueKey& event) { return queue.find(event) != nullptr; };
+    for (Settled& each : committing) {
+        if (std::ranges::any_of(each.keys, is_left)) return false;
+        if (const auto call = std::exchange(each.awaited_by, std::nullopt)) {
+            turn.out.answer(*call, Ok{WorkReported{true}});
+        }
+    }
+    return !committing.empty();
 }
 
 // What the replica does not have was not committed.

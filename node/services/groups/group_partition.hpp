@@ -10,6 +10,8 @@
 //   I1  One write is under way at a time, and it fits into a value.
 //   I2  A slot with a backlog gathers reports for a moment: a commit costs every node the same for
 //       one event as for a hundred. Without a backlog it commits at once.
+//   I3  Outputs leave the record only after a write that contains them has reached a second node.
+//       Until then, later commits carry them along.
 //
 // Not thread safe.
 #pragma once
@@ -51,21 +53,28 @@ struct GroupPartition {
     // Its checkpoint holds no subjects, because mail_commits.hpp advances it from a partial view.
     bool is_mailbox = false;
     bool is_writing = false;
-    bool is_spread = false;              // the last outputs are known to be on other nodes
-    bool has_news = false;               // the queue's tries have to be committed
-    bool has_survived = false;           // a handler has returned since this node took the slot
-    bool is_tidy = false;                // tidied() has looked at this version
-    std::uint64_t repeated = 0;          // not in the record yet
-    std::uint64_t swept_epoch = 0;       // unused pages of dead letters are deleted up to it
-    BootTime rests{};                    // after a write that failed
-    BootTime gathers{};                  // I2: until then
+    CallId write{};                 // the call, while is_writing
+    bool has_failed = false;        // the last write did, and not because the record had changed
+    bool is_spread = false;         // the last outputs are known to be on other nodes
+    bool has_news = false;          // the queue's tries have to be committed
+    bool has_survived = false;      // a handler has returned since this node took the slot
+    bool is_tidy = false;           // tidied() has looked at this version
+    std::uint64_t repeated = 0;     // not in the record yet
+    std::uint64_t swept_epoch = 0;  // unused pages of dead letters are deleted up to it
+    BootTime rests{};               // after a write that failed
+    BootTime overlaps{};            // deliveries continue during the write until then
+    BootTime gathers{};             // I2: until then
     std::optional<BootTime> hands_over;  // no work is given out until then, so that it can move
     HybridTime latest{};                 // of the events that are done
 
     void settle(Settled settled, BootTime now);
     [[nodiscard]] bool is_gathering(BootTime now) const;
 
+    // I3. Whether the next commit has room for the record's outputs beside its own.
+    [[nodiscard]] bool can_carry() const;
+
     // The record with the next reports. `may_pass`: as for SlotQueue::after.
+    // REQUIRES: is_spread, can_carry(), or the record has neither outputs nor keys.
     [[nodiscard]] SlotRecord commit(bool may_pass, WallTime now);
     // The record without an owner.
     [[nodiscard]] SlotRecord released();
@@ -75,6 +84,8 @@ struct GroupPartition {
     // covers, so a requeued event that it lacks is no longer retained.
     [[nodiscard]] std::optional<SlotRecord> tidied(const Checkpoint& known);
 
+    // Answers the reports of the current write that the replica has. Returns whether it has all.
+    bool answer_committing(const Turn& turn);
     void on_written();
     // Answers the reports that the replica has.
     void forget_committed(const Turn& turn);

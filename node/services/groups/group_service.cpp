@@ -107,7 +107,7 @@ std::optional<std::uint64_t> work_in(const std::string& id, Boot boot) {
 
 GroupService::GroupService(const Cores& cores)
     : store_(cores.store),
-      context_{cores.store, cores.gossip,      cores.rules,
+      context_{cores.store, cores.gossip,      cores.quorum,    cores.rules,
                cores.calls, cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),

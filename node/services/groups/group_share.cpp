@@ -17,6 +17,19 @@ namespace {
 constexpr Duration write_rest = std::chrono::milliseconds{200};  // after one that failed
 constexpr Duration on_time = std::chrono::seconds{1};            // after it was published
 constexpr Duration handover_awaited = std::chrono::seconds{1};   // I3
+constexpr Duration commit_overdue = std::chrono::seconds{1};     // I4
+
+// A write that lost to another one needs no rest if the winner's record is here already.
+bool is_superseded(const Result<Written>& written, const std::string& expected,
+                   const std::string& version) {
+    return !written && written.error().name == "conflict" && version != expected;
+}
+
+// A slot without an owner and without requeued events needs nothing until an event arrives.
+bool is_vacant(const SlotRecord& record) {
+    return record.owner.is_nobody() && record.checkpoint.again.empty() &&
+           !DeadLetters::has_requeued(record);
+}
 
 std::optional<Error> difference(const GroupRecord& group, const GroupOptions& options) {
     if (options.type == group.type && options.ordered == group.ordered) return std::nullopt;
@@ -65,7 +78,7 @@ bool GroupShare::is_over() const {
 }
 
 GroupConsumer* GroupShare::consumer_of(const GroupMember& member) {
-    if (member.node != context_.self || member.boot != context_.boot) return nullptr;
+    if (member.boot != context_.boot || member.node != context_.self) return nullptr;
     const auto found = deliveries_.consumers().find(CallId{member.call});
     return found == deliveries_.consumers().end() ? nullptr : &found->second;
 }
@@ -101,6 +114,16 @@ Checkpoint GroupShare::all_known() const {
     Checkpoint checkpoint;
     for (const auto& [node, floor] : floors) checkpoint.floors.push_back(floor);
     return checkpoint;
+}
+
+bool GroupShare::may_work(const GroupPartition& slot, const GroupConsumer& owner) const {
+    return !owner.has_ended && slot.record.reset == record_->reset;
+}
+
+// I2. The voter of a mesh of two goes on alone: nobody else has what it missed.
+bool GroupShare::is_level(const Turn& turn) const {
+    const bool is_alone = turn.links.empty() && context_.gossip.belonging_count() <= 2;
+    return !level_at_ || (has_gaps_ && is_alone);
 }
 
 // ------------------------------------------------------------------------------- what is agreed
@@ -180,12 +203,20 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
 
 void GroupShare::tend_members(BootTime now) {
     if (writing_ || now < rests_ || liveness_.is_cut_off()) return;
-    GroupRecord next = record_.value_or(GroupRecord());
-    const auto before = next.members;
-    std::erase_if(next.members, [&](const GroupMember& member) {
+    const auto is_gone = [&](const GroupMember& member) {
         return member.node == context_.self ? consumer_of(member) == nullptr
                                             : liveness_.is_gone(member, now);
-    });
+    };
+    const auto is_current = [&](const auto& each) {
+        return std::ranges::count(record_->members, each.second.member) > 0;
+    };
+    if (record_ && std::ranges::none_of(record_->members, is_gone) &&
+        std::ranges::all_of(deliveries_.consumers(), is_current)) {
+        return;
+    }
+    GroupRecord next = record_.value_or(GroupRecord());
+    const auto before = next.members;
+    std::erase_if(next.members, is_gone);
     for (const auto& [call, consumer] : deliveries_.consumers()) {
         const GroupMember& member = consumer.member;
         const auto listed = std::ranges::find_if(
@@ -210,9 +241,10 @@ void GroupShare::tend_members(BootTime now) {
     writing_ = true;
     context_.calls.ask(
         group_write_ask({group_key(name_), value_of_record(next), version_}, context_.gossip),
-        [this](const Result<Written>& written, const Turn& turn) {
+        [this, expected = version_](const Result<Written>& written, const Turn& turn) {
             writing_ = false;
-            if (!written) rests_ = turn.now.boot_time + write_rest;
+            if (written || is_superseded(written, expected, version_)) return;
+            rests_ = turn.now.boot_time + write_rest;
         });
 }
 
@@ -301,13 +333,16 @@ GroupWrite GroupShare::write_of(std::uint32_t number, const SlotRecord& record) 
 void GroupShare::write_slot(std::uint32_t number, GroupWrite write) {
     slots_[number].is_writing = true;
     const bool is_page = write.is_page;
-    const auto then = [this, number, is_page](const Result<Written>& written, const Turn& turn) {
+    const auto then = [this, number, is_page, expected = slots_[number].version](
+                          const Result<Written>& written, const Turn& turn) {
         GroupPartition& slot = slots_[number];
         slot.on_written();
         deliveries_.on_committed(number, written.has_value());
-        if (!is_page) slot.is_spread = written.has_value();
+        // Another writer may have appended outputs while this write waited for its second replica.
+        if (!is_page) slot.is_spread = written && written->version == slot.version;
+        slot.has_failed = !written && !is_superseded(written, expected, slot.version);
+        if (slot.has_failed) slot.rests = turn.now.boot_time + write_rest;
         if (!written) {
-            slot.rests = turn.now.boot_time + write_rest;
             slot.has_news = slot.has_news || !slot.queue.tries().empty();
             slot.is_tidy = false;
         } else if (std::exchange(slot.swept_epoch, slot.record.pages_epoch) !=
@@ -316,13 +351,36 @@ void GroupShare::write_slot(std::uint32_t number, GroupWrite write) {
                                 context_.calls);
         }
     };
-    context_.calls.ask(group_write_ask(std::move(write), context_.gossip), then);
+    slots_[number].write =
+        context_.calls.ask(group_write_ask(std::move(write), context_.gossip), then);
+}
+
+// A write takes a round trip to the voters, and another one until a second node has the replica.
+void GroupShare::tend_writing(std::uint32_t number, const Turn& turn) {
+    GroupPartition& slot = slots_[number];
+    GroupConsumer* owner = consumer_of(slot.record.owner);
+    const bool stays =
+        owner != nullptr && may_work(slot, *owner) && slot.falls_to.is(owner->member);
+    // After a death, deliveries wait for a commit anyway, and this one may end that caution.
+    if (stays && turn.now.boot_time < slot.overlaps && slot.record.deaths == 0 && is_level(turn)) {
+        deliveries_.give(number, *owner, turn);  // I4
+    }
+    // With several voters, a commit is on two disks before its replica is.
+    if (context_.quorum.registers().voters() == 1 || !slot.answer_committing(turn)) return;
+    // A reader of messages waits for each acknowledgement, so the next one starts at once.
+    if (!stays || !slot.is_mailbox || !slot.can_carry()) return;
+    context_.calls.end(slot.write);
+    slot.on_written();
+    slot.is_spread = slot.has_failed = false;
 }
 
 // Returns the next write of the slot, if it needs one.
 std::optional<GroupWrite> GroupShare::tend_slot(std::uint32_t number, const Turn& turn) {
     GroupPartition& slot = slots_[number];
+    if (slot.is_writing) tend_writing(number, turn);
     if (slot.is_writing || turn.now.boot_time < slot.rests) return std::nullopt;
+    if (slot.queue.empty() && slot.done.empty() && is_vacant(slot.record)) return std::nullopt;
+    slot.overlaps = slot.has_failed ? BootTime{} : turn.now.boot_time + commit_overdue;
     slot.forget_committed(turn);
     if (GroupConsumer* owner = consumer_of(slot.record.owner)) {
         return tend_owned(number, *owner, turn);
@@ -335,19 +393,17 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
                                                  const Turn& turn) {
     GroupPartition& slot = slots_[number];
     const BootTime now = turn.now.boot_time;
-    const bool may_work = !owner.has_ended && slot.record.reset == record_->reset;
-    const bool stays = may_work && slot.falls_to.is(owner.member);
+    const bool works = may_work(slot, owner);
+    const bool stays = works && slot.falls_to.is(owner.member);
     if (stays) slot.hands_over.reset();
+    if (!stays) slot.overlaps = {};  // the next write may release the slot
     if (!stays && !slot.hands_over) slot.hands_over = now + handover_awaited;
-    const bool lingers = !stays && may_work && slot.queue.in_hand() > 0 && now >= *slot.hands_over;
-    // The voter of a mesh of two goes on alone: nobody else has what it missed.
-    const bool is_alone = turn.links.empty() && context_.gossip.belonging_count() <= 2;
-    const bool is_level = !level_at_ || (has_gaps_ && is_alone);
-    if ((stays || lingers) && is_level) deliveries_.give(number, owner, turn);
+    const bool lingers = !stays && works && slot.queue.in_hand() > 0 && now >= *slot.hands_over;
+    if ((stays || lingers) && is_level(turn)) deliveries_.give(number, owner, turn);
 
     // What was emitted last must outlive any disk before other outputs take its place.
     const bool gave_out = !slot.record.outputs.empty() || !slot.record.sets.values.empty();
-    if (!slot.is_spread && gave_out) return write_of(number, slot.record);
+    if (!slot.is_spread && gave_out && !slot.can_carry()) return write_of(number, slot.record);
     if (!slot.record.dead.empty() || !slot.record.pages.empty()) {
         const DeadLetters letters(context_.store, slot_key(name_, number), turn.out, slot.version);
         if (auto write = letters.tend(slot.record)) return write;
@@ -356,7 +412,10 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     if (may_gather && slot.is_gathering(now)) return std::nullopt;
     if (!slot.done.empty() || (slot.has_news && (stays || slot.queue.in_hand() > 0))) {
         deliveries_.on_commit(number);
-        return write_of(number, slot.commit(!level_at_, turn.now.wall));
+        SlotRecord next = slot.commit(!level_at_, turn.now.wall);
+        // The last commit also releases the slot. The next owner's write replicates its outputs.
+        if (!stays && slot.done.empty() && slot.queue.in_hand() == 0) next.owner = {};
+        return write_of(number, next);
     }
     if (stays) return tidy(number);
     if (slot.queue.in_hand() > 0) return std::nullopt;

@@ -12,6 +12,8 @@
 //       and were looked at.
 //   I3  A slot moves only while it has nothing in flight, unless its owner is gone. A long handler
 //       that keeps it from moving does not delay its other subjects.
+//   I4  Handlers do not wait for commits. A slot pauses only while a write is overdue or follows a
+//       failed one, which bounds the duplicates of a node that has lost its quorum.
 //
 // Not thread safe.
 #pragma once
@@ -69,6 +71,8 @@ private:
     [[nodiscard]] bool is_listed(const GroupMember& member) const;
     [[nodiscard]] bool is_done(const GroupPartition& slot, const QueuedEvent& event) const;
     [[nodiscard]] Checkpoint all_known() const;
+    [[nodiscard]] bool may_work(const GroupPartition& slot, const GroupConsumer& owner) const;
+    [[nodiscard]] bool is_level(const Turn& turn) const;
 
     void read_group(const Turn& turn);
     void begin_again(const Turn& turn);
@@ -76,6 +80,7 @@ private:
     void tell_members(const Turn& turn);
     void tend_members(BootTime now);
 
+    void tend_writing(std::uint32_t number, const Turn& turn);
     [[nodiscard]] std::optional<GroupWrite> tend_slot(std::uint32_t number, const Turn& turn);
     [[nodiscard]] std::optional<GroupWrite> tend_owned(std::uint32_t number, GroupConsumer& owner,
                                                        const Turn& turn);
