@@ -23,17 +23,18 @@ std::uint32_t subjects_needed(const Plan& plan) {
     return static_cast<std::uint32_t>(std::min<std::int64_t>(needed, plan_subjects_max));
 }
 
-// A mailbox acknowledges a sender's messages in sequence, each in a commit of its own, and failing
-// handlers commit as often. Beyond this rate, a backlog could miss handled_within().
+// A reader gets its next message when a quorum has committed the last acknowledgement, so each
+// message takes a round trip. One reader may get all messages of its agent, which are half of all.
+// Beyond this rate, a backlog could miss handled_within().
 void limit_mail(Plan& plan) {
     Load& load = plan.load;
-    const std::int64_t senders =
-        load.subjects == 0 ? plan.nodes : std::min(plan.nodes, load.subjects);
-    const std::int64_t drainable = senders * (8s / (6 * longest_way(plan) + 1ms));
+    const Duration way = longest_way(plan);
+    const Duration per_message = 15ms + 2 * (way + plan.disk.sync_min + plan.disk.sync_mean);
+    const std::int64_t drainable = 2 * ((8s + 32 * way) / per_message);
     const std::int64_t most = std::max<std::int64_t>(drainable * rate_unit / plan.duration, 2);
-    if (load.records + load.mail <= most) return;
-    load.mail = std::min(load.mail, static_cast<std::uint32_t>(most / 2));
-    load.records = std::min(load.records, static_cast<std::uint32_t>(most) - load.mail);
+    if (load.records / 2 + load.mail <= most) return;  // the rate of messages
+    load.records = std::min(load.records, static_cast<std::uint32_t>(2 * most));
+    load.mail = std::min(load.mail, static_cast<std::uint32_t>(most) - load.records / 2);
 }
 
 // Distant nodes need longer to catch up, so their faults end earlier: by a quarter at most.
