@@ -82,7 +82,7 @@ TEST_CASE("a mailbox keeps replies in its record until a second node has them", 
     const BootTime began = mesh.now().boot_time;
     for (std::size_t number = 0; number < count; ++number) {
         const MailDelivery delivery = mesh.answer<MailDelivery>(reader, number + 1).value();
-        const MailReportAsk report{delivery.work, delivery.message.data};
+        const MailReportAsk report{delivery.work, {.reply = delivery.message.data}};
         CHECK(mesh.ask<WorkReported>(0, report).value().counts);
     }
     CHECK(mesh.now().boot_time - began < 100ms);
