@@ -39,7 +39,7 @@ namespace starling::node {
     return static_cast<std::uint64_t>(Table::event_streams) << 56U | work << 8U | place;
 }
 
-// What all groups on a node share.
+// The state that all groups on a node share.
 struct GroupContext {
     crdt::Store& store;
     const gossip::Gossip& gossip;

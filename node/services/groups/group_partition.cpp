@@ -176,7 +176,7 @@ bool GroupPartition::answer_committing(const Turn& turn) {
     return !committing.empty();
 }
 
-// What the replica does not have was not committed.
+// Reports that are not in the local replica were not committed, so they are queued again.
 void GroupPartition::on_written() {
     is_writing = false;
     for (const Settled& each : committing) {

@@ -4,7 +4,7 @@
 //   report ──> done ──commit()──> committing ──the replica has them──> gone
 //                ^───────the write failed────────┘
 //
-// What the replica of the record says counts, whatever became of a write.
+// The local replica of the record is authoritative, whatever a write returned.
 //
 // Invariants:
 //   I1  One write is under way at a time, and it fits into a value.

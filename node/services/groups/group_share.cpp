@@ -401,7 +401,7 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     const bool lingers = !stays && works && slot.queue.in_hand() > 0 && now >= *slot.hands_over;
     if ((stays || lingers) && is_level(turn)) deliveries_.give(number, owner, turn);
 
-    // What was emitted last must outlive any disk before other outputs take its place.
+    // The last outputs must be replicated before new ones replace them in the record.
     const bool gave_out = !slot.record.outputs.empty() || !slot.record.sets.values.empty();
     if (!slot.is_spread && gave_out && !slot.can_carry()) return write_of(number, slot.record);
     if (!slot.record.dead.empty() || !slot.record.pages.empty()) {
@@ -451,7 +451,7 @@ std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number) {
     return next ? std::optional(write_of(number, *next)) : std::nullopt;
 }
 
-// What was due at the last tick needs no other.
+// A deadline that had passed at the last tick needs no further tick.
 std::optional<BootTime> GroupShare::next_deadline() const {
     std::optional<BootTime> next;
     const auto add = [&](std::optional<BootTime> time) {

@@ -4,7 +4,7 @@
 //   consumer joins ──> listed as a member ──> takes the free slots that fall to it
 //   consumer drains, is stuck or ends ──> its slots are released ──> no member any more
 //
-// What is agreed comes as replicas of the group's records.
+// Committed state arrives as replicas of the group's records.
 //
 // Invariants:
 //   I1  Events are delivered only from slots whose record names a consumer here.
