@@ -128,10 +128,9 @@ void DriverLoop::turn() {
 node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
     transport_->step(now);
     for (const node::LinkEvent& event : transport_->take_events()) core_->on_link(event, now, out);
-    const auto frames =
-        transport_->receive(limits::frames_per_turn, [&](const NodeId& from, ByteView frame) {
-            if (!transport_->is_cut(from, now)) core_->on_frame(from, frame, now, out);
-        });
+    const auto frames = transport_->receive(
+        limits::frames_per_turn, now,
+        [&](const NodeId& from, ByteView frame) { core_->on_frame(from, frame, now, out); });
     for (const Bytes& frame : std::exchange(own_frames_, {})) {
         core_->on_frame(core_->id(), frame, now, out);
     }

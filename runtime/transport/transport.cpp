@@ -22,6 +22,11 @@ QueuedFrame framed(const node::FrameHeader& header, ByteView body) {
     return frame;
 }
 
+bool is_hello(ByteView frame) {
+    const auto header = node::read_header(frame);
+    return header && header->kind == Kind::hello;
+}
+
 // An IPv4 address as a number, also one that came over a socket for both; zero for everything else.
 std::uint64_t packed(std::string address) {
     constexpr std::string_view mapped = "::ffff:";
@@ -337,10 +342,17 @@ void Transport::keep_door(Moment now) {
         {Event::descriptors_out, 2, {descriptor_limit(), std::exchange(sent_away_, 0)}});
 }
 
-node::Backlog Transport::receive(std::size_t frames_max, const Inlet::OnFrame& on_frame) {
+node::Backlog Transport::receive(std::size_t frames_max, Moment now,
+                                 const Inlet::OnFrame& on_frame) {
     if (!inlet_->ready()) return node::Backlog::drained;
     return inlet_->receive(frames_max, [&](const NodeId& from, ByteView frame) {
         ++frames_received_;
+        if (disturbances_->of(from, now.boot_time).cut) {  // I7
+            if (is_hello(frame)) held_hellos_.insert_or_assign(from, copy_of(frame));
+            return;
+        }
+        const auto held = held_hellos_.extract(from);
+        if (held && !is_hello(frame)) on_frame(from, held.mapped());
         on_frame(from, frame);
     });
 }

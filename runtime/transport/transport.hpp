@@ -16,6 +16,8 @@
 //       turn.  Names are given up after limits::dial_timeout; a late answer serves the next dial.
 //   I6  A link that lost frames because it was cut (disturbances.hpp) ends when the cut does: what
 //       passes on a link passes whole.
+//   I7  Frames from a peer that is cut off are dropped, except for its last HELLO. That is
+//       delivered before the first frame after the cut, because the peer does not send it again.
 //
 // Not thread safe: everything happens in the driver's thread; ZeroMQ's I/O thread, the handler of
 // its authentication and the resolver share nothing else with it.
@@ -91,15 +93,10 @@ public:
         return disturbances_;
     }
 
-    // Whether frames of this peer are to be lost.
-    [[nodiscard]] bool is_cut(const NodeId& peer, Moment now) const {
-        return disturbances_->of(peer, now.boot_time).cut;
-    }
-
     // Looks after the links: what their monitors say, room to send, names, deadlines.
     void step(Moment now);
 
-    node::Backlog receive(std::size_t frames_max, const Inlet::OnFrame& on_frame);
+    node::Backlog receive(std::size_t frames_max, Moment now, const Inlet::OnFrame& on_frame);
 
     [[nodiscard]] std::vector<node::LinkEvent> take_events();
     [[nodiscard]] std::vector<TraceRecord> take_traced();
@@ -166,6 +163,7 @@ private:
     std::shared_ptr<Disturbances> disturbances_ = std::make_shared<Disturbances>();
     std::multimap<BootTime, LateFrame> late_;
     std::set<NodeId> lossy_;  // peers whose links lost frames to a cut
+    std::map<NodeId, Bytes> held_hellos_;
     std::size_t queued_bytes_ = 0;
     std::uint64_t frames_sent_ = 0;
     std::uint64_t frames_received_ = 0;

@@ -41,6 +41,24 @@ TEST_CASE("a link that was cut and had nothing to send goes on", "[io][disturban
     CHECK(ann.event(LinkNews::lost) == nullptr);
 }
 
+TEST_CASE("a HELLO that arrives during a cut is delivered after it", "[io][disturbances]") {
+    Station ann(1);
+    Station bob(2);
+    bob.admit(ann);
+    order(bob, ann, {.cut = true});
+    ann.dial(bob, 1);
+    REQUIRE(until({&ann, &bob}, [&] { return ann.event(LinkNews::connected) != nullptr; }));
+    ann.send(bob, Kind::hello, "hello");
+    ann.send(bob, Kind::batches, "lost");
+    REQUIRE(until({&ann, &bob}, [&] { return bob.transport->numbers().frames_received == 2; }));
+    CHECK(bob.frames.empty());
+    order(bob, ann, {});
+    ann.send(bob, Kind::batches, "after");
+    REQUIRE(until({&ann, &bob}, [&] { return bob.frames.size() == 2; }));
+    CHECK(bob.frames[0].text() == "hello");
+    CHECK(bob.frames[1].text() == "after");
+}
+
 TEST_CASE("a peer that is cut off does not answer a dial", "[io][disturbances]") {
     Station ann(1);
     Station bob(2);

@@ -43,7 +43,7 @@ struct Station {
         poller.wait(transport->busy() ? Duration{0} : std::chrono::milliseconds{5});
         transport->step(io::read_clocks());
         if (reading) {
-            transport->receive(512, [&](const NodeId& from, ByteView bytes) {
+            transport->receive(512, io::read_clocks(), [&](const NodeId& from, ByteView bytes) {
                 frames.push_back({from, copy_of(bytes)});
             });
         }
