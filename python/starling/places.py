@@ -40,7 +40,7 @@ class Place(NamedTuple):
 
 def node_place(node: str | int | None = None) -> Place:
     """Where the wanted node listens."""
-    wanted = str(node or os.environ.get("STARLING_NODE") or "")
+    wanted = ("" if node is None else str(node)) or os.environ.get("STARLING_NODE") or ""
     if wanted.startswith("unix:"):
         return Place(wanted[5:])
     if "/" in wanted:
@@ -90,8 +90,12 @@ class _LocalNode(NamedTuple):
 def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
     name = f"dev-{wanted}" if wanted.isdigit() else wanted
     found = [node for node in nodes if node.name == name]
-    found = found or [node for node in nodes if node.id.startswith(wanted)]
-    if len(found) == 1 or (found and found[0].is_dev):
+    if found and found[0].is_dev:
+        return found[0].place
+    # One or two digits are a node number even if an id starts with them.
+    if not found and (not wanted.isdigit() or len(wanted) > 2):
+        found = [node for node in nodes if node.id.startswith(wanted)]
+    if len(found) == 1:
         return found[0].place
     if found:
         raise _several(f"match {wanted}", found)

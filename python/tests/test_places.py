@@ -54,3 +54,27 @@ def test_the_node_that_runs_is_found_and_each_of_several_by_name(
         node_place()
     with pytest.raises(starling.NodeNotFound, match=r"there are .*ann"):
         node_place("eve")
+
+
+def test_a_missing_node_number_or_a_shared_prefix_selects_no_node(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
+    monkeypatch.delenv("STARLING_NODE", raising=False)
+    monkeypatch.delenv("STARLING_DEV", raising=False)
+    place = tmp_path / "starling"
+    place.mkdir(0o700)
+    nodes = [
+        {"name": f"dev-{number}", "id": id, "socket": f"{place}/dev-{number}.sock"}
+        for number, id in enumerate(("932d56f3", "ab100000", "ab200000"), 1)
+    ]
+    (place / "dev.json").write_text(json.dumps({"pid": os.getpid(), "nodes": nodes}))
+    for node in nodes:
+        (place / f"node-{node['id']}.json").write_text(json.dumps(node))
+    for missing in (0, 9, "9", "93", "9@dev"):
+        with pytest.raises(starling.NodeNotFound):
+            node_place(missing)
+    with pytest.raises(starling.SeveralNodes):
+        node_place("ab")
+    for word, index in (("932", 0), ("@dev", 0), ("2", 1), ("ab2", 2)):
+        assert node_place(word).path == nodes[index]["socket"]

@@ -227,7 +227,9 @@ Result<std::string> socket_of_named(const std::string& wanted, const FoundNodes&
     std::ranges::copy_if(nodes, std::back_inserter(found),
                          [&](const FoundNode& each) { return each.name == name; });
     if (!found.empty() && found.front().is_dev) return found.front().socket;
-    if (found.empty()) {
+    // One or two digits are a node number even if an id starts with them.
+    const bool may_be_id = !is_number || wanted.size() > 2;
+    if (found.empty() && may_be_id) {
         std::ranges::copy_if(nodes, std::back_inserter(found),
                              [&](const FoundNode& each) { return each.id.starts_with(wanted); });
     }

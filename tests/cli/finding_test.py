@@ -3,6 +3,7 @@
 
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import unittest
@@ -36,6 +37,14 @@ class FindingTest(unittest.TestCase):
         for text in (several.stderr, unknown.stderr):
             for name, node in nodes.items():
                 self.assertIn(f"{name} ({node['id'][:8]})", text)
+
+    def test_a_node_number_is_not_taken_as_the_prefix_of_an_id(self):
+        ann = self.home.start("ann", "--http", "unix:elsewhere")
+        (file,) = pathlib.Path(self.home.path, "starling").glob("node-*.json")
+        file.write_text(file.read_text().replace(ann["id"], "932" + ann["id"][3:]))
+        for number in ("9", "93"):
+            self.assertIn("E211", self.home.asked("--node", number))
+        self.assertEqual(self.home.asked("--node", "932"), ann["id"])
 
     def test_a_dev_node_is_not_found_while_its_mesh_is_still_starting(self):
         os.mkdir(f"{self.home.path}/starling", 0o700)
