@@ -76,7 +76,7 @@ std::span<const Option> common_options() {
     static const std::array<Option, 7> all{{
         {"help", "", "show help for the command", "", 'h'},
         {"json", "", "print the result as JSON (same as -o json)"},
-        {"node", "NODE", "the node to connect to: a name, an id prefix, or unix:PATH"},
+        {"node", "NODE", "the node to connect to: a name, an id prefix, 2, 2@shop or unix:PATH"},
         {"output", "FORM",
          "output format: text, json, jsonl (one item per line) or name (names only)", "text", 'o'},
         {"quiet", "", "print only results", "", 'q'},

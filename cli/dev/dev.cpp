@@ -179,7 +179,8 @@ Result<Exit> dev_restart(const Invocation& call, Terminal& terminal) {
         return failure(ErrorCode::invalid, "bad_option",
                        "--after must be a duration such as 0s or 1s", "starling help dev restart");
     }
-    const std::string& named = call.words.front();
+    const std::string& word = call.words.front();
+    const std::string named = word.starts_with('@') ? "1" : word.substr(0, word.rfind('@'));
     const std::string name = parse_number(named) ? "dev-" + named : named;
     const auto answer = control->post("/v1/dev/restart/" + percent_encoded(name),
                                       Value::Map{{"after_ms", std::int64_t{after->count()}}});
@@ -231,7 +232,7 @@ const std::vector<Command> dev_table{
      .summary = "kill -9 a node of the dev mesh and restart it",
      .usage = "NODE",
      .options = {{"after", "TIME", "how long the node stays offline", "0s"}, dev_name_option},
-     .examples = {"starling dev restart dev-2 --after 1s"},
+     .examples = {"starling dev restart dev-2 --after 1s", "starling dev restart 2@shop"},
      .run = dev_restart},
 };
 

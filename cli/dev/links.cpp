@@ -36,7 +36,8 @@ Result<std::vector<TrialNode>> nodes_that_run(const Invocation& call) {
 }
 
 Result<TrialNode> node_named(const std::vector<TrialNode>& nodes, const std::string& word) {
-    const std::string name = parse_number(word) ? "dev-" + word : word;
+    const std::string named = word.starts_with('@') ? "1" : word.substr(0, word.rfind('@'));
+    const std::string name = parse_number(named) ? "dev-" + named : named;
     for (const TrialNode& node : nodes) {
         if (node.name == name) return node;
     }

@@ -44,6 +44,14 @@ class SideBySideTest(unittest.TestCase):
             code, _, err = starling("get", "k", env=selected)
             self.assertEqual((code, "no dev mesh called shop" in err), (3, True), err)
 
+    def test_dev_commands_accept_the_node_of_a_named_mesh(self):
+        with Dev(2, options=["--name", "shop"]) as shop:
+            self.assertIn("from dev-2", shop.must("dev", "cut", "@shop", "2@shop"))
+            self.assertIn("dev-2 killed", shop.must("dev", "restart", "2@shop"))
+            code, _, err = starling("dev", "restart", "1@shop", "--name", "other",
+                                    env=shop.environment)
+            self.assertEqual((code, "two dev meshes" in err), (2, True), err)
+
     def test_a_named_mesh_is_never_selected_by_default(self):
         with Dev(1, options=["--name", "shop"]) as shop:
             for words in (["set", "k", "1"], ["dev", "stop"], ["dev", "heal"]):
