@@ -151,7 +151,7 @@ async def call(handler: Callable[..., Any], item: Item, *, validate: bool = Fals
     """Calls a handler or a bid function once, as a worker would, but without a node.
 
     The item's data is encoded, and then decoded by the handler's annotations. A function that is
-    not a coroutine runs in a thread.
+    not a coroutine runs in a thread. Sizes, names and contracts are checked only by a node.
 
     Args:
         handler: The function.
@@ -164,8 +164,8 @@ async def call(handler: Callable[..., Any], item: Item, *, validate: bool = Fals
     Raises:
         Reject: The data does not fit the handler's annotation. An exception from the handler, such
             as Retry or Decline, is raised as it is.
-        TypeError: The data or the result cannot be encoded.
-        Invalid: `item` is not one of the above.
+        TypeError: The data or the result has a type that cannot be encoded.
+        Invalid: `item` is not one of the above, or a value cannot be encoded, such as 2**70.
     """
     check_handler(handler)
     items: list[Any] = list(item) if isinstance(item, list | tuple) else [item]
