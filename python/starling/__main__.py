@@ -10,7 +10,7 @@ from pathlib import Path
 
 from . import program
 from .errors import Error
-from .launcher import load_agent, split_target
+from .launcher import folders_of, load_agent, split_target
 from .reloader import CHANNEL_OPTION, Reloader
 from .watched_imports import ImportReporter
 
@@ -40,7 +40,13 @@ def _new(path: Path) -> int:
 def _run(target: str, node: str | None, channel: int | None) -> int:
     reporter = None if channel is None else ImportReporter(channel)
     sys.argv[1:] = []  # the options are not meant for the module
-    agent = load_agent(target)
+    folders = [] if reporter is None else folders_of(target)
+    try:
+        agent = load_agent(target)
+    finally:
+        # After the import, so that a module that generates code does not restart itself.
+        if reporter is not None:
+            reporter.watch_folders(folders)
     if reporter is not None:
         reporter.report(grace=agent.grace)
     agent.run(node=node)
@@ -78,7 +84,7 @@ def _parser() -> argparse.ArgumentParser:
     run.add_argument(
         "--reload",
         action="store_true",
-        help="drain and restart the agent when a file that it imports changes",
+        help="drain and restart the agent when one of its Python files changes",
     )
     run.add_argument(CHANNEL_OPTION, dest="channel", type=int, help=argparse.SUPPRESS)
     run.allow_abbrev = False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import importlib.util
 import os
 import sys
 from pathlib import Path
@@ -44,6 +45,20 @@ def load_agent(target: str) -> Agent:
         raise NotFound(f"{source} has no variable {variable}", hint)
     kind = type(getattr(module, variable)).__name__
     raise Invalid(f"{source}:{variable} is a {kind}, not a starling.Agent", hint)
+
+
+def folders_of(target: str) -> list[str]:
+    """The folders of the target's top-level package, or else the folder of its file."""
+    source, _ = split_target(target)
+    if source.endswith(".py"):
+        return [str(Path(source).parent.absolute())]
+    try:
+        spec = importlib.util.find_spec(source.partition(".")[0])
+    except (ImportError, ValueError):
+        return []
+    if spec is not None and spec.submodule_search_locations:
+        return list(spec.submodule_search_locations)
+    return [os.path.dirname(spec.origin)] if spec and spec.origin and spec.has_location else []
 
 
 def _import_module(name: str) -> ModuleType:

@@ -3,6 +3,8 @@
 Each report is a line of JSON: {"file": PATH, "stamp": ...} or {"grace": SECONDS}. A file is
 reported before it is read, so the reloader also sees an edit during the import, and watches a file
 whose import fails. A module that is not found is reported by the files that would provide it.
+The files under the agent's folder are reported too, because no finder sees a module that another
+process imports or that is loaded by path.
 """
 
 from __future__ import annotations
@@ -15,10 +17,15 @@ import socket
 import sys
 import sysconfig
 import threading
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from importlib.machinery import ModuleSpec, SourceFileLoader
+from itertools import islice
 from types import CodeType, ModuleType
+
+FILES_MAX = 1000  # under the agent's folder; the reloader checks each ten times a second
+ENTRIES_MAX = 20_000
 
 
 def stamp_of(path: str) -> list[int]:
@@ -28,6 +35,23 @@ def stamp_of(path: str) -> list[int]:
     except OSError:
         return []
     return [found.st_mtime_ns, found.st_size, found.st_ino]
+
+
+def _entries_under(folders: Sequence[str]) -> Iterator[os.DirEntry[str]]:
+    """The nearest come first. It follows no link to a folder."""
+    waiting = deque(folders)
+    while waiting:
+        with suppress(OSError), os.scandir(waiting.popleft()) as entries:
+            for entry in entries:
+                yield entry
+                if entry.is_dir(follow_symlinks=False) and _may_hold_sources(entry):
+                    waiting.append(entry.path)
+
+
+def _may_hold_sources(folder: os.DirEntry[str]) -> bool:
+    if folder.name.startswith(".") or folder.name in ("__pycache__", "node_modules"):
+        return False
+    return not any(os.path.exists(f"{folder.path}/{mark}") for mark in ("pyvenv.cfg", "conda-meta"))
 
 
 class _SourceOnlyLoader(SourceFileLoader):
@@ -57,6 +81,13 @@ class ImportReporter:
             return  # a forked child may have inherited the lock while it was held
         with self._lock, suppress(OSError):
             self._channel.sendall(json.dumps(fields).encode() + b"\n")
+
+    def watch_folders(self, folders: Sequence[str]) -> None:
+        """Reports the Python files under these folders, up to the limits."""
+        entries = islice(_entries_under(folders), ENTRIES_MAX)
+        files = (each for each in entries if each.name.endswith(".py") and each.name[0] != ".")
+        for file in islice(files, FILES_MAX):
+            self._watch(file.path)
 
     def _die_with_reloader(self) -> None:
         """The channel closes only if the reloader is killed, which must leave no process."""

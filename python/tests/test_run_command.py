@@ -156,6 +156,23 @@ def test_reload_survives_broken_edits_and_says_what_is_wrong(project: Project) -
     assert project.ask("lazily") == "late"
 
 
+@pytest.mark.parametrize("target", ["app", "./app.py"])
+def test_reload_watches_files_that_no_import_reports(project: Project, target: str) -> None:
+    for folder in ("plugins", ".hidden", "env"):
+        (project.folder / folder).mkdir()
+        project.write(f"{folder}/word.py", "WORD = 'one'")
+    project.write("env/pyvenv.cfg", "")
+    project.write("words.py", "import runpy\nWORD = runpy.run_path('plugins/word.py')['WORD']")
+    project.start(target, "--reload")
+    project.expect("is ready")
+    for folder in (".hidden", "env", "plugins"):
+        project.write(f"{folder}/word.py", "WORD = 'three'")
+    project.expect("reload: plugins/word.py changed")
+    project.expect("is ready", times=2)
+    assert project.ask() == ["three", 1]
+    assert project.output().count("word.py") == 1
+
+
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGHUP, signal.SIGKILL])
 def test_reload_leaves_no_process_behind(project: Project, number: int) -> None:
     project.write("words.py", "WORD = (")
