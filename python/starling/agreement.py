@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from types import UnionType
 from typing import Any, overload
 
 from .decoding import decoded, shape_of
-from .generics import T
+from .generics import T, TypeOf
 from .records import Decision, Register
 from .session import Session
 from .tracing import fresh_id
@@ -18,10 +17,10 @@ class Agreement(Session):
     """Registers hold one value each, with one history. Decisions are questions to nodes."""
 
     @overload
-    async def register_get(self, name: str, *, type: type[T]) -> Register[T | None]: ...
+    async def register_get(self, name: str, *, type: TypeOf[T]) -> Register[T | None]: ...
 
     @overload
-    async def register_get(self, name: str, *, type: UnionType | None = None) -> Register[Any]: ...
+    async def register_get(self, name: str, *, type: None = None) -> Register[Any]: ...
 
     async def register_get(self, name: str, *, type: Any = None) -> Register[Any]:
         """Reads a register from a quorum.

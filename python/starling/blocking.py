@@ -14,13 +14,13 @@ from __future__ import annotations
 import atexit
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator
-from types import TracebackType, UnionType
+from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
 
 from . import forks
 from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
 from .errors import Failed
-from .generics import T
+from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
 from .loop_thread import LoopThread
 from .mesh import Mesh
@@ -213,7 +213,7 @@ class SyncMesh:
     call_tool = _blocking(Mesh.call_tool)
 
     def result(
-        self, id: str, *, within: float | None = None, returns: type[T] | UnionType | None = None
+        self, id: str, *, within: float | None = None, returns: TypeOf[T] | None = UNTYPED
     ) -> T:
         """Waits for a task to end, and returns its result. See Mesh.result."""
         return self._loop.run(self._mesh.result(id, within=within, returns=returns))
@@ -223,39 +223,37 @@ class SyncMesh:
 
     @overload
     def get(
-        self, /, key: str, *, type: type[T], latest: bool = False, timeout_ms: int | None = None
-    ) -> Record[T | None]: ...
-
-    @overload
-    def get(
         self,
         /,
         key: str,
         *,
-        type: str | UnionType | None = None,
+        type: str | None = None,
         latest: bool = False,
         timeout_ms: int | None = None,
     ) -> Record[Any]: ...
+
+    @overload
+    def get(
+        self, /, key: str, *, type: TypeOf[T], latest: bool = False, timeout_ms: int | None = None
+    ) -> Record[T | None]: ...
 
     def get(self, /, *args: Any, **options: Any) -> Any:
         return self._loop.run(self._mesh.get(*args, **options))
 
     @overload
-    def watch(self, prefix: str = "", *, type: type[T]) -> Iterator[Record[T | None]]: ...
+    def watch(self, prefix: str = "", *, type: TypeOf[T]) -> Iterator[Record[T | None]]: ...
 
     @overload
-    def watch(
-        self, prefix: str = "", *, type: UnionType | None = None
-    ) -> Iterator[Record[Any]]: ...
+    def watch(self, prefix: str = "", *, type: None = None) -> Iterator[Record[Any]]: ...
 
     def watch(self, *args: Any, **options: Any) -> Any:
         return _watch(self, *args, **options)
 
     @overload
-    def register_get(self, name: str, *, type: type[T]) -> Register[T | None]: ...
+    def register_get(self, name: str, *, type: TypeOf[T]) -> Register[T | None]: ...
 
     @overload
-    def register_get(self, name: str, *, type: UnionType | None = None) -> Register[Any]: ...
+    def register_get(self, name: str, *, type: None = None) -> Register[Any]: ...
 
     def register_get(self, *args: Any, **options: Any) -> Any:
         return self._loop.run(self._mesh.register_get(*args, **options))
@@ -266,7 +264,7 @@ class SyncMesh:
         skill: str,
         data: Any = None,
         *,
-        returns: type[T] | UnionType | None = None,
+        returns: TypeOf[T] | None = UNTYPED,
         wait: Literal[True] = True,
         **options: Unpack[OfferOptions],
     ) -> T: ...

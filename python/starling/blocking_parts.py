@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Generic, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Self
 
 from .acts import Act
 from .claims import Claim
@@ -153,7 +153,9 @@ class SyncLease:
 
 
 class SyncMessage(Generic[T]):
-    """A Message for blocking code."""
+    """A Message for blocking code, and the annotation for handlers that are not coroutines."""
+
+    _carries: ClassVar[str] = "message"
 
     id: str
     sender: str

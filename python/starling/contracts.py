@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from types import UnionType
 from typing import Any, get_origin
 
 from .decoding import schema_of
+from .generics import TypeOf
 from .records import Document
 from .session import Session
 from .wire import given, path_of
@@ -18,7 +18,7 @@ class Contracts(Session):
         self,
         /,
         name: str,
-        schema: Document | bool | type[Any] | UnionType,
+        schema: Document | bool | TypeOf[Any],
         *,
         level: str | None = None,
         reason: str | None = None,

@@ -17,7 +17,8 @@ from uuid import UUID
 
 from .encoding import adapter_of, is_model
 from .errors import ValueMismatch
-from .generics import T
+from .generics import T, TypeOf
+from .models import json_schema_of, keys_of, require_tags
 from .scalars import SCALARS
 from .scopes import fields_of
 from .shapes import (
@@ -53,7 +54,7 @@ _QUALIFIERS = {"Required", "NotRequired", "ReadOnly", "Final"}
 _CONSTRAINTS = ("pydantic", "annotated_types")  # packages whose Annotated metadata validates
 
 
-def decode(value: object, type: type[T] | UnionType) -> T:
+def decode(value: object, type: TypeOf[T]) -> T:
     """Converts a plain value from the mesh into a type, and validates it.
 
     Use it where no method takes `type=`: `starling.decode(event.data, Order)`.
@@ -113,10 +114,15 @@ def _is_hashable(annotation: Any) -> bool:
 
 
 def schema_of(annotation: Any) -> Schema:
-    """The JSON Schema of the values that decode() accepts for a type."""
-    shape = shape_of(annotation)
+    """The JSON Schema of the values that are sent for a type."""
+    schema = _schema_of(shape_of(annotation))
+    require_tags(schema, schema.get("$defs", {}))
+    return schema
+
+
+def _schema_of(shape: Shape) -> Schema:
     if isinstance(shape, Model):
-        return dict(shape.adapter.json_schema())
+        return json_schema_of(shape.adapter)
     definitions = Definitions()
     schema = shape.schema(definitions)
     reference = schema.get("$ref")
@@ -258,7 +264,7 @@ class _Builder:
         elif is_model(kind):
             fields = getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
             sent = frozenset(each.alias or name for name, each in fields.items())
-            later.shape = Model(kind.__name__, adapter_of(annotation), sent)
+            later.shape = Model(kind.__name__, adapter_of(annotation), sent, keys_of(kind, fields))
         else:
             later.shape = self._class(kind, arguments)
         self._named[index], self._where = (annotation, later.shape), where

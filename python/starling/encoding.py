@@ -9,6 +9,8 @@ from __future__ import annotations
 import dataclasses
 import functools
 import importlib
+import json
+import math
 from collections import deque
 from collections.abc import Mapping, Set
 from contextlib import suppress
@@ -18,6 +20,8 @@ from enum import Enum
 from pathlib import PurePath
 from typing import Any
 from uuid import UUID
+
+from .models import lost_fields
 
 LEVELS = 32  # more than a node accepts
 
@@ -77,14 +81,44 @@ def plain(value: Any, levels: int = LEVELS) -> Any:
 
 def _dumped(model: Any, levels: int) -> Any:
     kind: Any = type(model)
-    dump = functools.partial(adapter_of(kind).dump_python, by_alias=True, round_trip=True)
+    if problem := _problem_of(kind):
+        raise TypeError(f"cannot send {kind.__name__}, because {problem}, or send a dict")
+    adapter = adapter_of(kind)
+    dump = functools.partial(adapter.dump_python, by_alias=True, round_trip=True)
     with suppress(ValueError):  # pydantic has no JSON for bytes that are not UTF-8
-        return dump(model, mode="json")
+        sent = dump(model, mode="json")
+        if _is_whole(sent, model, adapter):
+            return sent
     try:
         fields = dump(model)
     except ValueError as error:
         raise TypeError(f"pydantic cannot serialize {type(model).__name__}: {error}") from error
     return plain(fields, levels)
+
+
+@functools.lru_cache(maxsize=1024)
+def _problem_of(kind: Any) -> str:
+    return next(lost_fields(adapter_of(kind).core_schema, {}, kind.__name__), "")
+
+
+def _is_whole(sent: Any, model: Any, adapter: Any) -> bool:
+    """In a field of type Any, pydantic's JSON has a string for bytes and null for an infinity."""
+    dump = functools.partial(adapter.dump_python, round_trip=True, warnings=False)
+    try:
+        count = _count_non_json(dump(model))
+    except TypeError:  # a set of models has only a JSON form
+        return True
+    return not count or count == _count_non_json(dump(adapter.validate_json(json.dumps(sent))))
+
+
+def _count_non_json(value: Any) -> int:
+    if isinstance(value, dict):
+        return sum(map(_count_non_json, value.values()))
+    if isinstance(value, list | tuple | deque | set | frozenset):
+        return sum(map(_count_non_json, value))
+    if isinstance(value, float):
+        return not math.isfinite(value)
+    return isinstance(value, bytes | bytearray)
 
 
 def _in_order(items: list[Any]) -> list[Any]:

@@ -18,7 +18,7 @@ from typing import Any, Unpack, overload
 from .errors import Error, Invalid, error_of
 from .events import Event, Since, Subscriber, moment
 from .handlers import SLOTS_MAX, Handler, check_handler
-from .inputs import decoding
+from .inputs import check_batch, decoding
 from .local_node import log
 from .records import Document, seconds
 from .runs import CLOSED, Outcome, Run, reason_of
@@ -303,6 +303,7 @@ class Groups(Supervisor):
 
         def listen(handler: Handler) -> Handler:
             check_handler(handler)
+            check_batch(handler, batch is not None)
             function = decoding(handler, "event", validate)
 
             def make() -> Serving:

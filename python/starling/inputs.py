@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Literal, TypeAlias, get_args, get_origin
 
 from .bids import Bid
@@ -91,6 +91,31 @@ def decoding_bid(bid: Any, handler: Callable[..., Any], validate: bool) -> Any:
             return fallback(error)
 
     return functools.wraps(bid, updated=())(call_async if is_async(bid) else call)
+
+
+def message_shape(handler: Callable[..., Any], validate: bool) -> Shape | None:
+    """The shape into which a handler's messages are decoded. Equal annotations share one."""
+    return next((shape for _, _, shape in _inputs_of(handler, "message", validate)), None)
+
+
+def check_batch(handler: Callable[..., Any], is_batch: bool) -> None:
+    """Raises Invalid if a typed handler takes one event but would get a list, or the reverse."""
+    try:
+        annotation = evaluated((parameters_of(handler) or [])[0].annotation, handler)
+    except Exception:  # decoding() reports an annotation that cannot be evaluated
+        return
+    arguments, name = get_args(annotation), name_of(handler)
+    if is_batch and arguments and carrier_of(annotation):
+        raise Invalid(
+            f"{name} is annotated to take one event, but with batch= it receives a list",
+            "annotate it as list[starling.Event[...]], or remove batch=",
+        )
+    is_list = get_origin(annotation) in (list, Sequence) and len(arguments) == 1
+    if not is_batch and is_list and carrier_of(arguments[0]) and get_args(arguments[0]):
+        raise Invalid(
+            f"{name} is annotated to take a list, but without batch= it receives one event",
+            "annotate it as starling.Event[...], or add batch=",
+        )
 
 
 def _payload_shapes(handler: Callable[..., Any], validate: bool) -> list[Shape]:

@@ -29,12 +29,12 @@ STATES = ("kept", "delivered", "read", "answered", "undeliverable")
 
 
 class Note:
-    """A sent message and its delivery state. `failure` says why its recipient gave it up."""
+    """A sent message and its delivery state. `failure` says why it is undeliverable."""
 
     def __init__(self, id: str, to: str, state: str, keep: float = KEEP) -> None:
         self.id = id
         self.to = to
-        self.failure = ""
+        self._failure = ""
         self._state = state
         self._expires = time.time() + keep
 
@@ -43,6 +43,12 @@ class Note:
         """One of "kept", "delivered", "read", "answered" and "undeliverable"."""
         is_unread = self._state in ("kept", "delivered")
         return "undeliverable" if is_unread and time.time() > self._expires else self._state
+
+    @property
+    def failure(self) -> str:
+        """Why the message is undeliverable, or ""."""
+        has_expired = self.state != self._state  # the node's receipt may follow with more detail
+        return self._failure or ("it expired" if has_expired else "")
 
     def __repr__(self) -> str:
         return f"<note {self.id} to {self.to}: {self.state}>"
@@ -161,7 +167,7 @@ class _Receipts:
                     to = unquote(document["type"].rpartition("/")[2])
                     note = self.notes.get((to, document.get("causationid") or ""))
                     if note is not None:
-                        note.failure = document.get("failure") or note.failure
+                        note._failure = document.get("failure") or note._failure
                         note._reached(document.get("data") or "")
         except Error as refusal:
             log.debug("the states of sent messages are not updated: %s", refusal)

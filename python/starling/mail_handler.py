@@ -10,8 +10,8 @@ from contextlib import aclosing
 from typing import Any, Unpack, overload
 
 from .errors import Error, Invalid, error_of
-from .handlers import Handler, check_handler
-from .inputs import decoding
+from .handlers import Handler, check_handler, name_of
+from .inputs import decoding, message_shape
 from .local_node import log
 from .mail import Message
 from .records import Document
@@ -174,7 +174,8 @@ class MailHandlers(Supervisor):
             The function, or a decorator that returns it unchanged.
 
         Raises:
-            Invalid: The client has no agent name, or an option or annotation cannot be used.
+            Invalid: The client has no agent name, an option or annotation cannot be used, or
+                another handler of this connection takes a different type of message.
         """
         options = _options_of(attempts, backoff)
         if not self.agent:
@@ -183,8 +184,22 @@ class MailHandlers(Supervisor):
         def register(function: Handler) -> Handler:
             check_handler(function)
             typed = decoding(function, "message", validate)
-            new = Registration(("mail",), function, lambda: _Reader(self, typed, options))
+            shape = None if typed is function else message_shape(function, validate)
+            new = Registration(("mail",), function, lambda: _Reader(self, typed, options), shape)
+            if not replace:
+                self._check_same_type(new)
             self._begin(new, replace)
             return function
 
         return register if handler is None else register(handler)
+
+    def _check_same_type(self, new: Registration) -> None:
+        """The node does not route by type, so a handler would reject the other's messages."""
+        serving = [known for each, known in self._handlers.items() if not each.failure]
+        for known in (*serving, *self._inherited):
+            if known.role == new.role and known.accepts is not new.accepts:
+                raise Invalid(
+                    f"{name_of(new.function)} and {name_of(known.function)} take different types "
+                    f"of message, but either may receive any message for {self.agent}",
+                    "use one handler with a union such as Message[A | B], or pass replace=True",
+                )

@@ -50,6 +50,7 @@ class Serving:
         self._runs: set[Run] = set()
         self._unknown: set[Run] = set()  # runs that the node does not count
         self._is_draining = False
+        self.was_accepted = False  # by the node, at any time
         self._is_retired = False
         self._is_closed = False
         self._terms: Hashable = None  # what it asks of the node; None is equal to no other terms
@@ -117,6 +118,7 @@ class Serving:
 
     def _on_opened(self) -> None:
         """The node has accepted the stream. It knows nothing of earlier runs, or of a drain."""
+        self.was_accepted = True
         self._unknown = set(self._runs)
         if self._is_retired:  # another drain request would also reach its successor
             self._reader.cancel()

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from .encoding import plain
+from .models import json_schema_of
 
 Schema: TypeAlias = dict[str, Any]
 # Each union's result for each list or map during one decoding. Without it, the time for a recursive
@@ -68,6 +69,10 @@ class Shape:
     def fit(self, value: Any) -> int:
         """A union tries the member with the highest number first."""
         return 0
+
+    def knows(self, value: dict[str, Any]) -> bool | None:
+        """For a class with fields, whether the map has one of them."""
+        return None
 
     def mismatch(self, value: Any) -> Mismatch:
         got = "a map" if isinstance(value, dict) else "null" if value is None else repr(value)
@@ -222,7 +227,10 @@ class OneOf(Shape):
 
     def _first(self, value: Any, memo: Memo) -> Any:
         telling: Mismatch | None = None  # of the best member that got past the value's type
-        for member in sorted(self._members, key=lambda each: -each.fit(value)):
+        members = self._members
+        if type(value) is dict and any(each.knows(value) for each in members):
+            members = [each for each in members if each.knows(value) is not False]
+        for member in sorted(members, key=lambda each: -each.fit(value)):
             try:
                 return member.decode(value, memo)
             except Mismatch as mismatch:
@@ -279,6 +287,9 @@ class Fields(Shape):
                     return -1
         return _closeness(len(known), len(self.fields))
 
+    def knows(self, value: dict[str, Any]) -> bool | None:
+        return not self.fields.keys().isdisjoint(value)
+
     def schema(self, definitions: Definitions) -> Schema:
         def write(_: str) -> Schema:
             fields = self.fields.items()
@@ -303,6 +314,7 @@ class Model(Shape):
     title: str
     adapter: Any
     names: frozenset[str]  # of its fields, as they are sent
+    keys: frozenset[str] | None = None  # all that it reads from a map, if they are known
 
     def __post_init__(self) -> None:
         self.expected = f"a valid {self.title}"
@@ -326,9 +338,12 @@ class Model(Shape):
             return 0
         return _closeness(len(self.names & value.keys()), len(self.names))
 
+    def knows(self, value: dict[str, Any]) -> bool | None:
+        return None if self.keys is None else not self.keys.isdisjoint(value)
+
     def schema(self, definitions: Definitions) -> Schema:
         def write(name: str) -> Schema:
-            schema: Schema = self.adapter.json_schema(ref_template=f"#/$defs/{name}.{{model}}")
+            schema = json_schema_of(self.adapter, ref_template=f"#/$defs/{name}.{{model}}")
             for inner, each in schema.pop("$defs", {}).items():
                 definitions.schemas[f"{name}.{inner}"] = each
             return schema
@@ -350,6 +365,9 @@ class Later(Shape):
 
     def fit(self, value: Any) -> int:
         return self.shape.fit(value)
+
+    def knows(self, value: dict[str, Any]) -> bool | None:
+        return self.shape.knows(value)
 
     def schema(self, definitions: Definitions) -> Schema:
         if isinstance(self.shape, Fields):

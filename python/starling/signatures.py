@@ -11,6 +11,7 @@ from typing import Any, TypedDict, TypeVar
 
 from .bidding import BidFunction
 from .bids import Bid
+from .blocking_parts import SyncMessage
 from .events import Event, Since
 from .mail import Message
 from .skills import BlockingTask, Task
@@ -26,7 +27,9 @@ SkillHandler = TypeVar(
 )
 EventHandler = TypeVar("EventHandler", bound=Callable[[Event[Any]], Any])
 BatchHandler = TypeVar("BatchHandler", bound=Callable[[list[Event[Any]]], Any])
-MailHandler = TypeVar("MailHandler", bound=Callable[[Message[Any]], Any])
+MailHandler = TypeVar(
+    "MailHandler", bound=Callable[[Message[Any]], Any] | Callable[[SyncMessage[Any]], Any]
+)
 
 
 class SkillOptions(TypedDict, total=False):

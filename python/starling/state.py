@@ -38,6 +38,14 @@ def _step(step: Any) -> dict[str, Any]:
     return {"action": action, "key": key, _STEPS[action]: values[0]}
 
 
+def _check_type(method: str, type: object) -> None:
+    if type is not None and not isinstance(type, str):
+        raise TypeError(
+            f'mesh.{method}(): type= is the kind of entry, "lww" or "mv", not '
+            f"{getattr(type, '__name__', type)}: remove it, and pass the class to get(type=...)"
+        )
+
+
 def _options(
     id: str | None,
     copies: int | None,
@@ -113,6 +121,7 @@ class State(StateReads):
         fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
         fields["value"] = value
         if (if_version, type, derived) != (None,) * 3:
+            _check_type("set", type)
             fields |= given(if_version=if_version, type=type, derived=derived)
         return await self._write("PUT", path_of("state", key), self._signed(reason, fields))
 
@@ -208,6 +217,7 @@ class State(StateReads):
         if not callable(change):
             raise TypeError(f"update() needs a function, but got {change!r:.60}; use set() instead")
         more = _options(None, copies, agent, trace, timeout_ms, waited_ms)
+        _check_type("update", type)
         more |= given(type=type, derived=derived)
         began = time.monotonic()
         losses = 0

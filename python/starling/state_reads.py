@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator
-from types import UnionType
 from typing import Any, overload
 
 from .decoding import decoded, shape_of
-from .generics import T
+from .generics import UNTYPED, T, TypeOf
 from .named_errors import KeyMissing
 from .records import Record
 from .session import Session
@@ -34,19 +33,19 @@ class StateReads(Session):
 
     @overload
     async def get(
-        self, /, key: str, *, type: type[T], latest: bool = False, timeout_ms: int | None = None
-    ) -> Record[T | None]: ...
-
-    @overload
-    async def get(
         self,
         /,
         key: str,
         *,
-        type: str | UnionType | None = None,
+        type: str | None = None,
         latest: bool = False,
         timeout_ms: int | None = None,
     ) -> Record[Any]: ...
+
+    @overload
+    async def get(
+        self, /, key: str, *, type: TypeOf[T], latest: bool = False, timeout_ms: int | None = None
+    ) -> Record[T | None]: ...
 
     async def get(
         self, /, key: str, *, type: Any = None, latest: bool = False, timeout_ms: int | None = None
@@ -79,9 +78,7 @@ class StateReads(Session):
         record = Record.of(page["items"][0], page.get("as_of_ms"))
         return record if shape is None else _typed(record, shape)
 
-    async def ls(
-        self, prefix: str = "", *, type: type[T] | UnionType | None = None
-    ) -> list[Record[T]]:
+    async def ls(self, prefix: str = "", *, type: TypeOf[T] | None = UNTYPED) -> list[Record[T]]:
         """Lists all keys with this prefix, in key order.
 
         Args:
@@ -119,12 +116,12 @@ class StateReads(Session):
 
     @overload
     def watch(
-        self, prefix: str = "", *, type: type[T]
+        self, prefix: str = "", *, type: TypeOf[T]
     ) -> AsyncGenerator[Record[T | None], None]: ...
 
     @overload
     def watch(
-        self, prefix: str = "", *, type: UnionType | None = None
+        self, prefix: str = "", *, type: None = None
     ) -> AsyncGenerator[Record[Any], None]: ...
 
     async def watch(self, prefix: str = "", *, type: Any = None) -> AsyncGenerator[Record, None]:

@@ -10,6 +10,7 @@ A process whose handler has no slot left always exits, because only that ends th
 from __future__ import annotations
 
 import asyncio
+import functools
 import os
 import signal
 import sys
@@ -96,6 +97,8 @@ class Registration(NamedTuple):
     role: tuple[Hashable, ...]  # such as ("skill", "price"); a replacement has the same role
     function: Callable[..., Any]
     make: Callable[[], Serving]
+    accepts: object = None  # the shape of a message handler's data, if it is typed
+    replaced: tuple[Registration, ...] = ()  # they serve again if the node refuses this one
 
 
 class Supervisor(Session):
@@ -124,6 +127,8 @@ class Supervisor(Session):
         if replace:
             self._inherited = [each for each in self._inherited if each.role != new.role]
             earlier = [each for each, known in self._handlers.items() if known.role == new.role]
+            working = (known for each in earlier for known in self._fallbacks_of(each))
+            new = new._replace(replaced=tuple(working))
             kept = next((each for each in earlier if each.adopt(handler)), None)
             for each in earlier:
                 if each is not kept:
@@ -132,7 +137,23 @@ class Supervisor(Session):
                 self._handlers[kept] = new
                 return
         self._handlers[handler] = new
-        handler.start(self._on_failure, after=list(self._farewells))
+        handler.start(functools.partial(self._on_failure_of, handler), after=list(self._farewells))
+
+    def _fallbacks_of(self, handler: Serving) -> tuple[Registration, ...]:
+        """What to restore if the replacement of this handler is refused."""
+        known = self._handlers[handler]
+        if handler.failure:
+            return ()
+        if known.replaced and not handler.was_accepted:
+            return known.replaced
+        return (known._replace(replaced=()),)
+
+    def _on_failure_of(self, handler: Serving, error: Exception) -> None:
+        known = self._handlers.get(handler)
+        if known is not None and not handler.was_accepted:
+            for each in known.replaced:
+                self._begin(each)
+        self._on_failure(error)
 
     def _retire(self, handler: Serving) -> asyncio.Task[None]:
         """Returns a task that ends once the node sends the handler no more work."""

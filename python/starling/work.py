@@ -7,13 +7,12 @@ import functools
 import math
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import aclosing, suppress
-from types import UnionType
 from typing import Any, Literal, TypeAlias, TypedDict, Unpack, overload
 
 from .bids import BidEntry
 from .decoding import decoded, shape_of
 from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of, timeout_of
-from .generics import T
+from .generics import UNTYPED, T, TypeOf
 from .local_node import log
 from .named_errors import DeadLettered, TaskCancelled, TimedOut, TooManyConnections
 from .records import TaskInfo
@@ -72,7 +71,7 @@ class Work(Session):
         skill: str,
         data: Any = None,
         *,
-        returns: type[T] | UnionType | None = None,
+        returns: TypeOf[T] | None = UNTYPED,
         wait: Literal[True] = True,
         **options: Unpack[OfferOptions],
     ) -> T: ...
@@ -285,7 +284,7 @@ class Work(Session):
         return TaskInfo.of(await self._node.call("GET", path_of("tasks", id)))
 
     async def result(
-        self, id: str, *, within: float | None = None, returns: type[T] | UnionType | None = None
+        self, id: str, *, within: float | None = None, returns: TypeOf[T] | None = UNTYPED
     ) -> T:
         """Waits for a task to end.
 

@@ -302,4 +302,6 @@ def test_schema_of_a_dataclass_has_its_required_fields_and_definitions() -> None
     assert schema["properties"]["items"] == {"type": "array", "items": {"$ref": "#/$defs/Item"}}
     assert list(schema["$defs"]) == ["Item"]
     assert schema_of(Page[int])["$ref"] == "#/$defs/Page"
-    assert schema_of(Customer) == Customer.model_json_schema()
+    expected = Customer.model_json_schema()
+    expected["properties"]["photo"] = {"default": "", "title": "Photo"}  # bytes are no JSON string
+    assert schema_of(Customer) == expected

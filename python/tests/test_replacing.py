@@ -149,3 +149,17 @@ async def test_close_stops_the_running_work_of_a_removed_handler() -> None:
         await mesh.remove_handler(hangs)
         assert not ended.is_set()
     assert ended.is_set()
+
+
+async def test_refused_replacement_restores_the_working_handler() -> None:
+    seen: list[int] = []
+    async with starling.connect("ann") as mesh:
+        mesh.on("restore.a", group="restore")(lambda event: seen.append(event.data))
+        await mesh.ready()
+        for number in range(2):
+            mesh.on("restore.b", group="restore", replace=True)(print)
+            mesh.on("restore.c", group="restore", replace=True)(print)
+            with pytest.raises(starling.GroupDiffers):
+                await mesh.ready()
+            await mesh.publish("restore.a", number, seen_by="restore", within=10)
+        assert seen == [0, 1]

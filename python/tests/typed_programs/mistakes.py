@@ -1,7 +1,7 @@
 """A user's program. Type checkers must report exactly the lines that end with `# wrong`."""
 
 from dataclasses import dataclass
-from typing import Any, assert_type
+from typing import Any, Literal, Optional, assert_type
 
 import starling
 from starling import Event, Message, Record, Task
@@ -127,6 +127,22 @@ def blocking(mesh: starling.SyncMesh) -> None:
     print(mesh.offer("price", returns=Quote).euros)  # wrong
     order: Order = mesh.offer("price", returns=Quote)  # wrong
     print(order)
+
+
+def unions(mesh: starling.SyncMesh) -> None:
+    either = mesh.offer("price", returns=Quote | Order)
+    print(either.cents if isinstance(either, Quote) else either.sku)
+    order: Order | None = mesh.offer("price", returns=Optional[Order])  # noqa: UP045
+    one: Literal[1] = starling.decode(1, Literal[1])
+    stored = mesh.get("k", type=Quote | Order).value
+    print(order, one, stored.sku if isinstance(stored, Order) else stored)
+    mesh.push_contract("either", Quote | Order)
+    mesh.push_contract("text", {"type": "string"})
+    mesh.offer("price", returns=5)  # wrong
+
+    @mesh.on_mail
+    def answer(message: starling.SyncMessage[Order]) -> None:
+        message.reply(message.data.sku)
 
 
 def with_an_agent() -> None:
