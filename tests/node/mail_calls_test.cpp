@@ -214,6 +214,34 @@ TEST_CASE("without a limit on attempts, a failing message is given up when it ex
           "it expired, and last failed with: bad input");
 }
 
+TEST_CASE("a message that expires while it waits is not delivered", "[node][mail]") {
+    Mailroom room(1);
+    room.value(0, MailSendAsk{{"bob", "text", "retried", "", 2s}, {.agent = "ann"}});
+    room.value(0, MailSendAsk{{"bob", "text", "queued", "", 2s}, {.agent = "ann"}});
+    room.send("last");
+    const CallId reader = room.call(0, MailReceiveAsk{"bob", {.backoff = 3s}});
+    room.fail(room.delivery(reader, 1));
+    room.run(4s);
+    CHECK(room.delivery(reader, 2).message.id == "last");
+    CHECK(room.value(0, MailFindAsk{{"retried"}}).failure ==
+          "it expired, and last failed with: bad input");
+    CHECK(room.value(0, MailFindAsk{{"queued"}}).failure == "it expired");
+}
+
+TEST_CASE("a redelivery that expires while it is held back is dropped", "[node][mail]") {
+    Mailroom room(1);
+    room.value(0, MailSendAsk{{"bob", "text", "first", "", 2s}, {.agent = "ann"}});
+    room.send("second");
+    const CallId reader = room.call(0, MailReceiveAsk{"bob"});
+    const MailDelivery first = room.delivery(reader, 1);
+    const WorkReport lost{first.work.substr(0, first.work.find('-')), WorkEnd::retry};
+    REQUIRE(room.value(0, GroupReportAsk{lost}).counts);
+    room.run(3s);
+    room.value(0, MailReportAsk{first.work, {.end = WorkEnd::released}});
+    CHECK(room.delivery(reader, 2).message.id == "second");
+    CHECK(room.state("first") == MailState::undeliverable);
+}
+
 TEST_CASE("a rejection is committed even after the node has restarted", "[node][mail]") {
     Mailroom room(1);
     room.send("first");

@@ -161,6 +161,19 @@ void GroupDeliveries::reject_broken(Work& work, const Turn& turn) {
     }
 }
 
+// I5. The message ends as if its reader had rejected it.
+void GroupDeliveries::reject_expired(Works::iterator found, const Turn& turn) {
+    const Work& work = found->second;
+    GroupPartition& partition = partitions_[work.slot];
+    if (const QueuedEvent* queued = partition.queue.find(work.keys.front())) {
+        WorkReport report;
+        report.end = WorkEnd::reject;
+        report.reason = expiry_reason(queued->failure);
+        partition.settle(settled_by(work, report, turn.now.wall), turn.now.boot_time);
+    }
+    erase(found);
+}
+
 void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
     Work& work = found->second;
     const GroupOptions& options = consumers_.at(work.consumer).options;
@@ -178,7 +191,11 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
         return;
     }
     if (is_mail(options.type)) {
-        WriteAsk receipt{{delivery_of(given.events.front(), options.agent)}};
+        const CloudEvent& message = given.events.front();
+        if (is_undeliverable(message.attributes, message.published_ms, turn.now.wall)) {
+            return reject_expired(found, turn);
+        }
+        WriteAsk receipt{{delivery_of(message, options.agent)}};
         receipt.options.agent = options.agent;
         context_.calls.ask(std::move(receipt));
     }
@@ -356,6 +373,7 @@ void GroupDeliveries::fail(Work& work, const std::string& reason, bool is_final,
             dead_letter(work.slot, {key}, reason, turn);
             continue;
         }
+        if (partition.is_mailbox) partition.queue.set_failure(key, stored_reason(reason));
         partition.queue.put_back(key, time_after(*delay, turn));
         partition.has_news = true;
     }

@@ -13,6 +13,7 @@
 //   I3  A consumer with a grace period gets no event of a subject, and has one slot less, until it
 //       has reported the stopped delivery of that subject.
 //   I4  Retries, clean stops and deliveries that never started cost no attempt.
+//   I5  No delivery of a message starts after the message has expired.
 //
 // Not thread safe.
 #pragma once
@@ -143,6 +144,7 @@ private:
     void begin(std::uint64_t id, Work& work, const Turn& turn);
     void read(std::uint64_t id, Work& work, const Turn& turn);
     void deliver(Works::iterator work, const Turn& turn);
+    void reject_expired(Works::iterator found, const Turn& turn);
     void reject_broken(Work& work, const Turn& turn);
     [[nodiscard]] bool time_out(std::uint64_t id, Work& work, const Turn& turn);
     void end_with_consumer(Work& work, const Turn& turn);

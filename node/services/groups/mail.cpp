@@ -252,6 +252,11 @@ WriteStep delivery_of(const CloudEvent& message, std::string_view agent) {
     return WriteStep::publish(receipt);
 }
 
+std::string expiry_reason(const std::string& last_failure) {
+    return last_failure.empty() ? "it expired"
+                                : "it expired, and last failed with: " + last_failure;
+}
+
 bool is_undeliverable(const Value& contents, std::uint64_t sent_ms, WallTime now) {
     const auto keep = std::chrono::duration_cast<std::chrono::milliseconds>(keep_in(contents));
     return wall_ms(now) > sent_ms + static_cast<std::uint64_t>(keep.count());

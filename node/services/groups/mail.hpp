@@ -64,6 +64,9 @@ inline constexpr std::string_view mesh_agent = "starling";
 // Says that a program of the agent has the message.
 [[nodiscard]] WriteStep delivery_of(const CloudEvent& message, std::string_view agent);
 
+// The reason with which an expired message is rejected. `last_failure` may be empty.
+[[nodiscard]] std::string expiry_reason(const std::string& last_failure);
+
 // Whether nobody read the message in time.
 [[nodiscard]] bool is_undeliverable(const Value& contents, std::uint64_t sent_ms, WallTime now);
 

@@ -188,8 +188,7 @@ MailReport MailService::Reader::decided(MailReport report, WallTime now) const {
     if (has_failed && max_attempts > 0 && spent >= max_attempts) {
         report.end = WorkEnd::reject;
     } else if ((has_failed || report.end == WorkEnd::retry) && wall_ms(now) > expires_ms) {
-        const std::string cause = report.reason.empty() ? "" : ", and last failed with: ";
-        return {.end = WorkEnd::reject, .reason = "it expired" + cause + report.reason};
+        return {.end = WorkEnd::reject, .reason = expiry_reason(report.reason)};
     }
     return report;
 }
@@ -230,10 +229,14 @@ void MailService::deliver_held(CallId call, const Turn& turn) {
                     if (still == readers_.end() || still->second.work != delivery.work) return;
                     const bool is_acknowledged =
                         !found.empty() && commits_.is_committed(found.front().event, later.out);
-                    if (STARLING_MUTANT(257, !is_acknowledged, true)) {
+                    WorkReport report = report_of_work(delivery.work);
+                    if (wall_ms(later.now.wall) > still->second.expires_ms) {
+                        report.end = WorkEnd::reject;
+                        report.reason = expiry_reason({});
+                    } else if (STARLING_MUTANT(257, !is_acknowledged, true)) {
                         return later.out.stream(call, Ok{delivery});
                     }
-                    calls_.ask(GroupReportAsk{report_of_work(delivery.work)});
+                    calls_.ask(GroupReportAsk{std::move(report)});
                     deliver_held(call, later);
                 });
 }

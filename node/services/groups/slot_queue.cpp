@@ -210,6 +210,11 @@ void SlotQueue::set_apart(const QueueKey& key) {
     if (found != events_.end()) found->second.is_apart = true;
 }
 
+void SlotQueue::set_failure(const QueueKey& key, std::string reason) {
+    const auto found = events_.find(key);
+    if (found != events_.end()) found->second.failure = std::move(reason);
+}
+
 void SlotQueue::put_back(const QueueKey& key, BootTime not_before) {
     const auto found = events_.find(key);
     if (found == events_.end()) return;

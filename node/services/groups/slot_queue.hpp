@@ -30,6 +30,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -55,6 +56,7 @@ struct QueuedEvent {
     bool late = false;
     bool holds_subject = false;
     bool is_apart = false;  // it is batched only with events of its subject
+    std::string failure{};  // of a message: why its last attempt on this node failed
 };
 
 class SlotQueue {
@@ -97,6 +99,7 @@ public:
     void hold_subject(const QueueKey& key);  // later events wait until this one is gone
     void put_back(const QueueKey& key, BootTime not_before);
     void set_apart(const QueueKey& key);
+    void set_failure(const QueueKey& key, std::string reason);
 
     // Only events that came back have an entry. It goes when the event is finished.
     [[nodiscard]] std::map<Floor, EventTries>& tries() { return tries_; }
