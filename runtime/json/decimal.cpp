@@ -54,4 +54,11 @@ bool is_held(double value, std::string_view text) {
     return error == std::errc{} && decimal_of({buffer.data(), end}) == wanted;
 }
 
+bool is_shortest(double value, std::string_view text) {
+    std::array<char, 32> buffer{};
+    const auto [end, error] = std::to_chars(buffer.data(), buffer.data() + buffer.size(), value,
+                                            std::chars_format::scientific);
+    return error == std::errc{} && decimal_of({buffer.data(), end}) == decimal_of(text);
+}
+
 }  // namespace starling::io

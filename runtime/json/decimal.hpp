@@ -12,4 +12,7 @@ namespace starling::io {
 // REQUIRES: a number as JSON writes it.
 [[nodiscard]] bool is_held(double value, std::string_view text);
 
+// Whether the text has the digits of the double's shortest form. REQUIRES: as for is_held.
+[[nodiscard]] bool is_shortest(double value, std::string_view text);
+
 }  // namespace starling::io

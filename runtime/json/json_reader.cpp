@@ -77,14 +77,16 @@ public:
     bool number_integer(number_integer_t value) override { return add(std::int64_t{value}); }
 
     bool number_unsigned(number_unsigned_t value) override {
-        if (value > static_cast<std::uint64_t>(INT64_MAX)) return refuse(std::to_string(value));
+        if (value > static_cast<std::uint64_t>(INT64_MAX)) {
+            return add_wide(static_cast<double>(value), std::to_string(value));
+        }
         return add(static_cast<std::int64_t>(value));
     }
 
     bool number_float(number_float_t value, const string_t& written) override {
-        const bool is_whole = written.find_first_of(".eE") == std::string::npos;
+        if (written.find_first_of(".eE") == std::string::npos) return add_wide(value, written);
         const bool is_ours = nlohmann::json(value).dump() == written;
-        if (is_whole || !(is_ours || is_held(value, written))) return refuse(written);
+        if (!is_ours && !is_held(value, written)) return refuse(written);
         return add(value);
     }
 
@@ -143,12 +145,26 @@ private:
         return false;
     }
 
-    // A number that would come back as another one.
+    // An integer beyond 64 bits, which is how JavaScript writes doubles below 1e21. It becomes a
+    // double only if neither its value nor its digits change, because it may be an unsigned id.
+    bool add_wide(double value, const std::string& written) {
+        if (fmt::format("{:.0f}", value) != written) return refuse(written);
+        if (is_shortest(value, written)) return add(value);
+        return refuse(written, fmt::format("{} does not fit a signed 64-bit integer, and as a "
+                                           "double it would be returned as {}",
+                                           written, nlohmann::json(value).dump()));
+    }
+
     bool refuse(const std::string& number) {
+        return refuse(
+            number, fmt::format("neither a 64-bit integer nor a double holds {} exactly", number));
+    }
+
+    // A number that would come back as another one.
+    bool refuse(const std::string& number, const std::string& why) {
         const std::size_t end = text_.find_last_of("0123456789", offset() - 1) + 1;
         error_ = {ErrorCode::invalid, "number_inexact",
-                  fmt::format("{}: neither a 64-bit integer nor a double holds {} exactly",
-                              place_text(text_, end - std::min(end, number.size())), number),
+                  fmt::format("{}: {}", place_text(text_, end - std::min(end, number.size())), why),
                   fmt::format("write it as a string: \"{}\"", number), Changed::no};
         return false;
     }
