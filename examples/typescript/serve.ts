@@ -8,6 +8,17 @@ type Task = Schemas["Assignment"];
 /** `signal` is aborted when no result of the attempt can be accepted. */
 export type Handler = (task: Task, signal: AbortSignal) => unknown;
 
+const NO_REASON = "the handler failed, and its error could not be reported";
+
+/** A short, well-formed description of anything that a handler can throw. */
+function reasonOf(error: unknown): string {
+  try {
+    return Buffer.from(String(error).slice(0, 1000)).toString(); // replaces half of an emoji
+  } catch {
+    return NO_REASON;
+  }
+}
+
 /** Serves until SIGINT or SIGTERM, then finishes the running tasks. Survives node restarts. */
 export async function serve(skill: string, slots: number, handler: Handler): Promise<void> {
   const client = connect();
@@ -22,8 +33,24 @@ export async function serve(skill: string, slots: number, handler: Handler): Pro
       const body = { epoch: task.epoch, result: await handler(task, signal) };
       await ok(client.POST("/v1/tasks/{task}/finish", { params, body }));
     } catch (error) {
-      const body = { epoch: task.epoch, reason: String(error) };
-      await ok(client.POST("/v1/tasks/{task}/fail", { params, body }));
+      await fail(task, reasonOf(error), signal);
+    }
+  }
+
+  // An attempt occupies its slot until the node has a report, so one report must get through.
+  async function fail(task: Task, reason: string, signal: AbortSignal) {
+    const params = { path: { task: task.id } };
+    for (;;) {
+      try {
+        const body = { epoch: task.epoch, reason };
+        return await ok(client.POST("/v1/tasks/{task}/fail", { params, body }));
+      } catch (error) {
+        const refused = error instanceof StarlingError;
+        if (refused ? reason === NO_REASON : signal.aborted) throw error;
+        console.error(`${skill}: ${error}; reporting the failure again`);
+        if (refused) reason = NO_REASON;
+        await sleep(500);
+      }
     }
   }
 

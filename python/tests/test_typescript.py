@@ -40,6 +40,18 @@ await client.POST("/v1/tasks", { body: { skill: 7 } });
 await client.POST("/v1/state", { body: { steps: [{ key: "a", value: 1 }] } });
 """
 
+# A worker with one slot. The payload selects an outcome that the node would refuse as it is.
+AWKWARD = """
+import { serve } from "./serve.js";
+const half = "😀".slice(0, 1);
+await serve("awkward", 1, ({ payload }) => {
+  if (payload === "cut") throw new Error(half);
+  if (payload === "long") throw new Error("x".repeat(5_000_000));
+  if (payload === "unprintable") throw Object.create(null);
+  return payload === "result" ? half : payload === "bigint" ? 1n : 1e20;
+});
+"""
+
 
 @pytest.fixture(scope="module")
 def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
@@ -49,6 +61,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = shutil.copytree(EXAMPLE, tmp_path_factory.mktemp("typescript") / "greeter")
     (folder / "node_modules").symlink_to(PACKAGES)
     (folder / "mistakes.ts").write_text(MISTAKES)
+    (folder / "awkward.ts").write_text(AWKWARD)
     (folder / "bin").mkdir()
     (folder / "bin/starling").symlink_to(os.environ["STARLING_PROGRAM"])
     environment = {**os.environ, "PATH": f"{folder / 'bin'}:{os.environ['PATH']}"}
@@ -98,6 +111,19 @@ def test_the_worker_reconnects_after_its_node_restarts(
     dev.run("dev", "restart", "dev-1").check_returncode()
     offer = dev.run("task", "offer", "greet", "Bob", "--node", "dev-2", "--wait", "--timeout", "1m")
     assert offer.stdout == "Hello, Bob!\n", offer.stderr
+
+
+def test_every_way_out_of_a_handler_ends_the_attempt(project: Path, dev: PrivateMesh) -> None:
+    offer = ("task", "offer", "awkward", "--attempts", "1", "--wait", "--timeout", "20s")
+    with start(project, dev, "awkward") as process:
+        try:
+            for way in ("cut", "long", "unprintable", "result", "bigint"):
+                dev.run(*offer, way, "--key", way)
+                task = json.loads(dev.run("task", "show", way, "--json").stdout)
+                assert task["state"] == "dead", task
+            assert dev.run(*offer, "number").stdout == "1e+20\n"
+        finally:
+            process.kill()
 
 
 def test_the_guide_shows_the_code_of_the_example() -> None:
