@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::string_view keywords_hint =
     "starling help contract push lists the keywords; begin your own annotations with x-";
+constexpr std::string_view value_hint = "correct the value at that place in the schema";
 constexpr std::size_t patterns_max = 256;
 constexpr std::uint64_t patterns_size_max = 250'000;
 constexpr std::size_t places_bytes_max = std::size_t{16} << 20U;
@@ -171,7 +172,7 @@ public:
 
 private:
     void fail(const std::string& place, const std::string& what,
-              std::string_view hint = keywords_hint) {
+              std::string_view hint = value_hint) {
         if (!error_) error_ = malformed(place, what, std::string(hint));
     }
 
@@ -260,7 +261,7 @@ private:
             (key.name.starts_with("min") ? bounds.min : bounds.max) =
                 static_cast<std::uint64_t>(*count);
         } else {
-            fail(key.place, unknown_keyword(key.name));
+            fail(key.place, unknown_keyword(key.name), keywords_hint);
         }
     }
 

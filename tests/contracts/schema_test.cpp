@@ -154,6 +154,15 @@ TEST_CASE("a schema with a keyword that contracts do not know is refused by its 
         refusal(R"({"x-owner": "sales", "description": 7, "default": {"pattern": "a"}})").empty());
 }
 
+TEST_CASE("only an unknown keyword gets the hint about annotations", "[schema]") {
+    const auto unknown = Schema::parse(read_json(R"({"label": "x"})"));
+    const auto wrong = Schema::parse(read_json(R"({"maximum": "1000"})"));
+    REQUIRE_FALSE(unknown);
+    REQUIRE_FALSE(wrong);
+    CHECK_THAT(unknown.error().hint, Catch::Contains("x-"));
+    CHECK_THAT(wrong.error().hint, !Catch::Contains("x-"));
+}
+
 TEST_CASE("a keyword with a wrong value is refused with its place", "[schema]") {
     const auto place = [](const std::string& text) {
         const std::string message = refusal(text);
