@@ -232,12 +232,15 @@ class Mail(Session):
         if receipts is None:
             receipts = self._receipts = _Receipts(self)
         await asyncio.shield(receipts.listening)
+        is_first = (to, note.id) not in receipts.notes
         note = receipts.notes.setdefault((to, note.id), note)
         fields = {"to": to, "data": data, "id": note.id, "reply_to": reply_to}
         if (copies, agent, trace, timeout_ms, keep_ms) != (None,) * 5:
             fields |= given(copies=copies, agent=agent, trace=trace)
             fields |= given(timeout_ms=timeout_ms, keep_ms=keep_ms)
         await node.call("POST", "/v1/mail", self._signed(reason, fields), safe=True)
+        if is_first:  # the node counts from when it stored the message, which may be late
+            note._expires = time.time() + keep
         return note
 
     async def mail(self) -> AsyncGenerator[Message, None]:

@@ -5,6 +5,7 @@ import json
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -213,3 +214,19 @@ async def test_a_handler_may_call_reply(dev: PrivateMesh) -> None:
                     assert (reply.data, reply.reply_to) == ("one", note.id)
                     await reply.done()
                     break
+
+
+async def test_a_slow_send_does_not_shorten_the_life_of_its_note(
+    dev: PrivateMesh, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now = [0.0]
+    monkeypatch.setattr("starling.mail.time", SimpleNamespace(time=lambda: now[0]))
+    async with starling.connect("slow-sender") as mesh:
+        sending = asyncio.create_task(mesh.send("slow-reader", "hello", keep=100))
+        await asyncio.sleep(0)
+        now[0] = 90
+        note = await sending
+        now[0] = 150
+        assert note.state == "kept"
+        now[0] = 191
+        assert note.state == "undeliverable"
