@@ -136,7 +136,7 @@ class Clients:
                 call.outcome, call.ended = outcome_of(error), time.monotonic()
                 self._failed(error)
 
-    async def _strict_call(self, call: StrictCall, options: dict[str, str]) -> None:
+    async def _strict_call(self, call: StrictCall, options: dict[str, Any]) -> None:
         self.history.strict.append(call)
         if call.kind == "read":
             record = await self.mesh.get(call.key, latest=True)
