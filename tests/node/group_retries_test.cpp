@@ -167,6 +167,41 @@ TEST_CASE("only the event that crashes its consumer when it is alone is dead-let
     CHECK(mesh.info(0).lag == 0);
 }
 
+// The node of the consumer that has the event fails until the other consumer has taken over.
+void fail_node_with_event(Mesh& mesh, Program& ann, Program& bob, bool is_killed) {
+    mesh.hear(ann);
+    mesh.hear(bob);
+    if (ann.works.empty() && bob.works.empty()) return;
+    Program& holder = ann.works.empty() ? bob : ann;
+    const GroupWork work = std::exchange(holder.works, {}).back();
+    if (is_killed) {
+        mesh.kill(holder.node);
+        mesh.run(4s);
+        mesh.start(holder.node);
+        holder = mesh.join(holder.node);
+    } else {
+        mesh.deaf = {holder.node};
+        mesh.run(4s);
+        mesh.deaf.clear();
+        mesh.run(3s);
+        CHECK_FALSE(mesh.finish(holder, work));
+    }
+    mesh.run(1s);
+}
+
+TEST_CASE("a takeover blames an event only if the process of its node ended", "[node][groups]") {
+    const bool is_killed = GENERATE(false, true);
+    Mesh mesh(3);
+    Program ann = mesh.join(1);
+    Program bob = mesh.join(2);
+    mesh.publish(0, "a", 1);
+    mesh.run(200ms);
+    for (int round = 0; round < 5; ++round) fail_node_with_event(mesh, ann, bob, is_killed);
+    mesh.work_on({&ann, &bob});
+    CHECK(dead_letters(mesh).size() == (is_killed ? 1U : 0U));
+    CHECK(mesh.handled.size() == (is_killed ? 0U : 1U));
+}
+
 TEST_CASE("a consumer that drains gets nothing new, and its end costs no attempt",
           "[node][groups]") {
     Mesh mesh(1);

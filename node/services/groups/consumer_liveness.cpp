@@ -16,6 +16,10 @@ void ConsumerLiveness::on_member(const gossip::MemberChange& change, BootTime no
         suspects_.try_emplace(change.node, now);
     else
         suspects_.erase(change.node);
+    if (change.to == gossip::MemberState::dead && change.cause == gossip::Cause::refused)
+        exited_.insert(change.node);
+    else
+        exited_.erase(change.node);
 }
 
 void ConsumerLiveness::on_cut_off(const NodeId& from, const ConsumersCutOff& frame, BootTime now) {
@@ -63,6 +67,12 @@ bool ConsumerLiveness::is_gone(const GroupMember& member, BootTime now) const {
     const auto notice = cut_off_.find(member.node);
     return notice != cut_off_.end() && notice->second.boot == member.boot &&
            now < notice->second.until;
+}
+
+bool ConsumerLiveness::has_crashed(const GroupMember& member) const {
+    if (member.node == gossip_.id()) return member.boot != boot_;
+    const auto view = gossip_.member(member.node);
+    return exited_.contains(member.node) || (view && view->boot() > member.boot);
 }
 
 }  // namespace starling::node

@@ -55,6 +55,10 @@ public:
     // Of a consumer on another node.
     [[nodiscard]] bool is_gone(const GroupMember& member, BootTime now) const;
 
+    // Whether the process of the consumer's node has ended. A node that is only silent or
+    // unreachable has not crashed, so the events that it had in flight are not to blame.
+    [[nodiscard]] bool has_crashed(const GroupMember& member) const;
+
     [[nodiscard]] std::optional<BootTime> next_deadline() const { return next_; }
 
 private:
@@ -69,6 +73,7 @@ private:
     const quorum::Quorum& quorum_;
     Boot boot_;
     std::map<NodeId, BootTime> suspects_;  // since when
+    std::set<NodeId> exited_;              // dead, and nothing listens at their addresses
     std::map<NodeId, Notice> cut_off_;
     std::optional<BootTime> lacks_since_;
     bool is_cut_off_ = false;

@@ -132,7 +132,8 @@ SlotRecord GroupPartition::released() {
     return next;
 }
 
-SlotRecord GroupPartition::taken(const GroupMember& owner, std::uint32_t batch) const {
+SlotRecord GroupPartition::taken(const GroupMember& owner, std::uint32_t batch,
+                                 bool after_crash) const {
     SlotRecord next = record;
     next.owner = owner;
     if (record.owner.is_nobody()) return next;
@@ -143,8 +144,11 @@ SlotRecord GroupPartition::taken(const GroupMember& owner, std::uint32_t batch) 
     for (EventTries& tries : next.tries) {
         if (!tries.in_flight) continue;
         ++tries.attempts;
-        tries.crashes = std::max(tries.crashes, 1U);  // only a death makes an owner store flights
-        count_crash(tries, tries.is_alone);
+        if (after_crash) {
+            tries.crashes = std::max(tries.crashes, 1U);  // only a takeover makes an owner store it
+            count_crash(tries, tries.is_alone);
+        }
+        tries.in_flight = tries.is_alone = false;
     }
     return next;
 }

@@ -78,8 +78,9 @@ struct GroupPartition {
     [[nodiscard]] SlotRecord commit(bool may_pass, WallTime now);
     // The record without an owner.
     [[nodiscard]] SlotRecord released();
-    // The record with a new owner, who blames the events that a dead one had in flight.
-    [[nodiscard]] SlotRecord taken(const GroupMember& owner, std::uint32_t batch) const;
+    // The record with a new owner. If the last one crashed, the events in flight are blamed.
+    [[nodiscard]] SlotRecord taken(const GroupMember& owner, std::uint32_t batch,
+                                   bool after_crash) const;
     // A shorter record, if there is one. The queue must have every unfinished event that `known`
     // covers, so a requeued event that it lacks is no longer retained.
     [[nodiscard]] std::optional<SlotRecord> tidied(const Checkpoint& known);

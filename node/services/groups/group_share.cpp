@@ -434,7 +434,8 @@ std::optional<GroupWrite> GroupShare::take(std::uint32_t number) {
     if (slot.queue.empty() && !has_requeued) return std::nullopt;
     const bool is_held = !slot.record.owner.is_nobody() && is_listed(slot.record.owner);
     if (STARLING_MUTANT(174, is_held, false)) return std::nullopt;
-    SlotRecord next = slot.taken(consumer->member, consumer->options.batch);
+    SlotRecord next = slot.taken(consumer->member, consumer->options.batch,
+                                 liveness_.has_crashed(slot.record.owner));
     if (next.reset != record_->reset) next.begin_again(record_->reset);
     return write_of(number, next);
 }
