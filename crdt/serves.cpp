@@ -6,6 +6,10 @@
 #include "crdt/history.hpp"
 #include "crdt/snapshot.hpp"
 
+#include <algorithm>
+#include <optional>
+#include <utility>
+
 namespace starling::crdt {
 namespace {
 
@@ -14,6 +18,9 @@ constexpr std::uint64_t tag_base = static_cast<std::uint64_t>(Table::batches) <<
 
 // Room for the headers of the two lists around the batches.
 constexpr std::size_t frame_room = limits::body_bytes - 16;
+
+// Room for the headers of one batch or piece.
+constexpr std::size_t header_room = 16;
 
 // A BATCHES body made of batches as they were stored: nothing is encoded again.
 Bytes body_of(std::span<const ByteView> stored) {
@@ -31,13 +38,25 @@ bool has_pieces(ByteView stored) {
     return !stored.empty() && stored.front() == 0x93;
 }
 
-// How many of the batches fit into one frame and need nothing else.
-std::size_t fitting(std::span<const ByteView> stored, bool evidence) {
+std::optional<Batch> batch_in(const SealedBatch& sealed) {
+    Decoder decoder;
+    return decoded<Batch>(decoder, sealed.body);
+}
+
+std::size_t pieces_in(const Batch& batch) {
+    std::size_t count = 0;
+    batch.each_operation([&](const Section&, const Operation& operation, const Dot&) {
+        if (operation.piece) ++count;
+    });
+    return count;
+}
+
+// How many of the batches fit into one frame without their pieces.
+std::size_t fitting(std::span<const ByteView> stored) {
     const std::size_t most = STARLING_BUGGIFY(one_batch_a_frame) ? 1 : limits::batches_per_frame;
     std::size_t bytes = 0;
     std::size_t count = 0;
     for (const ByteView batch : stored) {
-        if (has_pieces(batch) && !evidence) break;
         bytes += batch.size();
         if (bytes > frame_room || count == most) {
             STARLING_PROBE(range_cut_to_frame);
@@ -80,10 +99,10 @@ bool Serves::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Eff
     const NodeId peer = serve.peer;
     if (!serve.batch.empty()) {
         send_whole(serve, stored, out);
-    } else if (const std::size_t fit = fitting(stored, serve.evidence); fit > 0) {
-        out.send_encoded(peer, Kind::batches, body_of(stored.first(fit)));
-    } else if (!stored.empty() && fetch_pieces(tag, stored.front(), out)) {
-        return true;
+    } else if (const auto run = stored.first(fitting(stored)); !run.empty()) {
+        const bool needs_pieces = !serve.evidence && std::ranges::any_of(run, has_pieces);
+        if (needs_pieces && fetch_pieces(tag, body_of(run), out)) return true;
+        if (!needs_pieces) out.send_encoded(peer, Kind::batches, body_of(run));
     }
     running_.erase(running);
     const auto count = running_for_.find(peer);
@@ -92,26 +111,42 @@ bool Serves::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Eff
 }
 
 bool Serves::fetch_pieces(std::uint64_t tag, ByteView stored, Effects& out) {
-    const auto batch = stored_batch(stored);
-    if (!batch) return false;
+    Decoder decoder;
+    const auto message = decoded<Batches>(decoder, stored);
+    if (!message) return false;
+    const auto first = batch_in(message->batches.front());
+    const auto last = batch_in(message->batches.back());
+    if (!first || !last) return false;
     running_.at(tag).batch = copy_of(stored);
-    out.fetch(tag, Table::pieces, key_of(batch->dot_of(0)),
-              key_of(Dot{batch->origin, batch->last()}));
+    out.fetch(tag, Table::pieces, key_of(first->dot_of(0)),
+              key_of(Dot{last->origin, last->last()}));
     return true;
 }
 
+// Sends the leading batches whose pieces were read, as many as fit into a frame.
 void Serves::send_whole(const Running& running, std::span<const ByteView> pieces, Effects& out) {
     Decoder decoder;
-    auto sealed = decoded<SealedBatch>(decoder, running.batch);
-    auto batch = stored_batch(running.batch);
-    if (!sealed || !batch) return;
-    if (!batch->attach(pieces)) {
-        out.send(running.peer, LogGone{batch->origin});
-        return;
+    auto stored = decoded<Batches>(decoder, running.batch);
+    if (!stored) return;
+    Batches whole{Freshness::stored, {}};
+    std::size_t bytes = 0;
+    for (SealedBatch& sealed : stored->batches) {
+        auto batch = batch_in(sealed);
+        if (!batch) break;
+        const auto own = pieces.first(std::min(pieces_in(*batch), pieces.size()));
+        if (!batch->attach(own)) {
+            if (whole.batches.empty()) out.send(running.peer, LogGone{batch->origin});
+            break;
+        }
+        bytes += sealed.body.size() + Signature::size + header_room;
+        for (const ByteView piece : own) bytes += piece.size() + header_room;
+        if (bytes > frame_room) break;
+        pieces = pieces.subspan(own.size());
+        sealed.lacks_pieces = false;
+        sealed.pieces.assign(own.begin(), own.end());
+        whole.batches.push_back(std::move(sealed));
     }
-    sealed->lacks_pieces = false;
-    sealed->pieces.assign(pieces.begin(), pieces.end());
-    out.send(running.peer, Batches{Freshness::stored, {*sealed}});
+    if (!whole.batches.empty()) out.send(running.peer, whole);
 }
 
 }  // namespace starling::crdt

@@ -1,7 +1,7 @@
 // The giving side of catching up: stored batches go out as they came in.
 //
 //   WANT range ──fetch──> journal ──on_fetched──> one BATCHES frame, as much as fits
-//                                  └─ its first batch has long values ──fetch──> that one, whole
+//                                  └─ batches have long values ──fetch──> whole ones that fit
 //                                                              └─ they are gone: LOG_GONE
 //
 // Invariants:
@@ -38,11 +38,11 @@ private:
     struct Running {
         NodeId peer;
         bool evidence = false;
-        Bytes batch;  // whose pieces are fetched
+        Bytes batch;  // a BATCHES body, whose pieces are being fetched
     };
 
     static void send_whole(const Running& running, std::span<const ByteView> pieces, Effects& out);
-    // False: it has none.
+    // `stored` is a BATCHES body. Returns false if it is malformed.
     [[nodiscard]] bool fetch_pieces(std::uint64_t tag, ByteView stored, Effects& out);
 
     std::map<std::uint64_t, Running> running_;  // by tag
