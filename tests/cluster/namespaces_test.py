@@ -47,10 +47,12 @@ class Namespaces(unittest.TestCase):
                 fay.start()
                 await_true(lambda: self.said(fay, "node.peer_refused", ann.id),
                            "fay to say that ann refused her")
-                refused = await_true(lambda: ann.lines("node.key_refused"),
-                                     "ann to say whom she refused")
+                # Ann may also have refused a member that dialled before she had finished starting.
+                address = "address=" + addresses[3].split(":")[0]
+                refused = await_true(
+                    lambda: [line for line in ann.lines("node.key_refused") if address in line],
+                    "ann to say that she refused fay's address")
                 say(check="other_mesh", ann=refused[0], fay=fay.lines("node.peer_refused")[0])
-                self.assertIn("address=" + addresses[3].split(":")[0], refused[0])
                 self.assertNotIn(fay.id, ann.members())
                 self.assertEqual(alarms(mesh.nodes), {"gossip.member_suspect": 0,
                                                       "gossip.member_dead": 0})
