@@ -119,12 +119,17 @@ std::size_t Worker::running() const {
 
 // In the thread of the task, as everything below.
 void Worker::perform(Run& run) {
-    Report report = report_on(run);
-    const Result<Value> answer = deliver(run, report);
-    tell(run, report, answer);
-    {
+    bool is_overtaken = true;
+    while (is_overtaken) {
+        Report report = report_on(run);
+        const Result<Value> answer = deliver(run, report);
+        tell(run, report, answer);
         const std::scoped_lock held(lock_);
-        run.done = true;
+        // The award of the next attempt can arrive before the response to this report.
+        const bool is_latest = report.body["epoch"] == Value(run.epoch);
+        is_overtaken = answer.has_value() && report.action != "finish" && !is_latest;
+        run.is_unwanted = leaving_;
+        run.done = !is_overtaken;
     }
     changed_.notify_all();
     ring();

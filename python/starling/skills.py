@@ -138,6 +138,7 @@ class Skill(Serving):
         self._terms = self._path
         self._bidding = bidding
         self._newest: dict[str, Run] = {}  # by the id of the task
+        self._awarded_again: dict[Run, Document] = {}
         self._late: OrderedDict[str, Report] = OrderedDict()
 
     def adopt(self, other: Serving) -> bool:
@@ -176,6 +177,7 @@ class Skill(Serving):
         known = self._newest.get(document["id"])
         if known is not None and not known.stopped:
             known.item._epoch = document["epoch"]
+            self._awarded_again[known] = document
             self._unknown.discard(known)
             return
         if self._is_closing:
@@ -199,6 +201,7 @@ class Skill(Serving):
 
     async def _do(self, run: Run, task: Task) -> None:
         handle(task.id, self._node, task.document.get("trace") or "")
+        is_overtaken = False
         try:
             if task.id in self._late:
                 report = self._late.pop(task.id)
@@ -210,23 +213,29 @@ class Skill(Serving):
                 if outcome.end == "stopped" and outcome.reason == CLOSED:
                     return  # the node hands the task back when the stream ends
                 report = _report_of(outcome)
-            await self._report(run, *report)
+            is_overtaken = await self._report(run, *report)
         except Error as error:
             log.error("%s: %s was not submitted: %s", self.name, run.id, error)
         finally:
             self._runs.discard(run)
+            award = self._awarded_again.pop(run, None)
             if self._newest.get(task.id) is run:
                 del self._newest[task.id]
+                if is_overtaken and award is not None:
+                    self._take(award)
 
-    async def _report(self, run: Run, action: str, fields: Document) -> None:
-        """Reports for the newest award. A result that cannot be sent becomes a failure."""
+    async def _report(self, run: Run, action: str, fields: Document) -> bool:
+        """Reports for the newest award. A result that cannot be sent becomes a failure.
+
+        Returns whether the award of the next attempt arrived before the response.
+        """
         task: Task = run.item
         while True:
             epoch = fields["epoch"] = task._epoch
             try:
                 counts = await self._post(path_of("tasks", task.id, action), fields)
             except FinishUnknown:
-                return  # the node keeps the result and goes on offering it
+                return False  # the node keeps the result and goes on offering it
             except PASSING:
                 raise
             except Exception as error:
@@ -241,6 +250,7 @@ class Skill(Serving):
             self._late[task.id] = action, fields
             if len(self._late) > REMEMBERED_MAX:
                 self._late.popitem(last=False)
+        return action != "finish" and epoch != task._epoch
 
 
 def _report_of(outcome: Outcome) -> Report:

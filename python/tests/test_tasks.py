@@ -262,3 +262,27 @@ async def test_agents_are_listed_with_their_skills(dev: PrivateMesh) -> None:
             assert "painter" in dev.run("agents").stdout
         while "painter" in [name for name, _ in await listed()]:
             await asyncio.sleep(0.01)
+
+
+async def test_a_retry_that_is_awarded_before_its_report_is_answered_runs(
+    dev: PrivateMesh, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    post = starling.skills.Skill._post
+
+    async def post_with_slow_response(*arguments):
+        counts = await post(*arguments)
+        await asyncio.sleep(0.3)
+        return counts
+
+    monkeypatch.setattr(starling.skills.Skill, "_post", post_with_slow_response)
+    answers = [starling.Retry(after=0.001), RuntimeError("once")]
+    async with starling.connect("overtaken") as mesh:
+
+        @mesh.skill("overtaken")
+        async def overtaken(data):
+            if answers:
+                raise answers.pop()
+            return data
+
+        await mesh.ready()
+        assert await mesh.offer("overtaken", 7, within=5, backoff_min_ms=1, backoff_max_ms=2) == 7
