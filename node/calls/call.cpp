@@ -2,6 +2,17 @@
 
 namespace starling::node {
 
+Bytes number_bytes(std::uint16_t number) {
+    if (number < first_long_number) return {static_cast<std::uint8_t>(number)};
+    return {first_long_number, static_cast<std::uint8_t>(number - first_long_number)};
+}
+
+std::uint16_t number_of(ByteView request) {
+    if (request.empty()) return 0;
+    if (request[0] < first_long_number) return request[0];
+    return request.size() < 2 ? 0 : static_cast<std::uint16_t>(first_long_number + request[1]);
+}
+
 void Failed::encode(Writer& out) const {
     out.list(8);
     out.boolean(false);

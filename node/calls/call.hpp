@@ -1,7 +1,9 @@
 // Calls of a local program to its node, each with a request struct.  The answer is the struct of
 // the public API itself (include/starling); node/calls/ lists its fields.
 //
-//   program ──[kind u8][request]──> NodeCore::on_call ──[true, answer] or [false, error]──> program
+//   program ──[number][request]──> NodeCore::on_call ──[true, answer] or [false, error]──> program
+//
+// A number below 255 takes one byte. A larger one takes two: 255, and the rest.
 //
 // Invariants:
 //   I1  Every call is answered: once, or as a stream whose last item says so (Answer::last).
@@ -52,15 +54,22 @@ enum class Effect : std::uint8_t {
 //
 //   static constexpr Call call{141, Effect::none};  using Answer = EntryPage;
 struct Call {
-    std::uint8_t number = 0;  // 128.. node and mesh, 140.. state, 150.. agreement, 170.. work
+    std::uint16_t number = 0;  // 128 to 510
     Effect effect{};
 };
 
 // ---- framing
 
+inline constexpr std::uint16_t first_long_number = 255;
+
+[[nodiscard]] Bytes number_bytes(std::uint16_t number);
+
+// The number of the call that these bytes make, or 0 if they are too short to have one.
+[[nodiscard]] std::uint16_t number_of(ByteView request);
+
 template <class Request>
 [[nodiscard]] Bytes request_bytes(const Request& request) {
-    Bytes bytes{Request::call.number};
+    Bytes bytes = number_bytes(Request::call.number);
     Writer out(bytes);
     request.encode(out);
     return bytes;
@@ -69,14 +78,15 @@ template <class Request>
 // Whether these bytes make this call.
 template <class Request>
 [[nodiscard]] bool is_call(ByteView request) {
-    return !request.empty() && request.front() == Request::call.number;
+    return number_of(request) == Request::call.number;
 }
 
 // The request itself; nothing when it is malformed or of another kind.
 template <class Request>
 [[nodiscard]] std::optional<Request> request_from(Decoder& decoder, ByteView request) {
     if (!is_call<Request>(request)) return std::nullopt;
-    return decoded<Request>(decoder, request.subspan(1));
+    const std::size_t start = Request::call.number < first_long_number ? 1 : 2;
+    return decoded<Request>(decoder, request.subspan(start));
 }
 
 // Give these to Effects::answer: `out.answer(call, Ok{Status{...}})`.

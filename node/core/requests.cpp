@@ -147,7 +147,7 @@ void on(const Serving& request, const TaskServeAsk& ask) {
 }
 
 struct RequestRow {
-    std::uint8_t number = 0;
+    std::uint16_t number = 0;
     void (*serve)(const Serving& request, ByteView bytes) = nullptr;
     void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
 };
@@ -192,8 +192,7 @@ static_assert(std::ranges::is_sorted(request_rows, std::ranges::less_equal{}, &R
 
 void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
     const Serving request{parts, call, turn};
-    const std::uint8_t number = bytes.empty() ? std::uint8_t{0} : bytes.front();
-    const auto* found = std::ranges::find(request_rows, number, &RequestRow::number);
+    const auto* found = std::ranges::find(request_rows, number_of(bytes), &RequestRow::number);
     if (found == request_rows.end()) {
         refuse(request, "call_unknown", "this node does not support the request",
                "use a client of the same version as the node");

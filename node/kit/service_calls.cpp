@@ -2,7 +2,7 @@
 
 namespace starling::node {
 
-CallId ServiceCalls::start(std::uint8_t number, std::shared_ptr<const void> ask,
+CallId ServiceCalls::start(std::uint16_t number, std::shared_ptr<const void> ask,
                            Listener listener) {
     const CallId call = next_id();
     steps_.push_back({call, number, std::move(ask)});

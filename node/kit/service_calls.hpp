@@ -35,7 +35,7 @@ public:
     // A call that the core has to serve. Without `ask`, the core has to end the call.
     struct Step {
         CallId call;
-        std::uint8_t number = 0;
+        std::uint16_t number = 0;
         std::shared_ptr<const void> ask;  // the request struct that has this call number
     };
 
@@ -76,7 +76,7 @@ private:
         Bytes body;
     };
 
-    CallId start(std::uint8_t number, std::shared_ptr<const void> ask, Listener listener);
+    CallId start(std::uint16_t number, std::shared_ptr<const void> ask, Listener listener);
 
     std::uint64_t last_id_ = 0;
     Decoder decoder_;

@@ -32,6 +32,13 @@ TEST_CASE("a request names its call in its first byte", "[api][calls]") {
     CHECK(is_call<MembersAsk>(request));
 }
 
+TEST_CASE("a call number above 254 takes two bytes", "[api][calls]") {
+    const auto number = GENERATE(as<std::uint16_t>{}, 128, 254, 255, 256, 510);
+    CHECK(number_bytes(number).size() == (number > 254 ? 2U : 1U));
+    CHECK(number_of(number_bytes(number)) == number);
+    CHECK(number_of(Bytes{255}) == 0U);
+}
+
 TEST_CASE("a request of another kind is not mistaken for this one", "[api][calls]") {
     Decoder decoder;
     CHECK_FALSE(request_from<StatusAsk>(decoder, request_bytes(LeaveAsk{})));
