@@ -52,6 +52,7 @@ struct Finished {
 struct Awarded {
     TaskId task;
     Duration after{};
+    std::string agent{};  // who offered it
 };
 
 enum class CancelVerdict : std::uint8_t {

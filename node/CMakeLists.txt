@@ -20,6 +20,7 @@ target_sources(starling_node PRIVATE
   core/frames.cpp
   core/requests.cpp
   core/rollback_vouching.cpp
+  kit/decision_metrics.cpp
   kit/position.cpp
   kit/public_values.cpp
   kit/reserved.cpp

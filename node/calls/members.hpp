@@ -57,6 +57,11 @@ STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)
 
+// There is a histogram for each group, and several for each agent.
+inline void read_struct(Reader& in, Metrics& metrics) {
+    read_with_long_list<Histogram>(in, metrics);
+}
+
 }  // namespace starling
 
 namespace starling::node {

@@ -89,7 +89,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
       services(services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls,
-                                 verifier, records, now},
+                                 decisions, verifier, records, now},
                            static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     // What the table kept over a restart is no change: tell it once.
@@ -322,6 +322,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
     answer.histograms = {histogram_of("staleness", the<StateService>().staleness_counts()),
                          histogram_of("award", the<TaskService>().award_counts()),
                          histogram_of("decision", the<AgreementService>().latency_counts())};
+    decisions.measure(answer, done.reassigned);
     each_service([&](const auto& service) { service.measure(answer); });
 }
 
@@ -429,6 +430,7 @@ void NodeCore::on_call_ended(CallId call) {
 
 void NodeCore::Parts::end_call(CallId call) {
     members.on_call_ended(call);
+    decisions.on_call_ended(call);
     each_service([&](auto& service) { service.on_call_ended(call); });
     std::erase_if(early_offers, [&](const auto& offer) { return offer.first == call; });
 }

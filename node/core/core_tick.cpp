@@ -130,6 +130,7 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     const bool quiet = parts.is_quiet(now.boot_time, out) && parts.gossip.on_beat(now, input, out);
     if (quiet) parts.want_receivers(now, out);
     if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
+    parts.decisions.on_answers(out, now.boot_time);
     parts.deadline = earlier(parts.others_due, parts.gossip.next_beat());
     parts.gossip.on_sleep(*parts.deadline);
 }

@@ -128,6 +128,7 @@ struct NodeCore::Parts final : AddressBook {
     MemberService members;
     WriteHooks hooks;
     ServiceCalls calls;
+    DecisionMetrics decisions;
     Services services;
     Quota quota;
     DriverHealth health;

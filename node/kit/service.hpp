@@ -20,6 +20,7 @@
 
 #include "base/records.hpp"
 #include "gossip/gossip.hpp"
+#include "node/kit/decision_metrics.hpp"
 #include "node/kit/inputs.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
@@ -57,6 +58,7 @@ struct Cores {
     StandingRules& rules;
     WriteHooks& hooks;
     ServiceCalls& calls;
+    DecisionMetrics& decisions;
     const Verifier& verifier;
     const RecordSource& records;
     Moment now;

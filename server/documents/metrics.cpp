@@ -20,6 +20,9 @@ namespace starling::cli {
 namespace {
 
 constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_view>>({
+    {"agent_decision",
+     "Time from an agent's strict write, act, vote or ask to its response, or from the storage of "
+     "its task to the award."},
     {"award", "Time from the submission of a task to its assignment."},
     {"calls_open", "Client requests that are waiting for a response."},
     {"decision", "Latency of changes to registers, leases and decisions."},
@@ -56,6 +59,9 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"register_names", "Registers, leases and decisions stored on this voter."},
     {"results_offered", "Task results that are waiting to be accepted."},
     {"results_refused_stale", "Task results rejected because the task had been reassigned."},
+    {"rollbacks",
+     "Work that was begun and not completed: task attempts whose worker was lost, events that may "
+     "be handled again, and acts that stopped without an end."},
     {"staleness", "Time from a write on another node until it is visible on this node."},
     {"state_batches_waiting", "State changes that are waiting for their causal dependencies."},
     {"state_conflicts", "Values that a concurrent write displaced."},
@@ -83,6 +89,20 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"tasks_running", "Tasks running on this node."},
     {"tasks_waiting", "Tasks that no worker can currently accept."},
     {"voters_reachable", "Voters that this node can reach."},
+});
+
+// A metric called FAMILY/VALUE has a label, and one called FAMILY/VALUE/VALUE may have two. The last
+// value may contain slashes. The metrics of one family follow each other.
+struct FamilyLabels {
+    std::string_view family;
+    std::string_view first;
+    std::string_view second{};
+};
+
+constexpr auto labels = std::to_array<FamilyLabels>({
+    {"agent_decision", "kind", "agent"},
+    {"group_ack", "group"},
+    {"rollbacks", "kind"},
 });
 
 constexpr std::string_view nanoseconds_end = "_ns";
@@ -130,23 +150,35 @@ void add_metric(std::string& out, const Metric& metric, std::string_view type, s
     out += fmt::format("starling_{} {}\n", old, metric.value);
 }
 
-std::string group_label(std::string_view group) {
-    std::string label = "group=\"";
-    for (const char each : printable(group)) {
+std::string label_text(std::string_view name, std::string_view value) {
+    std::string label = std::string(name) + "=\"";
+    for (const char each : printable(value)) {
         if (each == '"' || each == '\\') label += '\\';
         label += each;
     }
     return label + '"';
 }
 
-// Those of groups are called FAMILY/GROUP, and follow each other.
+std::string family_of(const std::string& name) {
+    return name.substr(0, name.find('/'));
+}
+
+// Empty if the metric has no labels.
+std::string labels_of(const std::string& name) {
+    const std::string family = family_of(name);
+    const auto* row = std::ranges::find(labels, family, &FamilyLabels::family);
+    if (row == labels.end() || family == name) return {};
+    const std::string values = name.substr(family.size() + 1);
+    if (row->second.empty()) return label_text(row->first, values);
+    return label_text(row->first, family_of(values)) + ',' +
+           label_text(row->second, values.substr(values.find('/') + 1));
+}
+
 void add_histograms(std::string& out, const std::vector<Histogram>& histograms) {
     std::string last;
     for (const Histogram& histogram : histograms) {
-        const std::size_t slash = histogram.name.find('/');
-        const std::string name = histogram.name.substr(0, slash);
-        const std::string label =
-            slash == std::string::npos ? "" : group_label(histogram.name.substr(slash + 1));
+        const std::string name = family_of(histogram.name);
+        const std::string label = labels_of(histogram.name);
         if (std::exchange(last, name) != name)
             begin_family(out, name + "_seconds", meaning_of(name), "histogram");
         std::uint64_t total = 0;
@@ -165,7 +197,22 @@ void add_histograms(std::string& out, const std::vector<Histogram>& histograms) 
 
 // Trace events are named folder.verb; a metric's name has no dots.
 bool is_event(const Metric& counter) {
-    return counter.name.find('.') != std::string::npos;
+    return family_of(counter.name).find('.') != std::string::npos;
+}
+
+void add_counters(std::string& out, const std::vector<Metric>& counters, MetricNames names) {
+    std::string last;
+    for (const Metric& counter : counters) {
+        const std::string label = labels_of(counter.name);
+        if (label.empty()) {
+            if (!is_event(counter)) add_metric(out, counter, "counter", "_total", names);
+            continue;
+        }
+        const std::string name = family_of(counter.name);
+        if (std::exchange(last, name) != name)
+            begin_family(out, name + "_total", meaning_of(name), "counter");
+        out += fmt::format("starling_{}_total{{{}}} {}\n", name, label, counter.value);
+    }
 }
 
 }  // namespace
@@ -177,9 +224,7 @@ std::string metrics_text(const Metrics& metrics, MetricNames names) {
         if (!is_event(event)) continue;
         out += fmt::format("starling_events_total{{event=\"{}\"}} {}\n", event.name, event.value);
     }
-    for (const Metric& counter : metrics.counters) {
-        if (!is_event(counter)) add_metric(out, counter, "counter", "_total", names);
-    }
+    add_counters(out, metrics.counters, names);
     for (const Metric& gauge : metrics.gauges) {
         // Of a disk that does not know its size.
         if (gauge.value != UINT64_MAX) add_metric(out, gauge, "gauge", "", names);
@@ -194,7 +239,7 @@ std::string metrics_text(const GroupList& list) {
         if (list.groups.empty()) return;
         begin_family(out, name, help, name.ends_with("_total") ? "counter" : "gauge");
         for (const GroupInfo& each : list.groups) {
-            out += fmt::format("starling_{}{{{}}} {}\n", name, group_label(each.group),
+            out += fmt::format("starling_{}{{{}}} {}\n", name, label_text("group", each.group),
                                std::invoke(value, each));
         }
     };

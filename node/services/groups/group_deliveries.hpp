@@ -20,6 +20,7 @@
 
 #include "crdt/store.hpp"
 #include "node/calls/groups.hpp"
+#include "node/kit/decision_metrics.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -47,6 +48,7 @@ struct GroupContext {
     const quorum::Quorum& quorum;
     const StandingRules& rules;
     ServiceCalls& calls;
+    DecisionMetrics& decisions;
     NodeId self;
     Boot boot;
     std::uint64_t last_work = 0;

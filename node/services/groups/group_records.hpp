@@ -220,7 +220,8 @@ struct GroupWrite {
     std::string key;
     Value record;
     std::string version;
-    bool is_page = false;  // of dead letters: a step before the write that is wanted
+    bool is_page = false;       // of dead letters: a step before the write that is wanted
+    std::uint64_t repeats = 0;  // events that this write records as repeated
 };
 
 [[nodiscard]] std::string group_key(std::string_view group);

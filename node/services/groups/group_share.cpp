@@ -327,16 +327,21 @@ void GroupShare::on_tick(const Turn& turn) {
 }
 
 GroupWrite GroupShare::write_of(std::uint32_t number, const SlotRecord& record) const {
-    return {slot_key(name_, number), value_of_record(record), slots_[number].version};
+    const GroupPartition& slot = slots_[number];
+    GroupWrite write{slot_key(name_, number), value_of_record(record), slot.version};
+    write.repeats = record.repeated - std::min(record.repeated, slot.record.repeated);
+    return write;
 }
 
 void GroupShare::write_slot(std::uint32_t number, GroupWrite write) {
     slots_[number].is_writing = true;
     const bool is_page = write.is_page;
-    const auto then = [this, number, is_page, expected = slots_[number].version](
-                          const Result<Written>& written, const Turn& turn) {
+    const auto then = [this, number, is_page, repeats = write.repeats,
+                       expected = slots_[number].version](const Result<Written>& written,
+                                                          const Turn& turn) {
         GroupPartition& slot = slots_[number];
         slot.on_written();
+        if (written) context_.decisions.count_rollbacks(Rollback::event, repeats);
         deliveries_.on_committed(number, written.has_value());
         // Another writer may have appended outputs while this write waited for its second replica.
         if (!is_page) slot.is_spread = written && written->version == slot.version;

@@ -92,6 +92,8 @@ void ActService::on(CallId call, const ActAsk& ask, const Turn& turn) {
     if (const auto lost = std::ranges::find(lost_, name, &Lost::name); lost != lost_.end()) {
         return turn.out.answer(call, Failed{act_lost(ask.key, lost->may_have_ended)});
     }
+    if (options.fence == 0)
+        decisions_.begin(call, DecisionKind::act, options.agent, turn.now.boot_time);
     const LeaseOptions lease{options.agent, lock_term,      options.wait, lock_session(options.id),
                              options.fence, options.timeout};
     const CallId hold = calls_.ask(LeaseHoldAsk{act_lease(ask.key), lease},
@@ -211,6 +213,7 @@ void ActService::release(const Name& name, const Turn& turn) {
 }
 
 void ActService::close_unfinished(const Name& name) {
+    decisions_.count_rollbacks(Rollback::act, 1);
     if (lost_.size() >= lost_acts_kept) lost_.pop_front();
     lost_.push_back({name, acts_.at(name).may_have_ended});
     close(name);

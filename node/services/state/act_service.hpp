@@ -35,7 +35,10 @@ public:
     using Asks = std::tuple<ActAsk, ActEndAsk>;
 
     explicit ActService(const Cores& cores)
-        : setup_(cores.setup), calls_(cores.calls), rules_(cores.rules) {}
+        : setup_(cores.setup),
+          calls_(cores.calls),
+          decisions_(cores.decisions),
+          rules_(cores.rules) {}
 
     void on(CallId call, const ActAsk& ask, const Turn& turn);
     void on(CallId call, const ActEndAsk& ask, const Turn& turn);
@@ -93,6 +96,7 @@ private:
 
     const Setup& setup_;
     ServiceCalls& calls_;
+    DecisionMetrics& decisions_;
     const StandingRules& rules_;
     std::map<Name, Section> acts_;
     std::map<CallId, Name> streams_;

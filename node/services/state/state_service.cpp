@@ -105,6 +105,10 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
         if (is_contract || first.key == policy_key) {  // who had an older one would write by it
             strict.options.copies = static_cast<std::uint32_t>(gossip_.alive_count());
         }
+        if (!first.key.starts_with(reserved_prefix)) {
+            decisions_.begin(call, DecisionKind::strict_write, ask.options.agent,
+                             turn.now.boot_time);
+        }
         return strict_.write(call, strict, turn);
     }
     WriteOptions options = ask.options;

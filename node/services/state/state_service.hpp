@@ -49,6 +49,7 @@ public:
           rules_(cores.rules),
           hooks_(cores.hooks),
           calls_(cores.calls),
+          decisions_(cores.decisions),
           strict_(cores.quorum, cores.calls, cores.store, rules_) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
@@ -141,6 +142,7 @@ private:
     StandingRules& rules_;
     const WriteHooks& hooks_;
     ServiceCalls& calls_;
+    DecisionMetrics& decisions_;
     StrictKeys strict_;
     std::map<CallId, Watcher> watchers_;
     std::multimap<std::uint64_t, Waiting>

@@ -190,6 +190,7 @@ void TaskService::on_call_ended(CallId call) {
 void TaskService::on_tick(const Turn& turn) {
     for (const auction::Awarded& awarded : auctions_.take_awarded()) {
         count_latency(awards_, awarded.after);
+        decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
     }
     tell_acknowledged(turn);
     tell_finished(turn);

@@ -36,7 +36,11 @@ public:
     using Asks = TaskAsks;
 
     explicit TaskService(const Cores& cores)
-        : auctions_(cores.auctions), rules_(cores.rules), calls_(cores.calls), here_(cores.store) {}
+        : auctions_(cores.auctions),
+          rules_(cores.rules),
+          calls_(cores.calls),
+          decisions_(cores.decisions),
+          here_(cores.store) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
     void on(CallId call, const TaskListAsk& ask, const Turn& turn);
@@ -130,6 +134,7 @@ private:
     auction::Auctions& auctions_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
+    DecisionMetrics& decisions_;
     Position here_;
     Early<auction::Finished> ends_;
     std::map<CallId, Offer> offers_;
