@@ -25,6 +25,8 @@ target_sources(starling_node PRIVATE
   kit/public_values.cpp
   kit/reserved.cpp
   kit/service_calls.cpp
+  kit/step_timers.cpp
+  kit/strict_records.cpp
   links/envelope.cpp
   links/links.cpp
   links/rollback_marks.cpp

@@ -2,6 +2,7 @@
 
 #include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/services/events/event_identity.hpp"
 
 #include <algorithm>
@@ -152,6 +153,27 @@ struct RequestRow {
     void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
 };
 
+// The first key, register, lease or decision that the request changes among the records of a
+// service; empty if there is none.
+template <class Ask>
+std::string service_key_in(const Ask& ask) {
+    std::string_view name;
+    if constexpr (std::same_as<Ask, WriteAsk>) {
+        for (const WriteStep& step : ask.steps) {
+            const bool is_key = step.action != WriteAction::publish;
+            if (is_key && !service_range(step.key).empty()) return step.key;
+        }
+    } else if constexpr (std::same_as<Ask, DecideProposeAsk>) {
+        name = ask.proposal.name;
+    } else if constexpr (requires { std::string_view(ask.key); }) {
+        name = ask.key;
+    } else if constexpr (requires { std::string_view(ask.name); }) {
+        name = ask.name;
+    }
+    if (Ask::call.effect == Effect::none || service_range(name).empty()) return {};
+    return std::string(name);
+}
+
 template <class Ask>
 void decode_and_serve(const Serving& request, ByteView bytes) {
     const auto ask = request_from<Ask>(request.parts.decoder, bytes);
@@ -159,6 +181,10 @@ void decode_and_serve(const Serving& request, ByteView bytes) {
         refuse(request, "call_malformed", "the node cannot decode the request",
                "use a client of the same version as the node");
         return;
+    }
+    if (const std::string key = service_key_in(*ask); !key.empty()) {
+        return refuse(request, "invalid", "cannot change '" + key + "': the key is reserved",
+                      "use a name outside starling/, or the commands of the service that owns it");
     }
     const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
     if (needs_room && request.parts.health.is_disk_low()) {

@@ -2,7 +2,22 @@
 
 #include "crdt/operation.hpp"
 
+#include <algorithm>
+#include <array>
+
 namespace starling::node {
+
+std::string_view service_range(std::string_view key) {
+    constexpr std::array<std::string_view, 5> services{"conflict", "feature", "limit", "question",
+                                                       "vote"};
+    if (!key.starts_with(reserved_prefix)) return {};
+    const std::size_t start = reserved_prefix.size();
+    const std::size_t slash = key.find('/', start);
+    if (slash == std::string_view::npos) return {};
+    const std::string_view name = key.substr(start, key.find_first_of("-/", start) - start);
+    if (std::ranges::find(services, name) == services.end()) return {};
+    return key.substr(0, slash + 1);
+}
 
 bool is_group_name(std::string_view name) {
     constexpr std::size_t group_name_bytes = 200;

@@ -1,7 +1,8 @@
 // The keys and event types that Starling reserves for itself, and the names that are part of them.
 //
-// Listings of keys hide the prefixes of groups and contracts unless the caller's own prefix is
-// reserved.  Event patterns match reserved types only if they start with the reserved prefix.
+// Listings of keys hide the records of groups, contracts and services unless the caller's own
+// prefix is reserved.  Event patterns match reserved types only if they start with the reserved
+// prefix.
 //
 // Constants and pure functions, thread safe.
 #pragma once
@@ -19,6 +20,10 @@ inline constexpr std::string_view contract_prefix = "starling/contract/";
 inline constexpr std::string_view mail_types = "starling/mail/";
 inline constexpr std::string_view receipt_types = "starling/receipt/";
 inline constexpr std::string_view gap_types = "starling/gap/";
+
+// The prefix of the service's records that the key lies under, or an empty view. Clients cannot
+// write such keys. A service NAME owns starling/NAME/ and every starling/NAME-SUFFIX/.
+[[nodiscard]] std::string_view service_range(std::string_view key);
 
 // Whether the name can be part of a group's keys: 1 to 200 bytes, without slashes.
 [[nodiscard]] bool is_group_name(std::string_view name);

@@ -29,13 +29,13 @@ bool is_shown(const Policy& policy, const Shown& shown) {
 }
 
 // The hidden prefix that `key` lies under; empty if a listing of `prefix` shows the key. Records of
-// groups and contracts appear only in listings under starling/.
+// groups, contracts and services appear only in listings under starling/.
 std::string_view hidden_range(std::string_view key, std::string_view prefix) {
     if (prefix.starts_with(reserved_prefix)) return {};
     for (const std::string_view range : {group_prefix, contract_prefix}) {
         if (key.starts_with(range)) return range;
     }
-    return {};
+    return service_range(key);
 }
 
 bool is_hidden(std::string_view key, std::string_view prefix) {
