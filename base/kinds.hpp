@@ -92,6 +92,14 @@ enum class Kind : std::uint8_t {
 
     // consumer groups
     consumers_cut_off = 85,  // the sender cannot reach a quorum: take its partitions
+
+    // consulting an agent by name
+    handler_sought = 90,
+    handler_found = 91,
+    consult_opened = 92,
+    consult_polled = 93,
+    consult_replied = 94,
+    consult_closed = 95,
 };
 
 // Most frames: a node asks whether another one is there, and is answered.
@@ -123,6 +131,9 @@ enum class Kind : std::uint8_t {
         Kind::piece_wanted, Kind::piece,
         // agents: what is so now
         Kind::agents_asked, Kind::agents_told,
+        // consultations: nothing of them is stored
+        Kind::handler_sought, Kind::handler_found, Kind::consult_opened, Kind::consult_polled,
+        Kind::consult_replied, Kind::consult_closed,
         // events: a question, and a state that lasts a moment
         Kind::events_wanted, Kind::consumers_cut_off};
     for (const Kind each : open) {

@@ -3,6 +3,7 @@ target_sources(starling_node PRIVATE
   client/agent_ctx.cpp
   client/agreement_calls.cpp
   client/cassette_bytes.cpp
+  client/consult_calls.cpp
   client/contract_calls.cpp
   client/event_calls.cpp
   client/group_calls.cpp
@@ -41,6 +42,9 @@ target_sources(starling_node PRIVATE
   services/agreement/watches.cpp
   services/claims/claim_service.cpp
   services/claims/claims.cpp
+  services/consults/consult_service.cpp
+  services/consults/handler_finder.cpp
+  services/consults/handler_service.cpp
   services/events/event_exchange.cpp
   services/events/event_identity.cpp
   services/events/event_service.cpp

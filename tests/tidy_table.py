@@ -32,7 +32,10 @@ PLACES = {                           # longest first: where a path belongs
 LAYERS = {
     "node": [["calls"], ["kit"], ["links", "policy", "client"],
              ["services/members", "services/agreement", "services/tasks"], ["services/state"],
-             ["services/events"], ["services/groups"], ["services/claims"], ["core"]],
+             ["services/events"], ["services/groups"], ["services/claims"],
+             ["services/consults", "services/questions"],
+             ["services/votes", "services/limits", "services/asking", "services/features"],
+             ["services/ladder"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
 }

@@ -16,6 +16,7 @@
 #include <starling/cassette.hpp>
 #include <starling/claim.hpp>
 #include <starling/connect.hpp>
+#include <starling/consult.hpp>
 #include <starling/contract.hpp>
 #include <starling/decision.hpp>
 #include <starling/error.hpp>

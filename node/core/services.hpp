@@ -5,6 +5,8 @@
 
 #include "node/services/agreement/agreement_service.hpp"
 #include "node/services/claims/claim_service.hpp"
+#include "node/services/consults/consult_service.hpp"
+#include "node/services/consults/handler_service.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/events/event_service.hpp"
 #include "node/services/groups/event_sweeper.hpp"
@@ -27,6 +29,6 @@ namespace starling::node {
 using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
                             EventExchange, EventSweeper, GroupService, SurveyService, MailService,
                             SeenByService, AgreementService, TaskService, WorkerService,
-                            AgentService, ActService, ClaimService>;
+                            AgentService, ActService, ClaimService, ConsultService, HandlerService>;
 
 }  // namespace starling::node

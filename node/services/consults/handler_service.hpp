@@ -1,0 +1,95 @@
+// The answering side of consultations: the handlers that programs have registered at this node, and
+// the requests for them.
+//
+//   early ──causal dependencies arrived──> queued ──free slot──> running ──answer──> answered
+//                                            ^──── its stream ended ────┘
+//
+// A request is dropped when its node closes it, dies or restarts, stops polling for 15 s, or when
+// its deadline passes. A handler that runs it then gets `withdrawn`.
+//
+// Invariants:
+//   I1  A request runs in one handler at a time, and a handler runs at most `slots` requests.
+//   I2  The first answer is the only one.
+//
+// Nothing is stored. Not thread safe.
+#pragma once
+
+#include "node/calls/consults.hpp"
+#include "node/kit/position.hpp"
+#include "node/kit/service.hpp"
+#include "node/services/consults/consult_frames.hpp"
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+
+namespace starling::node {
+
+class HandlerService : public Service {
+public:
+    using Asks = std::tuple<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk>;
+    using Frames = std::tuple<HandlerSought, ConsultOpened, ConsultPolled, ConsultClosed>;
+
+    explicit HandlerService(const Cores& cores)
+        : self_(cores.gossip.id()),
+          rules_(cores.rules),
+          calls_(cores.calls),
+          position_(cores.store) {}
+
+    void on(CallId call, const ConsultServeAsk& ask, const Turn& turn);
+    void on(CallId call, const ConsultAnswerAsk& ask, const Turn& turn);
+    void on(CallId call, const ConsultDrainAsk& ask, const Turn& turn);
+
+    void on(const NodeId& from, const HandlerSought& sought, const Turn& turn);
+    void on(const NodeId& from, const ConsultOpened& opened, const Turn& turn);
+    void on(const NodeId& from, const ConsultPolled& polled, const Turn& turn);
+    void on(const NodeId& from, const ConsultClosed& closed, const Turn& turn);
+
+    void on_member(const gossip::MemberChange& change, const Turn& turn);
+    void on_call_ended(CallId call);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    struct Handler {
+        ConsultOptions options;
+        CallId attachment;  // lists the agent
+        std::uint32_t running = 0;
+        bool is_draining = false;
+    };
+
+    struct Request {
+        NodeId from;
+        ConsultOpened frame;
+        BootTime since{};
+        BootTime until{};
+        BootTime polled{};
+        std::optional<BootTime> look_at{};  // while it is early
+        std::optional<CallId> handler{};
+        std::optional<ConsultReplied> reply{};
+    };
+
+    using Handlers = std::map<CallId, Handler>;
+    using Requests = std::map<std::string, Request>;  // by the id that handlers see
+
+    // The one with the most free slots.
+    [[nodiscard]] Handlers::iterator best_handler(const HandlerName& name);
+    // Returns false if the request cannot be served here.
+    [[nodiscard]] bool dispatch(const std::string& id, Request& request, const Turn& turn);
+    void free_slot(Request& request);
+    Requests::iterator drop(Requests::iterator request, const Turn& turn);
+
+    NodeId self_;
+    const StandingRules& rules_;
+    ServiceCalls& calls_;
+    Position position_;
+    Handlers handlers_;
+    Requests requests_;
+    std::deque<std::string> answered_;                            // the latest ids
+    std::map<std::pair<HandlerName, NodeId>, BootTime> seekers_;  // until when they are notified
+};
+
+}  // namespace starling::node
