@@ -139,9 +139,10 @@ public:
     // The same as another turn wants.
     void store_again(const Effects& other, const Stored& stored);
 
+    // It may pass the gate only if earlier durable records cover what it promises.
     template <Encodable M>
-    void answer(CallId call, const M& message) {
-        answers_for(call).push_back({call, Gate::durable, true, encode(message)});
+    void answer(CallId call, const M& message, Gate gate = Gate::durable) {
+        answers_for(call).push_back({call, gate, true, encode(message)});
     }
 
     // An item of a stream that goes on.  It may pass the gate only if it promises nothing, as all

@@ -86,6 +86,12 @@ enum class Kind : std::uint8_t {
     agents_asked = 70,
     agents_told = 71,
 
+    // limits
+    limit_inquiry = 96,  // report your share, and perhaps return its unused part
+    limit_report = 97,
+    limit_ids = 98,           // the reservation ids that the sender has granted
+    limit_slice_stored = 99,  // to the sender itself: the record of a slice is durable
+
     // events that a node missed
     events_wanted = 80,
     events_given = 81,

@@ -89,7 +89,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
       services(services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls,
-                                 decisions, verifier, records, now},
+                                 decisions, marks, verifier, records, now},
                            static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     // What the table kept over a restart is no change: tell it once.

@@ -45,6 +45,7 @@ class Auctions;
 
 namespace starling::node {
 
+class Marks;
 class StandingRules;
 struct WriteHooks;
 
@@ -59,6 +60,7 @@ struct Cores {
     WriteHooks& hooks;
     ServiceCalls& calls;
     DecisionMetrics& decisions;
+    const Marks& marks;
     const Verifier& verifier;
     const RecordSource& records;
     Moment now;

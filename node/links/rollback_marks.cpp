@@ -22,6 +22,7 @@ Bytes key_of(const NodeId& peer) {
 
 bool is_memory(const Stored& stored, const Effects& out) {
     return stored.table == Table::registers || stored.table == Table::tasks ||
+           stored.table == Table::limit_shares ||
            (stored.table == Table::meta &&
             (equal(out.view(stored.key), view_of(quorum::promise_ceiling_key)) ||
              equal(out.view(stored.key), view_of(quorum::electorate_key))));
