@@ -61,6 +61,7 @@ target_sources(starling_cli PRIVATE
   exec/programs.cpp
   exec/results.cpp
   exec/run.cpp
+  exec/run_consults.cpp
   exec/run_events.cpp
   exec/runner.cpp
   exec/worker.cpp

@@ -39,6 +39,7 @@ REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messa
 # Requests, routes and tools that are no capability of the node.
 OUTSIDE = {
     "SlotLendAsk": "one service of the node sends it to another",
+    "ConsultAsk": "one service of the node sends it to another",
     "POST /v1/connect": "the transport of starling::connect()",
     "GET /v1/tools": "the transport of the tools",
     "POST /v1/tools/{tool}": "the transport of the tools",
@@ -204,6 +205,11 @@ TABLE = [
     row("Bid with a function", "BidAnswerAsk BidAnswersAsk", "answer_bid, fail_bid, answer_bids",
         "POST /v1/bids/{request}, POST /v1/bids/{request}/fail, POST /v1/bid-answers",
         "run --bid-with", "skill", NO_HANDLERS),
+    row("Answer requests to an agent", "ConsultServeAsk ConsultAnswerAsk ConsultDrainAsk",
+        "consultations, answer_consultation, fail_consultation, drain_consultations",
+        "GET /v1/consultations, POST /v1/consultations/{consultation}, "
+        "POST /v1/consultations/{consultation}/fail, POST /v1/session/drain-consultations",
+        "run --on-conflict", "on_conflict", NO_HANDLERS),
     row("Dead letters of tasks", "DeadLetterListAsk DeadLetterShowAsk", "dead_letters, dead_letter",
         "GET /v1/dead-letters, GET /v1/dead-letters/{task}", "dead ls, dead show",
         "dead_letters, dead_letter", "task_list, task_show"),

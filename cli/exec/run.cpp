@@ -6,6 +6,7 @@
 #include "cli/commands.hpp"
 #include "cli/exec/bid_program.hpp"
 #include "cli/exec/programs.hpp"
+#include "cli/exec/run_consults.hpp"
 #include "cli/exec/run_events.hpp"
 #include "cli/exec/runner.hpp"
 #include "cli/exec/worker.hpp"
@@ -117,6 +118,7 @@ Result<std::vector<std::string>> words_of(const Invocation& call) {
 }
 
 Result<Exit> run(const Invocation& call, Terminal& terminal) {
+    if (answers_consultations(call)) return run_consultations(call, terminal);
     if (call.has("on") || call.has("on-mail")) return run_events(call, terminal);
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -124,7 +126,8 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (!slots) return tl::unexpected(slots.error());
     if (!call.has("skill")) {
         return failure(ErrorCode::invalid, "missing_argument",
-                       "--skill, --on or --on-mail is missing", "starling help run");
+                       "--skill, --on, --on-mail, --vote or --on-conflict is missing",
+                       "starling help run");
     }
     const auto limit = duration_option(call, "limit");
     if (!limit) return tl::unexpected(limit.error());
@@ -190,6 +193,8 @@ const std::vector<Command> run_table{
           {"group", "NAME", "with --on: the consumer group; its consumers divide the events"},
           {"out", "TYPE", "with --on: publish the program's output as an event of this type"},
           {"on-mail", "", "handle the messages sent to --as; the program's output is the reply"},
+          {"vote", "", "vote as the elector --as; the program prints an option, or a vote as JSON"},
+          {"on-conflict", "", "choose a value for each conflict that --as wrote or arbitrates"},
           {"keep", "",
            "with --on or --on-mail: keep the program running; one line in, one line out"},
           {.name = "limit",
@@ -218,7 +223,8 @@ const std::vector<Command> run_table{
                   "starling run --skill ocr --label gpu=24 --bid-with ./price.sh -- ./ocr.sh",
                   "starling run --skill code --acp --allow-tools -- claude-code-acp",
                   "starling run --on log.raw --group parse --out log.parsed -- ./parse.py",
-                  "starling run --on-mail --as reviewer -- ./review.sh"},
+                  "starling run --on-mail --as reviewer -- ./review.sh",
+                  "starling run --vote --as risk -- ./assess.sh"},
      .notes =
          "The program receives the payload as JSON on standard input and prints the result as JSON "
          "or text, at most 16 MiB. Exit code 0 completes the task. Exit code 75 retries it after "
@@ -240,7 +246,9 @@ const std::vector<Command> run_table{
          "STARLING_NODE. With --keep only STARLING_NODE is set, and the program must print exactly "
          "one line for each line that it reads, before it reads the next. A stray line can become "
          "the result of the current event; the program is then restarted before the next event. "
-         "Log to standard error.",
+         "Log to standard error. With --vote and --on-conflict the program receives "
+         "the request as one line of JSON and prints its answer. Any exit code but 0 means that "
+         "the agent has no answer. The program is stopped if the request is withdrawn.",
      .run = run},
 };
 

@@ -1,7 +1,7 @@
 // Consultations: the mesh asks an agent, by name, for one answer on a topic. The topics are "vote"
-// (an elector's vote), "conflict" (a writer's proposal) and "arbitrate" (an arbiter's choice).
+// (an elector's vote) and "conflict" (the choice of a writer or an arbiter: starling/conflict.hpp).
 //
-//   auto watch = node.follow(calls::consultations({.agent = "judge", .topic = "arbitrate"}),
+//   auto watch = node.follow(calls::consultations({.agent = "judge", .topic = "conflict"}),
 //                            [&](const Result<Consultation>& item) {
 //       if (!item || item->phase != ConsultPhase::asked) return;
 //       static_cast<void>(node.ask(calls::answer_consultation(item->id, choose(item->data))));

@@ -436,6 +436,18 @@ class BodyTooLarge(Invalid):
     """The request body exceeds 1 MiB."""
 
 
+class ConsultationMalformed(Invalid):
+    """The handler has no agent name, an unknown topic or an invalid number of slots."""
+
+
+class ConsultationAnswered(Refused):
+    """The request already has an answer, which remains in effect."""
+
+
+class ConsultationOver(Refused):
+    """The request was withdrawn, has timed out or never existed."""
+
+
 class TooManyConnections(Overloaded):
     """The node has reached a connection limit: 256 active clients, 1024 waiting requests or 1024
     streams.

@@ -92,6 +92,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
 [[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp
 [[nodiscard]] std::span<const Route> bid_routes();        // routes_bids.cpp
+[[nodiscard]] std::span<const Route> consult_routes();    // routes_consults.cpp
 [[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
 [[nodiscard]] std::span<const Route> tool_routes();       // server/tools/routes_tools.cpp
 

@@ -22,6 +22,7 @@ find_package(starling 0.1 REQUIRED COMPONENTS sim)
 add_executable(consumer
   calls/bids.cpp
   calls/connect.cpp
+  calls/consults.cpp
   calls/groups.cpp
   calls/handlers.cpp
   calls/locks.cpp

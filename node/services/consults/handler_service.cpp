@@ -31,9 +31,9 @@ std::optional<Error> handler_fault(const ConsultOptions& options) {
     if (options.agent.empty()) {
         return malformed("the handler has no agent name", "connect with the name that is asked");
     }
-    if (options.topic != "vote" && options.topic != "conflict" && options.topic != "arbitrate") {
+    if (options.topic != "vote" && options.topic != "conflict") {
         return malformed("unknown topic \"" + auction::cut_text(options.topic) + "\"",
-                         "use vote, conflict or arbitrate");
+                         "use vote or conflict");
     }
     if (std::max(options.agent.size(), options.session.size()) > limits::name_bytes) {
         return malformed("the agent's name or session is too long", "use at most 256 bytes");

@@ -1,0 +1,223 @@
+#include "cli/exec/run_consults.hpp"
+
+#include "cli/client/asking.hpp"
+#include "cli/exec/runner.hpp"
+#include "cli/typed.hpp"
+#include "server/common/json.hpp"
+#include "server/common/random_name.hpp"
+#include "server/common/words.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <csignal>
+#include <list>
+#include <thread>
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t consult_output_bytes = 512 * 1024;  // JSON escapes take room
+
+struct ConsultFlag {
+    std::string_view option;
+    std::string_view topic;
+};
+
+constexpr auto consult_flags =
+    std::to_array<ConsultFlag>({{"vote", "vote"}, {"on-conflict", "conflict"}});
+
+// Empty if the program has an answer.
+std::string consult_failure(const ProgramEnd& end) {
+    const std::string said = end.last_words.empty() ? "" : ": " + printable(end.last_words);
+    switch (end.how) {
+        case ProgramEnd::How::exited:
+            if (end.number != 0) return fmt::format("exit code {}{}", end.number, said);
+            return without_newline(end.output).empty() ? "the program printed nothing" + said : "";
+        case ProgramEnd::How::signalled:
+            return fmt::format("the program was killed by signal {}{}", end.number, said);
+        case ProgramEnd::How::output_too_long:
+            return "the program printed more than 512 KiB";
+        case ProgramEnd::How::not_started:
+            return "the program could not be started";
+        case ProgramEnd::How::over_limit:
+            return "the program exceeded --limit";
+        case ProgramEnd::How::halted:
+            break;
+    }
+    return "the program was stopped";
+}
+
+class ConsultRunner final : public Runner {
+public:
+    struct Setup {
+        std::vector<std::string> words;
+        std::string topic;
+        std::string session;
+        std::size_t slots = 1;
+        std::chrono::milliseconds limit{};
+    };
+
+    ConsultRunner(const HttpClient& client, Setup setup, Terminal& terminal)
+        : Runner(client, setup.words, consult_output_bytes, terminal), setup_(std::move(setup)) {}
+
+    ~ConsultRunner() override {
+        kill();
+        for (Job& job : jobs_) job.thread.join();
+    }
+
+    void take(std::string_view event, const Value& document) override {
+        const std::scoped_lock held(lock_);
+        for (Job& job : jobs_) {
+            if (job.has_ended) job.thread.join();
+        }
+        jobs_.remove_if([](const Job& job) { return job.has_ended; });
+        if (event == "withdrawn") stop(text_at(document, "id"));
+        if (event != "asked" || ending_) return;
+        Job& job = jobs_.emplace_back();
+        job.request = document;
+        job.thread = std::thread([this, &job] { work(job); });
+    }
+
+    // The requests go to another handler, or to this one after it has reconnected.
+    void on_node_lost() override {
+        const std::scoped_lock held(lock_);
+        stop({});
+    }
+
+    void drain(const HttpClient& client) override {
+        const Value::Map fields{{"session", setup_.session}, {"topic", setup_.topic}};
+        static_cast<void>(client.post("/v1/session/drain-consultations", fields));
+    }
+
+    void halt() override {
+        const std::scoped_lock held(lock_);
+        ending_ = true;
+        stop({});
+    }
+
+    [[nodiscard]] std::size_t running() const override {
+        const std::scoped_lock held(lock_);
+        return static_cast<std::size_t>(std::ranges::count(jobs_, false, &Job::has_ended));
+    }
+
+private:
+    struct Job {
+        Value request;
+        Halt halt;
+        std::thread thread;
+        bool is_stopped = false;
+        bool has_ended = false;
+    };
+
+    // An empty id stops all jobs. The lock is held.
+    void stop(const std::string& id) {
+        for (Job& job : jobs_) {
+            if (!id.empty() && text_at(job.request, "id") != id) continue;
+            job.is_stopped = true;
+            job.halt.ask();
+        }
+        changed_.notify_all();
+    }
+
+    ProgramEnd run_program(const Job& job) {
+        Value data = at(job.request, "data");
+        if (data.as<Value::Map>() != nullptr) {
+            Value::Map fields = map_of(data);
+            fields["behind"] = at(job.request, "behind");
+            data = std::move(fields);
+        }
+        return programs_.run(json_text(data) + "\n", {"STARLING_NODE=unix:" + client_.path()},
+                             setup_.limit, &job.halt);
+    }
+
+    // Returns what became of the request, for people.
+    [[nodiscard]] std::string report(const std::string& id, ProgramEnd end) const {
+        const std::string target = "/v1/consultations/" + percent_encoded(id);
+        std::string why = consult_failure(end);
+        if (why.empty()) {
+            const Value answer = printed_value(std::move(end.output)).value;
+            const auto accepted = client_.post(target, Value::Map{{"value", answer}});
+            if (accepted) return "answered";
+            why = "the node rejected the answer: " + accepted.error().message;
+        }
+        static_cast<void>(client_.post(target + "/fail", Value::Map{{"reason", why}}));
+        return "failed: " + why;
+    }
+
+    // The node frees the slot of a withdrawn request at once, so its program is counted here.
+    void work(Job& job) {
+        const std::string id = text_at(job.request, "id");
+        std::unique_lock held(lock_);
+        changed_.wait(held, [&] { return job.is_stopped || programs_running_ < setup_.slots; });
+        ProgramEnd end;
+        if (!job.is_stopped) {
+            ++programs_running_;
+            held.unlock();
+            end = run_program(job);
+            held.lock();
+            --programs_running_;
+            changed_.notify_all();
+        }
+        const bool is_stopped = job.is_stopped;
+        held.unlock();
+        const std::string outcome = is_stopped ? "withdrawn" : report(id, std::move(end));
+        held.lock();
+        terminal_.item({{"id", id}, {"end", outcome}},
+                       [&] { return id + "  " + printable(outcome); });
+        job.has_ended = true;
+        ring();
+    }
+
+    const Setup setup_;
+    std::list<Job> jobs_;  // guarded by lock_, like the count below
+    std::size_t programs_running_ = 0;
+};
+
+Result<ConsultRunner::Setup> consult_setup(const Invocation& call) {
+    if (!call.has("as")) {
+        return failure(ErrorCode::invalid, "missing_argument",
+                       "--as is missing: it names the agent that is asked", "starling help run");
+    }
+    const auto slots = call.number("slots", 1, 256);
+    if (!slots) return tl::unexpected(slots.error());
+    const auto limit = duration_option(call, "limit");
+    if (!limit) return tl::unexpected(limit.error());
+    auto words = Programs::check(call.words);
+    if (!words) return tl::unexpected(words.error());
+    ConsultRunner::Setup setup{std::move(*words), {}, random_name(), *slots, *limit};
+    for (const ConsultFlag& flag : consult_flags) {
+        if (call.has(flag.option)) setup.topic = flag.topic;
+    }
+    return setup;
+}
+
+}  // namespace
+
+bool answers_consultations(const Invocation& call) {
+    return std::ranges::any_of(consult_flags,
+                               [&](const ConsultFlag& flag) { return call.has(flag.option); });
+}
+
+Result<Exit> run_consultations(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    auto setup = consult_setup(call);
+    if (!setup) return tl::unexpected(setup.error());
+    const auto grace = duration_option(call, "grace", true);
+    if (!grace) return tl::unexpected(grace.error());
+    const auto signals = Signals::block({SIGINT, SIGTERM});  // before the first thread
+    if (!signals) return tl::unexpected(signals.error());
+    const std::string query = query_of({{"agent", call.text("as")},
+                                        {"topic", setup->topic},
+                                        {"session", setup->session},
+                                        {"slots", std::to_string(setup->slots)}});
+    const WorkStream work{"/v1/consultations" + query, "requests", *grace};
+    ConsultRunner runner(*client, std::move(*setup), terminal);
+    return serve_with(runner, *client, call, work, *signals);
+}
+
+}  // namespace starling::cli
