@@ -61,6 +61,8 @@ WaitReason reason_of(const Work& work) {
     if (work.stage == Stage::recording || work.stage == Stage::joining) {
         return WaitReason::recording;
     }
+    // The asker of a transient task reports why it was waiting when its time ran out.
+    if (work.record.spec.transient && work.intent == Intent::bury) return work.reason;
     if (work.stage == Stage::granting) return WaitReason::settling;
     return work.stage == Stage::open ? work.reason : WaitReason::none;
 }

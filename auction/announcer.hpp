@@ -187,6 +187,7 @@ private:
     void withdraw(const Work& work, Effects& out) const;
     void store(Work& work, const Outcome& outcome, Moment now, Effects& out);
     void lose_result(Work& work, const NodeId& from, Moment now, Effects& out);
+    [[nodiscard]] Outcome given_up_outcome(const Work& work) const;
     void bury(Work& work, std::string reason, Moment now, Effects& out);
     void rehome(Work& work, Moment now, Effects& out);
     void spread_accepted(const Work& work, const Held& held, Effects& out) const;

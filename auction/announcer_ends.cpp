@@ -99,6 +99,15 @@ void Announcer::flush_notes(Effects& out) {
 
 // ----------------------------------------------------------------------------------- dead letters
 
+// The asker of a transient task needs to know which agent it should not ask again.
+Outcome Announcer::given_up_outcome(const Work& work) const {
+    Outcome outcome{Ending::dead, {}, work.reason_given, shared_.members.self(), work.epoch};
+    if (!work.record.spec.transient) return outcome;
+    outcome.ending = Ending::cancelled;
+    if (!work.attempts.empty()) outcome.worker = work.attempts.back().worker.agent;
+    return outcome;
+}
+
 // Custodians may not have heard yet that the task is a dead letter.
 std::uint32_t Announcer::life_after(const TaskId& ended) const {
     const auto known = concluded_.find(ended);

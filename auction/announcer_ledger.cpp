@@ -265,7 +265,7 @@ void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
             store(work, {Ending::cancelled, {}, work.reason_given, self, work.epoch}, now, out);
             break;
         case Intent::bury:
-            store(work, {Ending::dead, {}, work.reason_given, self, work.epoch}, now, out);
+            store(work, given_up_outcome(work), now, out);
             break;
     }
 }
@@ -455,6 +455,7 @@ void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects&
 
 void Announcer::bury(Work& work, std::string reason, Moment now, Effects& out) {
     work.reason_given = cut_text(std::move(reason));
+    if (const auto shown = view(work.record.id, now.boot_time)) work.reason = shown->reason;
     ask(work, Intent::bury, now, out);
 }
 

@@ -201,6 +201,11 @@ public:
 
     [[nodiscard]] Gauges gauges() const;
 
+    // Empty unless this node is the task's runner.
+    [[nodiscard]] std::optional<TaskView> running_view(const TaskId& task, BootTime now) const {
+        return announcer_.view(task, now);
+    }
+
     [[nodiscard]] const Custody* custody(const TaskId& task) const { return custodian_.find(task); }
 
 private:

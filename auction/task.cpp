@@ -50,11 +50,11 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
-    const bool has_bids = has_terms() || bid_within != Duration{0};
+    const bool has_bids = has_terms() || bid_within != Duration{0} || transient;
     const bool more = has_bids || !agent.empty() || !trace.empty() || backoff_min != Duration{0} ||
                       backoff_max != Duration{0} || imprint != 0 || !within.empty() ||
                       !position.empty();
-    out.list((more ? 15U : 8U) + (has_bids ? 3U : 0U));
+    out.list((more ? 15U : 8U) + (has_bids ? 3U : 0U) + (transient ? 1U : 0U));
     out.text(skill);
     out.bytes(payload);
     out.duration(estimate);
@@ -75,6 +75,7 @@ void TaskSpec::encode(Writer& out) const {
     out.text(require);
     put_optional(out, prefer);
     out.duration(bid_within);
+    if (transient) out.boolean(true);
 }
 
 bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
@@ -100,6 +101,7 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         take_optional(in, spec.prefer);
         spec.bid_within = in.duration();
     }
+    if (in.remaining() > 0) spec.transient = in.boolean();
     if (fault_of(spec) != SpecFault::none) in.fail();
     return in.ok();
 }

@@ -53,6 +53,7 @@ struct TaskSpec {
     std::string require{};   // a condition on the worker; empty: none
     std::optional<Preference> prefer{};  // empty: the cheapest, if workers bid
     Duration bid_within{};               // zero: limits::bid_within_default
+    bool transient = false;  // part of an ask: it is cancelled where another task is dead-lettered
 
     [[nodiscard]] bool has_terms() const { return !require.empty() || prefer.has_value(); }
 

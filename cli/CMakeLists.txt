@@ -16,6 +16,7 @@ target_sources(starling_cli PRIVATE
   commands/admission.cpp
   commands/agreement.cpp
   commands/agreement_watches.cpp
+  commands/asks.cpp
   commands/backup.cpp
   commands/claims.cpp
   commands/contracts.cpp

@@ -25,6 +25,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> group_commands();       // cli/commands/groups.cpp
 [[nodiscard]] std::span<const Command> mail_commands();        // cli/commands/mail.cpp
 [[nodiscard]] std::span<const Command> wait_commands();        // cli/commands/wait.cpp
+[[nodiscard]] std::span<const Command> ask_commands();         // cli/commands/asks.cpp
 [[nodiscard]] std::span<const Command> offer_commands();       // cli/commands/offers.cpp
 [[nodiscard]] std::span<const Command> task_commands();        // cli/commands/tasks.cpp
 [[nodiscard]] std::span<const Command> run_commands();         // cli/exec/run.cpp

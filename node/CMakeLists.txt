@@ -2,6 +2,7 @@ target_sources(starling_node PRIVATE
   calls/call.cpp
   client/agent_ctx.cpp
   client/agreement_calls.cpp
+  client/ask_calls.cpp
   client/cassette_bytes.cpp
   client/consult_calls.cpp
   client/contract_calls.cpp
@@ -40,6 +41,10 @@ target_sources(starling_node PRIVATE
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
   services/agreement/watches.cpp
+  services/asking/answer_cache.cpp
+  services/asking/ask_reasons.cpp
+  services/asking/ask_service.cpp
+  services/asking/merging.cpp
   services/claims/claim_service.cpp
   services/claims/claims.cpp
   services/consults/consult_service.cpp

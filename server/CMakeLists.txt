@@ -30,6 +30,7 @@ target_sources(starling_server PRIVATE
   routes/routes.cpp
   routes/routes_agents.cpp
   routes/routes_agreement.cpp
+  routes/routes_asks.cpp
   routes/routes_bids.cpp
   routes/routes_claims.cpp
   routes/routes_connect.cpp

@@ -11,6 +11,7 @@ target_sources(starling_sim PRIVATE
   checks/custody_check.cpp
   clients/act_load.cpp
   clients/claim_load.cpp
+  clients/ask_load.cpp
   clients/bid_load.cpp
   clients/decision_load.cpp
   disk/disk.cpp

@@ -320,6 +320,16 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "quotes_are_counted_down"},
     {275, "node/services/groups/mail_service.cpp", "a message is given up one attempt early",
      "mail_is_read"},
+    {327, "node/services/asking/ask_service.cpp", "an agent is asked twice for one ask",
+     "answers_are_distinct"},
+    {328, "node/services/asking/ask_service.cpp", "only a result without any answer is partial",
+     "partial_is_flagged"},
+    {329, "node/services/asking/ask_service.cpp", "an ask waits far beyond its budget",
+     "asks_end_in_time"},
+    {330, "node/services/tasks/worker_service.cpp", "a handler passes on more time than it has",
+     "budgets_shrink"},
+    {331, "node/services/asking/answer_cache.cpp", "a cached answer is used at any age",
+     "sources_are_true"},
 });
 
 }  // namespace starling::sim

@@ -16,6 +16,7 @@
 #include "sim/checks/survey.hpp"
 #include "sim/checks/task_check.hpp"
 #include "sim/clients/act_load.hpp"
+#include "sim/clients/ask_load.hpp"
 #include "sim/clients/bid_load.hpp"
 #include "sim/clients/claim_load.hpp"
 #include "sim/clients/decision_load.hpp"
@@ -131,6 +132,7 @@ struct Programs {
           edits(writer_setup(plan, plan.load.edits, lost), findings),
           facts(load_setup(plan, plan.load.facts, tasks_settle), findings),
           bids(load_setup(plan, plan.load.bids, tasks_settle), moves, findings),
+          asks(load_setup(plan, plan.load.asks, tasks_settle), findings),
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
@@ -144,10 +146,10 @@ struct Programs {
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
-    [[nodiscard]] std::array<Workload*, 19> all() {
+    [[nodiscard]] std::array<Workload*, 20> all() {
         return {&survey,  &state,   &registers, &tasks, &listings, &leases, &decisions,
                 &edits,   &facts,   &records,   &acts,  &claims,   &groups, &mail,
-                &watches, &members, &names,     &bids,  &retries};
+                &watches, &members, &names,     &bids,  &retries,  &asks};
     }
 
     Survey survey;
@@ -161,6 +163,7 @@ struct Programs {
     EditLoad edits;
     FactLoad facts;
     BidLoad bids;
+    AskLoad asks;
     RecordLoad records;
     ActLoad acts;
     ClaimLoad claims;

@@ -56,6 +56,8 @@ VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp",
 # Programs give and read bids as doubles. One file converts them to and from the cores' integers.
 BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/fields.hpp",
              "auction/bid_values.hpp", "auction/bid_values.cpp"}
+# A merged answer goes only to its caller, so no replica depends on its arithmetic.
+MERGE_FILES = {"node/services/asking/merging.cpp"}
 
 
 @dataclass
@@ -139,7 +141,7 @@ BANS = [
         r"\b(?:float|double)\b|(?<![\w.'])\d[\d']*\.\d*(?:[eE][-+]?\d+)?[fFlL]?(?![\w.])"
         r"|" + includes("cmath>", "math\\.h>", "complex>", "numbers>"),
         "integers and fixed point only; only a Value carries a double",
-        SIM_MAIN | VALUE_FILES | BID_FILES),
+        SIM_MAIN | VALUE_FILES | BID_FILES | MERGE_FILES),
     Ban("logging", DETERMINISTIC | {"journal"},
         r"\bspdlog::|\bSPDLOG_\w+|\bsyslog\s*\(|" + includes("spdlog/", "syslog\\.h"),
         "cores write trace records; sinks in runtime make text of them", SIM_MAIN),

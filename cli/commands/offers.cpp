@@ -89,7 +89,7 @@ Result<Value::Map> offer_of(const Invocation& call) {
     Value::Map body = std::move(*auction);
     body["key"] = call.has("key") ? call.text("key") : fresh_key();
     body["wait"] = call.has("wait");
-    body["within"] = environment_value("STARLING_TASK_ID").value_or("");
+    if (call.has("wait")) body["within"] = environment_value("STARLING_TASK_ID").value_or("");
     if (call.has("wait") && call.timeout_given) body["timeout_ms"] = timeout_value(call);
     for (const auto& [option, field] :
          {std::pair{"deadline", "deadline_ms"}, std::pair{"run-limit", "run_limit_ms"},

@@ -11,6 +11,7 @@
 
 #include <starling/act.hpp>
 #include <starling/agent.hpp>
+#include <starling/ask.hpp>
 #include <starling/bid.hpp>
 #include <starling/calls.hpp>
 #include <starling/cassette.hpp>

@@ -44,7 +44,7 @@ struct TaskOffer {
     std::chrono::nanoseconds backoff_max{};
     // The id of the task whose worker offers this one.  While that worker waits for the end of this
     // one, at its own node, its slot takes other tasks: so tasks of one skill never wait for each
-    // other for ever.
+    // other for ever. If that task has a deadline, this one gets an earlier one.
     std::string within{};
     // A condition on the worker's labels, .agent, .node and .bid, of at most 1,024 bytes, such as
     // `.region in ["eu", "ch"] and .bid.cost <= 5`. A worker that lacks a named field never

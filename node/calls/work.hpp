@@ -57,9 +57,10 @@ struct TaskOfferAsk {
 
     TaskOffer task;
     bool wait = false;
-    Duration wait_for{};  // then the answer is the reason why it has not ended; zero: for ever
+    Duration wait_for{};     // then the answer is the reason why it has not ended; zero: for ever
+    bool transient = false;  // part of an ask: it is cancelled instead of dead-lettered
 
-    STARLING_FIELDS(task, wait, wait_for)
+    STARLING_FIELDS(task, wait, wait_for, transient)
 };
 
 // Answered with a TaskPage.

@@ -126,8 +126,22 @@ void on(const Serving& request, const RegisterCasAsk& ask) {
     request.parts.the<AgreementService>().on(request.call, ask, request.turn);
 }
 
+std::optional<Duration> budget_under(const Serving& request, const std::string& task) {
+    return request.parts.the<WorkerService>().budget_under(task, request.turn.now.boot_time);
+}
+
+void on(const Serving& request, const OneAnswerAsk& ask) {
+    const auto allowed = budget_under(request, ask.options.parent);
+    request.parts.the<AskService>().on(request.call, ask, allowed, request.turn);
+}
+
+void on(const Serving& request, const AllAnswersAsk& ask) {
+    const auto allowed = budget_under(request, ask.options.parent);
+    request.parts.the<AskService>().on(request.call, ask, allowed, request.turn);
+}
+
 // A node that has not met the others would name itself as the only custodian: offers wait for that.
-void on(const Serving& request, const TaskOfferAsk& ask) {
+void offer_when_ready(const Serving& request, const TaskOfferAsk& ask) {
     if (request.parts.ready) {
         request.parts.the<TaskService>().on(request.call, ask, request.turn);
     } else if (request.parts.early_offers.size() < limits::list_entries) {
@@ -138,6 +152,16 @@ void on(const Serving& request, const TaskOfferAsk& ask) {
                                        "this node has not connected to its mesh yet",
                                        "wait until it is ready, then offer again", Changed::no}});
     }
+}
+
+// A deadline of zero is none, so a subtask gets at least a nanosecond.
+void on(const Serving& request, const TaskOfferAsk& ask) {
+    const auto allowed = budget_under(request, ask.task.within);
+    const Duration own = ask.task.deadline;
+    if (!allowed || (own != Duration{0} && own <= *allowed)) return offer_when_ready(request, ask);
+    TaskOfferAsk bounded = ask;
+    bounded.task.deadline = std::max(*allowed, Duration{1});
+    offer_when_ready(request, bounded);
 }
 
 void on(const Serving& request, const TaskServeAsk& ask) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "node/services/agreement/agreement_service.hpp"
+#include "node/services/asking/ask_service.hpp"
 #include "node/services/claims/claim_service.hpp"
 #include "node/services/consults/consult_service.hpp"
 #include "node/services/consults/handler_service.hpp"
@@ -28,7 +29,7 @@ namespace starling::node {
 
 using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
                             EventExchange, EventSweeper, GroupService, SurveyService, MailService,
-                            SeenByService, AgreementService, TaskService, WorkerService,
+                            SeenByService, AgreementService, TaskService, WorkerService, AskService,
                             AgentService, ActService, ClaimService, ConsultService, HandlerService>;
 
 }  // namespace starling::node

@@ -16,6 +16,8 @@ scripts and notebooks, without `await`. `starling.Agent` holds the handlers of a
 
 from .acts import Act as Act
 from .agent import Agent as Agent
+from .asking import Answer as Answer
+from .asking import Answers as Answers
 from .bids import Bid as Bid
 from .bids import BidEntry as BidEntry
 from .bids import BidRequest as BidRequest

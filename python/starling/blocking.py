@@ -13,11 +13,12 @@ from __future__ import annotations
 
 import atexit
 import functools
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Mapping
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overload
 
 from . import forks
+from .asking import ABSENT, Answer, Answers, Merge
 from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
 from .errors import Failed
 from .generics import UNTYPED, T, TypeOf
@@ -37,7 +38,7 @@ from .signatures import (
 )
 from .supervisor import stop_signals
 from .tracing import Trace
-from .work import OfferOptions
+from .work import OfferOptions, Prefer
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -217,6 +218,46 @@ class SyncMesh:
     ) -> T:
         """Waits for a task to end, and returns its result. See Mesh.result."""
         return self._loop.run(self._mesh.result(id, within=within, returns=returns))
+
+    def ask(
+        self,
+        skill: str,
+        data: Any = None,
+        *,
+        within: float = 60.0,
+        max_age: float | None = None,
+        fallback: Any = ABSENT,
+        returns: TypeOf[T] | None = UNTYPED,
+        require: str | None = None,
+        prefer: Prefer = None,
+        id: str | None = None,
+    ) -> Answer[T]:
+        """Asks one agent that has a skill. See Mesh.ask."""
+        options: dict[str, Any] = dict(within=within, max_age=max_age, fallback=fallback)
+        options |= dict(require=require, prefer=prefer, id=id)
+        return self._loop.run(self._mesh.ask(skill, data, returns=returns, **options))
+
+    def ask_all(
+        self,
+        skill: str,
+        data: Any = None,
+        *,
+        n: int | None = None,
+        agents: Iterable[str] | None = None,
+        within: float = 60.0,
+        merge: Merge | Callable[[dict[str, Any]], Any] | None = None,
+        field: str | None = None,
+        weights: Mapping[str, float] | None = None,
+        fallback: Any = ABSENT,
+        returns: TypeOf[T] | None = UNTYPED,
+        require: str | None = None,
+        prefer: Prefer = None,
+        id: str | None = None,
+    ) -> Answers[T]:
+        """Asks several different agents at once. See Mesh.ask_all."""
+        options: dict[str, Any] = dict(n=n, agents=agents, within=within, merge=merge, field=field)
+        options |= dict(weights=weights, fallback=fallback, require=require, prefer=prefer, id=id)
+        return self._loop.run(self._mesh.ask_all(skill, data, returns=returns, **options))
 
     def tools(self, form: Literal["anthropic", "openai"] = "anthropic") -> list[dict[str, Any]]:
         return self._mesh.tools(form)

@@ -10,6 +10,7 @@ from typing import Any, Unpack, overload
 
 from .acts import Act
 from .agreement import Agreement
+from .asking import Asking
 from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .claims import Claim
@@ -37,7 +38,9 @@ from .wire import given, not_a_string, query_of
 from .work import Work
 
 
-class Mesh(Policy, Watches, Contracts, Events, Mail, Agreement, Work, Tools, Groups, MailHandlers):
+class Mesh(
+    Policy, Watches, Contracts, Events, Mail, Agreement, Work, Asking, Tools, Groups, MailHandlers
+):
     """An agent's asyncio connection to the mesh. Durations are in seconds.
 
     The agent is connected through one node. If that node restarts, streams and skills resume

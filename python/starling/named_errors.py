@@ -384,6 +384,18 @@ class PreferMalformed(Invalid):
     """The rule that ranks the bids is not valid."""
 
 
+class AskMalformed(Invalid):
+    """An option of the ask is out of range, or does not fit the others. Nobody was asked."""
+
+
+class NoAnswer(Unknown):
+    """No agent answered within the budget, and the ask has no cached or fallback value."""
+
+
+class NotMergeable(Failed):
+    """The answers have no majority, are tied, or do not have the form that the merge rule needs."""
+
+
 class BidMalformed(Invalid):
     """The bid is not valid. It counts as failed, and the task loses no attempt."""
 

@@ -76,6 +76,14 @@ def current_trace() -> Trace | None:
     return _current.get() or _of_program
 
 
+def parent_task(node: object) -> str | None:
+    """The id of the task that this context works on: a handler's, or that of `starling run`."""
+    outer = handled.get()
+    if outer is None:
+        return os.environ.get("STARLING_TASK_ID") or None
+    return outer[0] if outer[1] is node else None
+
+
 def handle(task: str, node: object, trace: str) -> None:
     """From here on this context belongs to a task and its trace."""
     handled.set((task, node))

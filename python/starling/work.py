@@ -19,7 +19,7 @@ from .records import TaskInfo
 from .runs import current_run
 from .session import Session
 from .shapes import Shape
-from .tracing import fresh_id, handled
+from .tracing import fresh_id, parent_task
 from .wire import given, milliseconds, not_a_string, path_of, query_of
 
 WAITING_MAX = 64  # offers that have a connection each until they end; further ones ask now and then
@@ -120,7 +120,8 @@ class Work(Session):
             data: The payload: a JSON value, bytes, or a typed value such as a dataclass.
             returns: A class such as a dataclass, into which the result is decoded.
             wait: If False, return as soon as the task is stored.
-            within: Dead-letter the task if it is unfinished after this many seconds.
+            within: Dead-letter the task if it is unfinished after this many seconds. An offer that
+                a handler waits for gets less time than the handler's own task has left.
             id: An idempotency key. For a day, it refers to the same task for every client, and that
                 task retains the deadline and the other options of its first offer.
             require: A condition on a worker's labels and bid, such as '.gpu >= 16 and .bid.cost <=
@@ -201,10 +202,10 @@ class Work(Session):
 
     async def _ended(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         """Offers the task and waits for its end."""
-        node, outer = self._node, handled.get()
+        node = self._node
         # The slot of a handler that waits here can do the task that it offers.
-        if outer and outer[1] is node:
-            fields = {**fields, "within": outer[0]}
+        if parent := parent_task(node):
+            fields = {**fields, "within": parent}
         waits = math.inf if within is None else within + node.timeout
         until = asyncio.get_running_loop().time() + waits
         if self._waiting < WAITING_MAX:

@@ -32,6 +32,7 @@ SECTIONS = {
     "Agents": "agents, session",
     "Tools for language models": "tools",
     "Tasks": "tasks, serve, dead-letters",
+    "Asks": "ask, ask-all",
     "Bids": "bids, bid-answers",
 }
 TOPICS = [(topic, name) for name, topics in SECTIONS.items() for topic in topics.split(", ")]

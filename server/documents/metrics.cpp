@@ -91,8 +91,8 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"voters_reachable", "Voters that this node can reach."},
 });
 
-// A metric called FAMILY/VALUE has a label, and one called FAMILY/VALUE/VALUE may have two. The last
-// value may contain slashes. The metrics of one family follow each other.
+// A metric called FAMILY/VALUE has a label, and one called FAMILY/VALUE/VALUE may have two. The
+// last value may contain slashes. The metrics of one family follow each other.
 struct FamilyLabels {
     std::string_view family;
     std::string_view first;

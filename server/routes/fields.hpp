@@ -38,6 +38,9 @@ public:
     explicit Fields(Value::Map map) : map_(std::move(map)) {}
 
     [[nodiscard]] bool has(std::string_view key);  // and is not null
+
+    [[nodiscard]] bool contains(std::string_view key) const { return map_.contains(key); }
+
     [[nodiscard]] std::string text(std::string_view key);
     [[nodiscard]] std::string required(std::string_view key);  // not empty
     [[nodiscard]] std::vector<std::string> texts(std::string_view key);

@@ -221,7 +221,7 @@ const std::vector<Route> task_route_table{
       require_field,
       prefer_field,
       bid_within_field,
-      {"within", "the parent task, whose worker lends its slot while it waits"},
+      {"within", "the parent task, which lends its slot while it waits and limits the deadline"},
       {"agent", "the agent name to act as"},
       {"trace", "W3C trace id"}}},
     {"GET", "/v1/tasks/{task}",

@@ -46,6 +46,7 @@ struct Load {
     // Not a rate: subjects and senders that all hosts share; 0: each host has its own.
     std::uint32_t subjects = 0;
     std::uint32_t bids = 0;  // tasks for workers that bid
+    std::uint32_t asks = 0;  // of one agent or several
 };
 
 // A kind of operation as people name it.

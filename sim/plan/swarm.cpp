@@ -43,6 +43,7 @@ enum class SwarmDraw : std::uint64_t {
     history,
     events,
     bids,
+    asks,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -327,6 +328,11 @@ void choose_bids(Plan& plan) {
     plan.load.bids = rate(rng, 3000);
 }
 
+void choose_asks(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::asks);
+    if (rng.chance(1, 5)) plan.load.asks = rate(rng, 2000);
+}
+
 void choose_records(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::records);
     plan.load.records = rate(rng, 8000);
@@ -356,7 +362,7 @@ void leave_out_clients(Plan& plan) {
     if (quiet != Quiet::but_state) load.puts = load.edits = 0;
     if (quiet != Quiet::but_agreements)
         load.swaps = load.leases = load.decisions = load.records = 0;
-    if (quiet != Quiet::but_tasks) load.tasks = load.bids = 0;
+    if (quiet != Quiet::but_tasks) load.tasks = load.bids = load.asks = 0;
 }
 
 }  // namespace
@@ -382,6 +388,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_agreements_and_edits(plan);
     choose_facts(plan);
     choose_bids(plan);
+    choose_asks(plan);
     choose_records(plan);
     leave_out_clients(plan);
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));

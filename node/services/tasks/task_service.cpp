@@ -58,6 +58,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     auto spec = checked_spec(call, ask.task, turn);
     if (!spec) return;
     spec->position = here_.here(turn);
+    spec->transient = ask.transient;
     const auto offered = auctions_.offer(*spec, call, turn.now, turn.out);
     switch (offered.verdict) {
         case auction::OfferVerdict::taken:

@@ -2,6 +2,7 @@
 
 #include "auction/bid_values.hpp"
 #include "base/limits.hpp"
+#include "base/mutant.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
@@ -158,6 +159,15 @@ bool WorkerService::is_busy() const {
     return work.tasks_running > 0 || work.results_offered > 0;
 }
 
+std::optional<Duration> WorkerService::budget_under(const std::string& task, BootTime now) const {
+    constexpr Duration reserve_max = std::chrono::seconds{1};
+    const auto id = TaskId::from_hex(task);
+    const auto deadline = id ? slots_.deadline_of(*id) : std::nullopt;
+    if (STARLING_MUTANT(330, false, true) || !deadline) return std::nullopt;
+    const Duration left = std::max(Duration{0}, *deadline - now);
+    return left - std::min(left / 10, reserve_max);
+}
+
 void WorkerService::tell_settled(const Turn& turn) {
     for (const auction::Settled& settled : auctions_.take_settled()) {
         const auction::Award award{settled.task, settled.epoch};
@@ -183,20 +193,23 @@ void WorkerService::tell_settled(const Turn& turn) {
 
 void WorkerService::tell_assignments(const Turn& turn) {
     for (const auction::Assignment& assignment : auctions_.take_assignments()) {
-        assignments_.add(assignment, assignment.record.spec.position, assignment.record.announcer,
-                         turn.now.boot_time);
+        assignments_.add({assignment, turn.now.boot_time}, assignment.record.spec.position,
+                         assignment.record.announcer, turn.now.boot_time);
     }
-    assignments_.tell(here_, turn, [&](const auction::Assignment& assignment, bool behind) {
-        tell_assignment(assignment, behind, turn);
+    assignments_.tell(here_, turn, [&](const Arrival& arrival, bool behind) {
+        tell_assignment(arrival, behind, turn);
     });
 }
 
-void WorkerService::tell_assignment(const auction::Assignment& assignment, bool behind,
-                                    const Turn& turn) {
+void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const Turn& turn) {
+    const auction::Assignment& assignment = arrival.assignment;
     const auto server = slots_.server_of(assignment.worker);
     if (!server) return;
     const auction::Record& task = assignment.record;
-    slots_.occupy(assignment.worker, {task.id, assignment.epoch}, task.spec.skill);
+    const Duration left =
+        assignment.deadline_left > Duration{0} ? assignment.deadline_left : task.spec.deadline;
+    slots_.occupy(assignment.worker, {task.id, assignment.epoch}, task.spec.skill,
+                  left > Duration{0} ? std::optional(arrival.at + left) : std::nullopt);
     if (refuses_assignment(assignment, turn)) return;
     AssignmentNews told;
     told.assignment = {award_text(task.id, assignment.epoch),
@@ -248,8 +261,8 @@ void WorkerService::tell_stopped(const Turn& turn) {
         const auto server = slots_.server_of(stopped.worker);
         if (!server) continue;
         const auto early = assignments_.take(
-            [&](const auction::Assignment& each) { return each.worker == stopped.worker; });
-        for (const auction::Assignment& each : early) tell_assignment(each, true, turn);
+            [&](const Arrival& each) { return each.assignment.worker == stopped.worker; });
+        for (const Arrival& each : early) tell_assignment(each, true, turn);
         AssignmentNews told;
         told.assignment.award = award_text(stopped.task, stopped.epoch);
         told.stop = stop_of(stopped.reason);

@@ -58,6 +58,10 @@ public:
 
     [[nodiscard]] bool is_serving(CallId call) const { return slots_.is_serving(call); }
 
+    // The budget for an offer or ask of the task with this id: what the task has left, less a
+    // reserve in which it can use the outcome. Empty if it has no deadline, or does not run here.
+    [[nodiscard]] std::optional<Duration> budget_under(const std::string& task, BootTime now) const;
+
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
@@ -68,10 +72,15 @@ private:
         BootTime until;
     };
 
+    struct Arrival {
+        auction::Assignment assignment;
+        BootTime at{};
+    };
+
     void end_attempt(CallId call, const Award& text, const auction::Fault& fault, const Turn& turn);
     static void report(CallId call, auction::ReportVerdict verdict, const Turn& turn);
     void tell_assignments(const Turn& turn);
-    void tell_assignment(const auction::Assignment& assignment, bool behind, const Turn& turn);
+    void tell_assignment(const Arrival& arrival, bool behind, const Turn& turn);
     void tell_stopped(const Turn& turn);
     void tell_settled(const Turn& turn);
 
@@ -84,7 +93,7 @@ private:
     const StandingRules& rules_;
     std::string node_name_;
     Position here_;
-    Early<auction::Assignment> assignments_;
+    Early<Arrival> assignments_;
     WorkerSlots slots_;
     std::vector<Finish> finishes_;  // by `until`
 };

@@ -73,8 +73,15 @@ void WorkerSlots::drain_worker_of(const auction::Award& award, Moment now) {
     auctions_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, now);
 }
 
-void WorkerSlots::occupy(Slot slot, const auction::Award& award, const std::string& skill) {
-    busy_[slot] = {award, skill};
+void WorkerSlots::occupy(Slot slot, const auction::Award& award, const std::string& skill,
+                         std::optional<BootTime> deadline) {
+    busy_[slot] = {award, skill, deadline};
+}
+
+std::optional<BootTime> WorkerSlots::deadline_of(const TaskId& task) const {
+    const auto busy = std::ranges::find_if(
+        busy_, [&](const auto& each) { return each.second.award.task == task; });
+    return busy == busy_.end() ? std::nullopt : busy->second.deadline;
 }
 
 const std::string* WorkerSlots::skill_of(const auction::Award& award) const {

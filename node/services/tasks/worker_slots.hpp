@@ -46,7 +46,10 @@ public:
     // The worker that runs this award gets no more tasks.
     void drain_worker_of(const auction::Award& award, Moment now);
 
-    void occupy(Slot slot, const auction::Award& award, const std::string& skill);
+    void occupy(Slot slot, const auction::Award& award, const std::string& skill,
+                std::optional<BootTime> deadline);
+    // Empty if the task has no deadline, or does not run here.
+    [[nodiscard]] std::optional<BootTime> deadline_of(const TaskId& task) const;
     // Null if no slot runs this award.
     [[nodiscard]] const std::string* skill_of(const auction::Award& award) const;
     // Call when the handler has ended. The result says whether its slot takes another task.
@@ -66,6 +69,7 @@ private:
     struct Busy {
         auction::Award award;
         std::string skill;
+        std::optional<BootTime> deadline{};
         std::optional<Slot> lent{};
         std::set<CallId> waits{};  // the SlotLendAsks of this task
     };

@@ -1,0 +1,73 @@
+#include "node/services/asking/ask_reasons.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+
+bool is_stranded(const auction::TaskView& task) {
+    using auction::WaitReason;
+    return task.reason == WaitReason::no_agent || task.reason == WaitReason::no_match ||
+           task.reason == WaitReason::all_declined || task.reason == WaitReason::no_bid;
+}
+
+std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool is_named,
+                              Duration budget) {
+    using auction::AttemptEnd;
+    using auction::WaitReason;
+    const std::string late = "no answer within " + std::to_string(count_ms(budget)) + " ms";
+    if (!task) return late;
+    const auction::Attempt last =
+        task->attempts.empty() ? auction::Attempt{} : task->attempts.back();
+    if (last.end == AttemptEnd::unwanted) return "the handler declined: " + last.reason;
+    if (last.end == AttemptEnd::postponed) return "the handler asked to retry: " + last.reason;
+    if (last.end == AttemptEnd::crashed || last.end == AttemptEnd::lease_lost ||
+        last.end == AttemptEnd::left || last.end == AttemptEnd::stopped) {
+        return "the worker stopped or was lost before it answered";
+    }
+    switch (task->reason) {
+        case WaitReason::no_agent:
+        case WaitReason::no_match:
+            return is_named ? "it has no matching worker for the skill"
+                            : "no agent has a matching worker for the skill";
+        case WaitReason::no_worker:
+            return late + ", because no worker was free";
+        case WaitReason::all_declined:
+        case WaitReason::no_bid:
+            return "no worker made a valid bid";
+        case WaitReason::no_majority:
+            return "too few task replicas responded";
+        case WaitReason::none:
+        case WaitReason::recording:
+        case WaitReason::backoff:
+        case WaitReason::settling:
+            break;
+    }
+    return late;
+}
+
+std::string ended_reason(const TaskInfo& task) {
+    for (const std::string_view prefix : {"attempts: ", "failed: "}) {
+        if (task.why.starts_with(prefix))
+            return "the handler failed: " + task.why.substr(prefix.size());
+    }
+    if (task.why.starts_with("deadline")) return "no answer within the budget";
+    return "the task was cancelled: " + task.why;
+}
+
+std::string unwilling_reason(const BidEntry& bid) {
+    return (bid.outcome == "declined" ? "it declined: " : "it made no valid bid: ") + bid.reason;
+}
+
+std::string missing_summary(const std::vector<MissingAnswer>& missing) {
+    constexpr std::size_t listed_max = 5;
+    std::string text;
+    for (std::size_t i = 0; i < std::min(missing.size(), listed_max); ++i) {
+        if (i > 0) text += "; ";
+        if (!missing[i].agent.empty()) text += missing[i].agent + ": ";
+        text += missing[i].reason;
+    }
+    if (missing.size() <= listed_max) return text;
+    return text + "; and " + std::to_string(missing.size() - listed_max) + " more";
+}
+
+}  // namespace starling::node
