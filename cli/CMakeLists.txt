@@ -72,6 +72,10 @@ target_sources(starling_cli PRIVATE
   help/conventions.cpp
   help/man.cpp
   help/screens.cpp
+  inbox/commands.cpp
+  inbox/keyboard.cpp
+  inbox/question_texts.cpp
+  inbox/review.cpp
   load/bench.cpp
   load/bench_client.cpp
   load/bench_history.cpp

@@ -64,7 +64,8 @@ std::span<const Command> commands() {
               about_commands(),      policy_commands(),     contract_commands(),
               act_commands(),        claim_commands(),      help_commands(),
               openapi_commands(),    event_commands(),      group_commands(),
-              mail_commands(),       wait_commands(),       backup_commands()}) {
+              mail_commands(),       wait_commands(),       backup_commands(),
+              inbox_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -12,6 +12,7 @@ target_sources(starling_node PRIVATE
   client/member_calls.cpp
   client/lock_calls.cpp
   client/public_types.cpp
+  client/question_calls.cpp
   client/questions.cpp
   client/state_calls.cpp
   client/task_calls.cpp
@@ -80,6 +81,11 @@ target_sources(starling_node PRIVATE
   services/groups/slot_queue.cpp
   services/members/agent_service.cpp
   services/members/member_service.cpp
+  services/questions/question_drafts.cpp
+  services/questions/question_index.cpp
+  services/questions/question_record.cpp
+  services/questions/question_service.cpp
+  services/questions/question_steps.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp

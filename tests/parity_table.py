@@ -32,6 +32,7 @@ NO_HANDLERS = Gap("It needs a handler that keeps running, and a model only makes
 RARE_FOR_MODELS = Gap("Models rarely need it, and every tool costs tokens in every conversation.")
 BY_SIGNAL = Gap("The process that owns the node drains it on SIGTERM.")
 BY_STRICT_KEYS = Gap("A strict key with `if_version` does the same for a model.")
+INBOX_TOOLS = Gap("The MCP tools for asking a human are not built yet.")
 NO_FILES = Gap("A simulated node has no files.")
 ON_DISCONNECT = Gap("The node does this when a worker that has drained disconnects.")
 REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messages with it.")
@@ -114,6 +115,15 @@ TABLE = [
         "claim", "claim_acquire, claim_release"),
     row("List claims", "ClaimListAsk", "claims", "GET /v1/claims", "claim ls", "claims",
         "claim_list"),
+    row("Ask a human", "QuestionOpenAsk QuestionWaitAsk QuestionWithdrawAsk",
+        "ask_human, wait_for_answer, withdraw_question",
+        "POST /v1/questions, GET /v1/questions/{id}/end, POST /v1/questions/{id}/withdraw",
+        "inbox ask, inbox withdraw", "ask_human, withdraw_question", INBOX_TOOLS),
+    row("Read and answer the human inbox", "QuestionListAsk QuestionFindAsk QuestionAnswerAsk",
+        "list_questions, find_question, answer_question",
+        "GET /v1/questions, GET /v1/questions/{id}, POST /v1/questions/{id}/answer",
+        "inbox, inbox ls, inbox show, inbox answer", "questions, question, answer_question",
+        Gap("The inbox is for people; a model must not answer in their place.")),
     row("Acquire, renew and release a lease", "LeaseAcquireAsk LeaseRenewAsk LeaseReleaseAsk",
         "lease_acquire, lease_await, lease_renew, lease_release",
         "POST /v1/leases/{lease}/acquire, POST /v1/leases/{lease}/renew, "

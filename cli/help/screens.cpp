@@ -24,6 +24,7 @@ Share state        get, set, update, del, ls, watch, history
 Run tasks          task offer, task ls, task show, run, dead ls
 Publish events     event publish, event tail, group ls, wait
 Send messages      send, mail ls, mail read
+Ask a person       inbox, inbox ask, inbox ls, inbox answer
 Lock and agree     lease run, claim, act, register cas, decide propose
 Set a policy       apply, policy show, contract push, conflict ls
 Connect agents     new, mcp, mcp config, acp

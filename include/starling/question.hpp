@@ -62,7 +62,7 @@ struct QuestionRequest {
     std::string text{};                  // 1 to 4096 bytes
     std::vector<std::string> options{};  // at most 64 of up to 256 bytes; none: any value
     Value default_answer{};              // the answer if it expires; null: none
-    std::chrono::nanoseconds within = std::chrono::hours(24);  // at most 400 days
+    std::chrono::nanoseconds within = std::chrono::hours(24);  // at most 366 days
     std::string to{};                                          // who alone may answer; empty: all
     std::string agent{};                                       // who asks
     QuestionEvidence evidence{};
@@ -101,6 +101,7 @@ struct QuestionQuery {
     std::string to{};     // only those that this person may answer
     std::string after{};  // QuestionPage::last of the page before
     std::uint32_t max = 100;
+    std::string prefix{};  // of the id
 };
 
 struct STARLING_EXPORT QuestionPage {
@@ -130,7 +131,7 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<HumanQuestion> withdraw_question(
     const std::string& id, const std::string& agent = {}, const std::string& reason = {});
 
-// These read this node's replica, so they work without a quorum.
+// These read this node's replica. Only finding a question that it lacks needs a quorum.
 [[nodiscard]] STARLING_EXPORT Request<HumanQuestion> find_question(const std::string& id);
 [[nodiscard]] STARLING_EXPORT Request<QuestionPage> list_questions(const QuestionQuery& query = {});
 

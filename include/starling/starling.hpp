@@ -35,6 +35,7 @@
 #include <starling/options.hpp>
 #include <starling/pending.hpp>
 #include <starling/policy.hpp>
+#include <starling/question.hpp>
 #include <starling/register.hpp>
 #include <starling/request.hpp>
 #include <starling/run_agent.hpp>

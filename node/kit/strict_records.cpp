@@ -1,5 +1,6 @@
 #include "node/kit/strict_records.hpp"
 
+#include "base/mutant.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/public_values.hpp"
@@ -114,6 +115,7 @@ void StrictRecords::attempt(const std::string& name, const Turn& turn) {
     const std::string key = prefix_ + name;
     WriteStep step = value.is_null() ? WriteStep::del(key) : WriteStep::set(key, std::move(value));
     step.if_version = stored.version == 0 ? "" : std::to_string(stored.version);
+    if (STARLING_MUTANT(302, false, true)) step.if_version.reset();
     const Job& first = queue.jobs.front();
     WriteOptions options{.within = time_left(queue, turn.now.boot_time)};
     if (first.tries > 0) options.waited = turn.now.boot_time - first.since;

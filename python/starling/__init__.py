@@ -53,6 +53,7 @@ from .mail import Note as Note
 from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
+from .questions import HumanQuestion as HumanQuestion
 from .records import AgentInfo as AgentInfo
 from .records import Decision as Decision
 from .records import Member as Member

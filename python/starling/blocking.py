@@ -25,6 +25,7 @@ from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
 from .loop_thread import LoopThread
 from .mesh import Mesh
+from .questions import HumanQuestion
 from .records import Record, Register, TaskInfo
 from .session import GRACE
 from .signatures import (
@@ -178,6 +179,42 @@ class SyncMesh:
         """
         for message in _iterating(Mesh.mail)(self):
             yield SyncMessage(message, self._loop)
+
+    question = _blocking(Mesh.question)
+    questions = _blocking(Mesh.questions)
+    answer_question = _blocking(Mesh.answer_question)
+    withdraw_question = _blocking(Mesh.withdraw_question)
+
+    def ask_human(
+        self,
+        question: str,
+        options: Iterable[str] = (),
+        *,
+        default: Any = None,
+        within: float = 86400.0,
+        to: str | None = None,
+        id: str | None = None,
+        keys: Iterable[str | Record[Any]] = (),
+        votes: Iterable[Mapping[str, Any]] = (),
+        details: Any = None,
+        wait: bool = True,
+        returns: TypeOf[T] | None = UNTYPED,
+    ) -> HumanQuestion[T]:
+        """Puts a question into the human inbox, and waits for its end. See Mesh.ask_human."""
+        asking = self._mesh.ask_human(
+            question,
+            options,
+            default=default,
+            within=within,
+            to=to,
+            id=id,
+            keys=keys,
+            votes=votes,
+            details=details,
+            wait=wait,
+            returns=returns,
+        )
+        return self._loop.run(asking)
 
     register_cas = _blocking(Mesh.register_cas)
     register_delete = _blocking(Mesh.register_delete)

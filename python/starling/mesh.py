@@ -26,6 +26,7 @@ from .mail import Mail
 from .mail_handler import MailHandlers
 from .places import node_place
 from .policy import Policy
+from .questions import Questions
 from .records import AgentInfo, Member, Status
 from .session import GRACE
 from .signatures import SkillHandler, SkillOptions
@@ -39,7 +40,18 @@ from .work import Work
 
 
 class Mesh(
-    Policy, Watches, Contracts, Events, Mail, Agreement, Work, Asking, Tools, Groups, MailHandlers
+    Policy,
+    Watches,
+    Contracts,
+    Events,
+    Mail,
+    Questions,
+    Agreement,
+    Work,
+    Asking,
+    Tools,
+    Groups,
+    MailHandlers,
 ):
     """An agent's asyncio connection to the mesh. Durations are in seconds.
 

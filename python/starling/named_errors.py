@@ -5,7 +5,18 @@ The node's catalogue has the same names, and a test compares the two.
 
 from __future__ import annotations
 
-from .errors import Conflict, Error, Failed, Invalid, Lost, NotFound, Overloaded, Refused, Unknown
+from .errors import (
+    Conflict,
+    Error,
+    Failed,
+    Invalid,
+    Lost,
+    NoQuorum,
+    NotFound,
+    Overloaded,
+    Refused,
+    Unknown,
+)
 
 
 class JsonMalformed(Invalid):
@@ -322,6 +333,26 @@ class LeaseLost(Lost):
 
 class SessionMalformed(Invalid):
     """A session id must be 32 hexadecimal digits."""
+
+
+class QuestionMalformed(Invalid):
+    """A question for a human, or its answer, is invalid or too large."""
+
+
+class QuestionMissing(NotFound):
+    """The inbox has no question with this id."""
+
+
+class QuestionClosed(Conflict):
+    """The question was already answered, has expired or was withdrawn. Nothing changed."""
+
+
+class NotAddressee(Refused):
+    """The question is for another person. Nothing changed."""
+
+
+class AnswerUndecided(NoQuorum):
+    """No quorum confirmed the answer. It is saved as a draft."""
 
 
 class TaskNotFound(NotFound):

@@ -256,6 +256,21 @@ def agreement(ask):
     assert refused["name"] == "act_malformed"
     ask("POST /v1/acts/{key}/end", "starling/acts/a", id=act["id"])
     assert acting("over")["id"] == act["id"]
+    questions(ask)
+
+
+def questions(ask):
+    vote = {"agent": "risk", "option": "yes", "reason": TEXT, "confidence": 0.5}
+    first = ask("POST /v1/questions", question=TEXT, options=["yes", "no"], default="no",
+                keys=[{"key": "starling/acts/a"}], votes=[vote])["id"]
+    second = ask("POST /v1/questions", question=TEXT)["id"]
+    assert ask("GET /v1/questions")["open"] == 2
+    assert ask("GET /v1/questions/{id}", first)["evidence"]["votes"] == [vote]
+    ask("POST /v1/questions/{id}/answer", first, answer="yes", agent="eva")
+    late = ask("POST /v1/questions/{id}/answer", first, status=412, answer="no", agent="max")
+    assert late["current"]["by"] == "eva"
+    assert ask.stream("GET /v1/questions/{id}/end", first)("ended")["answer"] == "yes"
+    assert ask("POST /v1/questions/{id}/withdraw", second)["state"] == "withdrawn"
 
 
 def tasks(ask):
