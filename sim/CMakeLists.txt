@@ -50,6 +50,7 @@ target_sources(starling_sim PRIVATE
   plan/quantity.cpp
   plan/region_fields.cpp
   clients/name_survey.cpp
+  clients/question_load.cpp
   clients/record_load.cpp
   clients/register_load.cpp
   report/page.cpp

@@ -27,6 +27,7 @@
 #include "sim/clients/mail_load.hpp"
 #include "sim/clients/member_watch.hpp"
 #include "sim/clients/name_survey.hpp"
+#include "sim/clients/question_load.hpp"
 #include "sim/clients/record_load.hpp"
 #include "sim/clients/register_load.hpp"
 #include "sim/clients/retry_load.hpp"
@@ -136,6 +137,7 @@ struct Programs {
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
+          questions(load_setup(plan, plan.load.questions, tasks_settle), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
           retries(
@@ -146,10 +148,10 @@ struct Programs {
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
-    [[nodiscard]] std::array<Workload*, 20> all() {
+    [[nodiscard]] std::vector<Workload*> all() {
         return {&survey,  &state,   &registers, &tasks, &listings, &leases, &decisions,
                 &edits,   &facts,   &records,   &acts,  &claims,   &groups, &mail,
-                &watches, &members, &names,     &bids,  &retries,  &asks};
+                &watches, &members, &names,     &bids,  &retries,  &asks,   &questions};
     }
 
     Survey survey;
@@ -167,6 +169,7 @@ struct Programs {
     RecordLoad records;
     ActLoad acts;
     ClaimLoad claims;
+    QuestionLoad questions;
     GroupLoad groups;
     RetryLoad retries;
     MailLoad mail;

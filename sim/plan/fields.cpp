@@ -148,6 +148,7 @@ constexpr auto fields = std::to_array<PlanField>({
     number<load, &Load::subjects>({"load", "subjects"}, 0, plan_subjects_max),
     rate<load, &Load::bids>({"load", "bids"}),
     rate<load, &Load::asks>({"load", "asks"}),
+    rate<load, &Load::questions>({"load", "questions"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

@@ -44,6 +44,7 @@ enum class SwarmDraw : std::uint64_t {
     events,
     bids,
     asks,
+    questions = 300,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -333,6 +334,11 @@ void choose_asks(Plan& plan) {
     if (rng.chance(1, 5)) plan.load.asks = rate(rng, 2000);
 }
 
+void choose_questions(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::questions);
+    if (rng.chance(1, 5)) plan.load.questions = static_cast<std::uint32_t>(scaled(rng, 300, 1500));
+}
+
 void choose_records(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::records);
     plan.load.records = rate(rng, 8000);
@@ -362,6 +368,7 @@ void leave_out_clients(Plan& plan) {
     if (quiet != Quiet::but_state) load.puts = load.edits = 0;
     if (quiet != Quiet::but_agreements)
         load.swaps = load.leases = load.decisions = load.records = 0;
+    if (quiet != Quiet::but_agreements) load.questions = 0;
     if (quiet != Quiet::but_tasks) load.tasks = load.bids = load.asks = 0;
 }
 
@@ -390,6 +397,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_bids(plan);
     choose_asks(plan);
     choose_records(plan);
+    choose_questions(plan);
     leave_out_clients(plan);
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {
