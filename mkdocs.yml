@@ -29,6 +29,7 @@ nav:
       - guides/bids.md
       - guides/events.md
       - guides/messages.md
+      - guides/humans.md
       - guides/handlers.md
       - guides/locks.md
       - guides/policy.md
