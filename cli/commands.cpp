@@ -62,10 +62,10 @@ std::span<const Command> commands() {
               sim_replay_commands(), sim_bench_commands(),  sim_scale_commands(),
               new_agent_commands(),  acp_commands(),        mcp_commands(),
               about_commands(),      policy_commands(),     contract_commands(),
-              act_commands(),        claim_commands(),      help_commands(),
-              openapi_commands(),    event_commands(),      group_commands(),
-              mail_commands(),       wait_commands(),       backup_commands(),
-              inbox_commands()}) {
+              act_commands(),        conflict_commands(),   claim_commands(),
+              help_commands(),       openapi_commands(),    event_commands(),
+              group_commands(),      mail_commands(),       wait_commands(),
+              backup_commands(),     inbox_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -47,6 +47,7 @@ std::vector<OptionRule> command_rules() {
          {"text", "json-value", "bytes", "raw"},
          OptionRule::excludes,
          {"remove"}},
+        {{"conflict resolve"}, {"take"}, OptionRule::excludes, {"value"}},
         {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
         {{"members"}, {"once"}, OptionRule::needs, {"watch"}},

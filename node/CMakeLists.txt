@@ -4,6 +4,7 @@ target_sources(starling_node PRIVATE
   client/agreement_calls.cpp
   client/ask_calls.cpp
   client/cassette_bytes.cpp
+  client/conflict_calls.cpp
   client/consult_calls.cpp
   client/contract_calls.cpp
   client/event_calls.cpp
@@ -34,6 +35,7 @@ target_sources(starling_node PRIVATE
   links/links.cpp
   links/rollback_marks.cpp
   policy/ancestry.cpp
+  policy/conflict_rules.cpp
   policy/conflicts.cpp
   policy/contracts.cpp
   policy/policy.cpp
@@ -79,6 +81,12 @@ target_sources(starling_node PRIVATE
   services/groups/mail_service.cpp
   services/groups/seen_by_service.cpp
   services/groups/slot_queue.cpp
+  services/ladder/conflict_counts.cpp
+  services/ladder/escalation.cpp
+  services/ladder/ladder_calls.cpp
+  services/ladder/ladder_service.cpp
+  services/ladder/ladder_steps.cpp
+  services/ladder/rung_runner.cpp
   services/members/agent_service.cpp
   services/members/member_service.cpp
   services/questions/question_drafts.cpp

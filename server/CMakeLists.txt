@@ -33,6 +33,7 @@ target_sources(starling_server PRIVATE
   routes/routes_asks.cpp
   routes/routes_bids.cpp
   routes/routes_claims.cpp
+  routes/routes_conflicts.cpp
   routes/routes_connect.cpp
   routes/routes_consults.cpp
   routes/routes_contracts.cpp

@@ -1,4 +1,4 @@
-// The commands act and activity for strict keys, and conflict for shared keys.
+// The commands act and activity for strict keys.
 #include "cli/client/asking.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
@@ -158,66 +158,6 @@ Result<Exit> activity(const Invocation& call, Terminal& terminal) {
                        activity_text);
 }
 
-// ---- conflicts
-
-Result<Value::List> contests_of(const HttpClient& client, const std::string& prefix) {
-    return all_pages(client, [&](const std::string& after) {
-        return "/v1/conflicts" + query_of({{"prefix", prefix}, {"after", after}});
-    });
-}
-
-std::string contests_text(const Value& document) {
-    std::vector<std::vector<std::string>> rows{{"KEY", "VALUE", "BY", "VERSION"}};
-    for (const Value& contest : list_at(document, "items")) {
-        for (const Value& rival : list_at(contest, "values")) {
-            const std::string agent = printable(text_at(rival, "agent"));
-            rows.push_back(
-                {printable(text_at(contest, "key")), shortened(value_line(at(rival, "value")), 60),
-                 agent.empty() ? brief_at(rival, "node") : agent, text_at(rival, "version")});
-        }
-    }
-    return rows.size() == 1 ? "no key has concurrent values\n" : table_text(rows);
-}
-
-Result<Exit> conflict_ls(const Invocation& call, Terminal& terminal) {
-    const auto client = client_for(call);
-    if (!client) return tl::unexpected(client.error());
-    auto items = contests_of(*client, call.words.empty() ? "" : call.words[0]);
-    if (!items) return tl::unexpected(items.error());
-    return print_named(*client, Value(Value::Map{{"items", std::move(*items)}}), terminal,
-                       contests_text);
-}
-
-Result<Exit> conflict_resolve(const Invocation& call, Terminal& terminal) {
-    const auto client = client_for(call);
-    if (!client) return tl::unexpected(client.error());
-    const std::string& key = call.words[0];
-    const auto items = contests_of(*client, key);
-    if (!items) return tl::unexpected(items.error());
-    for (const Value& contest : *items) {
-        if (text_at(contest, "key") != key) continue;
-        for (const Value& rival : list_at(contest, "values")) {
-            if (text_at(rival, "version") != call.text("take")) continue;
-            const std::string reason = call.text("reason");
-            Value::Map step{{"action", "set"},
-                            {"key", key},
-                            {"value", at(rival, "value")},
-                            {"type", at(contest, "type")}};
-            const auto answer = client->post(
-                "/v1/state", Value::Map{{"steps", Value::List{std::move(step)}},
-                                        {"agent", call.text("as")},
-                                        {"reason", reason.empty() ? "conflict resolved" : reason},
-                                        {"timeout_ms", timeout_value(call)}});
-            return print(answer, terminal, [&](const Value&) {
-                return fmt::format("{}  {}", printable(key), value_line(at(rival, "value")));
-            });
-        }
-    }
-    return failure(ErrorCode::not_found, "not_found",
-                   printable(key) + " has no concurrent value with this version",
-                   "starling conflict ls " + shell_word(printable(key)));
-}
-
 const Option as_option{"as", "AGENT", "the agent name to act as (default this program)"};
 
 const std::vector<Command> act_table{
@@ -248,24 +188,6 @@ const std::vector<Command> act_table{
      .options = {{"since", "TIME", "only acts within the last TIME"}},
      .examples = {"starling activity customer/acme --since 5m"},
      .run = activity},
-    {.name = "conflict ls",
-     .group = "state",
-     .summary = "list shared keys that have concurrent values",
-     .usage = "[PREFIX]",
-     .examples = {"starling conflict ls draft/"},
-     .notes =
-         "Reads return the first value listed for a key. The next write to the key resolves the "
-         "conflict. Conflicts that a policy rule resolves are not listed; see starling help apply.",
-     .run = conflict_ls},
-    {.name = "conflict resolve",
-     .group = "state",
-     .summary = "resolve a conflict by choosing one of its values",
-     .usage = "KEY",
-     .options = {{"take", "VERSION", "the version of the value to keep, as shown by conflict ls"},
-                 {"reason", "TEXT", "a human-readable reason"},
-                 as_option},
-     .examples = {"starling conflict resolve draft/plan --take 3f2a1b00.1.7 --as eva"},
-     .run = conflict_resolve},
 };
 
 }  // namespace

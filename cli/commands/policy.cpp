@@ -158,7 +158,8 @@ constexpr std::string_view policy_notes =
     "keys are shared (eventually consistent): any node can write them, even during a partition. "
     "The longest matching prefix applies, and a prefix can change its kind only while it is empty. "
     "A prefix may have \"owners\", \"defer\", a \"contract\" (starling help contract push) and "
-    "\"conflicts\": {\"merge\": latest, max, min, union or owner}. A type under \"events\" may "
+    "\"conflicts\": {\"merge\": latest, max, min, union, owner or priority, \"negotiate\": TIME, "
+    "\"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" may "
     "have \"contract\", \"keep\", \"notify\" and \"max_lag\". docs/reference/policy.md explains "
     "each field.";
 

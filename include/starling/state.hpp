@@ -187,6 +187,10 @@ struct Contest {
     std::string key;
     KeyType type{};
     std::vector<Rival> values;  // that which readers are shown first
+
+    // If it is escalated: the names of its rung and state (starling/conflict.hpp).
+    std::string rung{};
+    std::string state{};
 };
 
 struct STARLING_EXPORT ContestPage {

@@ -34,7 +34,7 @@ inline void read_struct(Reader& in, Entry& entry) {
 
 STARLING_DESCRIBE(EntryPage, entries, more, as_of, last)
 STARLING_DESCRIBE(Rival, value, version, node, agent, reason, written_ms)
-STARLING_DESCRIBE(Contest, key, type, values)
+STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
 STARLING_DESCRIBE(StateChange, phase, entry, removed, remote, lost, staleness)
 STARLING_DESCRIBE(PastChange, action, type, value, amount, version, node, agent, reason, trace,

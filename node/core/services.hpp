@@ -15,6 +15,7 @@
 #include "node/services/groups/group_status.hpp"
 #include "node/services/groups/mail_service.hpp"
 #include "node/services/groups/seen_by_service.hpp"
+#include "node/services/ladder/ladder_service.hpp"
 #include "node/services/members/agent_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/state/act_service.hpp"
@@ -32,6 +33,6 @@ using Services =
     std::tuple<StateService, HistoryService, ContractService, EventService, EventExchange,
                EventSweeper, GroupService, SurveyService, MailService, SeenByService,
                AgreementService, TaskService, WorkerService, AskService, AgentService, ActService,
-               ClaimService, QuestionService, ConsultService, HandlerService>;
+               ClaimService, QuestionService, ConsultService, HandlerService, LadderService>;
 
 }  // namespace starling::node

@@ -10,6 +10,7 @@
 #include "crdt/store.hpp"
 #include "node/kit/turn.hpp"
 #include <starling/error.hpp>
+#include <starling/state.hpp>
 #include <starling/value.hpp>
 
 #include <functional>
@@ -46,6 +47,8 @@ struct WriteHooks {
     std::vector<EventHook> events;
     std::vector<CopyHook> copies;
     std::vector<ChangeHook> changes;
+    // Adds to a listed conflict how far it has been escalated.
+    std::function<void(Contest& contest, const Turn& turn)> describe_conflict;
 };
 
 }  // namespace starling::node

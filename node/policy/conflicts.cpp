@@ -191,6 +191,7 @@ bool settle_conflict(crdt::View& view, const ConflictRule& rule) {
     if (joins) join_fields(all, rule.merge);
     if (!joins && all.size() > 1) join_values(all, rule.merge);
     prefer_agent(all, rule.winner);
+    for (const std::string& agent : rule.priority) prefer_agent(all, agent);
     const bool is_same =
         all.size() == view.siblings.size() && all.front().written.version == view.version;
     if (is_same && !joins) return false;

@@ -2,7 +2,7 @@
 //
 //   values ──> earlier commits of a group's slot go, and so do writes of former owners
 //          ──> changes of different fields of one record are joined
-//          ──> the rule of the prefix: max, min, union, owner
+//          ──> the rule of the prefix: max, min, union, owner, priority
 //          ──> one is left: settled              several are left: a conflict
 //
 // Invariants:
@@ -13,21 +13,44 @@
 // Pure functions, thread safe.
 #pragma once
 
+#include "base/moment.hpp"
 #include "crdt/values.hpp"
 #include <starling/value.hpp>
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace starling::node {
 
-enum class Merge : std::uint8_t { none, latest, max, min, unite, owner };
+enum class Merge : std::uint8_t { none, latest, max, min, unite, owner, priority };
 
 struct ConflictRule {
     Merge merge{};
-    std::string winner{};  // Merge::owner: the agent whose value counts
-    std::string owner{};   // the one agent that may write now; empty: all may
+    std::string winner{};                 // Merge::owner: the agent whose value counts
+    std::string owner{};                  // the one agent that may write now; empty: all may
+    std::vector<std::string> priority{};  // Merge::priority: the first of these that wrote wins
+
+    // The rungs above the rule (node/services/ladder). Zero or empty: there is no such rung.
+    Duration negotiate{};
+    std::string arbiter{};
+    Duration arbiter_within = std::chrono::minutes{5};
+    std::string escalate{};  // who answers in the inbox; "human": anybody
+
+    // `latest` leaves nothing to escalate.
+    [[nodiscard]] bool has_ladder() const {
+        return merge != Merge::latest &&
+               (negotiate > Duration{0} || !arbiter.empty() || !escalate.empty());
+    }
 };
+
+struct FieldFault {
+    std::string field;
+    std::string what;
+};
+
+// Reads the "conflicts" object of a prefix.
+[[nodiscard]] tl::expected<ConflictRule, FieldFault> conflict_rule_in(const Value::Map& fields);
 
 // False: the view stays as it is.
 bool settle_conflict(crdt::View& view, const ConflictRule& rule);

@@ -301,32 +301,9 @@ private:
     void take_conflicts(const std::string& place, const Value& value, Records& records) {
         const auto* fields = map_at(place, value);
         if (fields == nullptr) return;
-        for (const auto& [field, what] : *fields) {
-            const std::string where = below(place, field);
-            if (field == "merge") {
-                records.conflicts.merge = merge_at(where, what);
-            } else if (field == "owner") {
-                records.conflicts.winner = name_at(where, what);
-            } else if (field == "escalate") {
-                name_at(where, what);
-            } else {
-                unknown(where, {"merge", "owner", "escalate"});
-            }
-        }
-        if ((records.conflicts.merge == Merge::owner) == records.conflicts.winner.empty()) {
-            fault(below(place, "owner"),
-                  R"(it goes with "merge": "owner", and names the agent that wins)");
-        }
-    }
-
-    Merge merge_at(const std::string& place, const Value& value) {
-        if (value == Value("latest")) return Merge::latest;
-        if (value == Value("max")) return Merge::max;
-        if (value == Value("min")) return Merge::min;
-        if (value == Value("union")) return Merge::unite;
-        if (value == Value("owner")) return Merge::owner;
-        fault(place, "expected latest, max, min, union or owner");
-        return Merge::none;
+        auto rule = conflict_rule_in(*fields);
+        if (!rule) return fault(below(place, rule.error().field), rule.error().what);
+        records.conflicts = std::move(*rule);
     }
 
     Policy policy_;

@@ -128,9 +128,18 @@ private:
 
     void check_conflicts(const std::string& path, const Value& rule, bool is_strict) {
         check_names(field_path(path, "owner"), rule["owner"], "agent");
-        if (!rule["escalate"].is_null()) {
-            warn(field_path(path, "escalate"),
-                 "has no effect yet: no agent is notified; starling conflict ls lists conflicts");
+        for (const std::string_view field : {"priority", "arbiter"}) {
+            check_names(field_path(path, field), rule[field], "agent");
+        }
+        const bool is_settled = is_strict || rule["merge"] == Value("latest");
+        for (const std::string_view rung : {"negotiate", "arbiter", "escalate"}) {
+            if (!is_settled || rule[rung].is_null()) continue;
+            // Earlier releases accepted "escalate" everywhere.
+            found_.push_back({field_path(path, rung),
+                              is_strict
+                                  ? "has no effect: strict keys have no concurrent values"
+                                  : R"(has no effect: "merge": "latest" settles every conflict)",
+                              rung != "escalate"});
         }
         if (!is_strict || rule["merge"].is_null()) return;
         // The latest write of a strict key wins anyway, so that rule is only redundant.

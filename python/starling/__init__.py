@@ -29,6 +29,8 @@ from .blocking_parts import SyncClaim as SyncClaim
 from .blocking_parts import SyncLease as SyncLease
 from .blocking_parts import SyncMessage as SyncMessage
 from .claims import Claim as Claim
+from .conflicts import ConflictRequest as ConflictRequest
+from .conflicts import Escalation as Escalation
 from .decoding import decode as decode
 from .errors import Conflict as Conflict
 from .errors import Decline as Decline

@@ -15,6 +15,8 @@ from .agent_run import AgentRun, Definition, Registration, cancel_and_wait
 from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .blocking import SyncMesh
+from .conflicts import ConflictHandler
+from .consults import check_consulted
 from .errors import Failed, Invalid
 from .events import Since
 from .handlers import arguments_of, check_handler, skill_name_of
@@ -197,6 +199,12 @@ class Agent(metaclass=AlsoNamesRecords):
             return handler
 
         return declare
+
+    def on_conflict(self, handler: ConflictHandler) -> ConflictHandler:
+        """Declares this agent's handler of conflicts, as for Mesh.on_conflict, and returns it."""
+        check_consulted(handler)
+        self._add(("consulted", "conflict"), lambda mesh: mesh.on_conflict(handler))
+        return handler
 
     @overload
     def on_mail(self, handler: MailHandler, **options: Unpack[MailOptions]) -> MailHandler: ...

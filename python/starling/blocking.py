@@ -20,6 +20,8 @@ from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overlo
 from . import forks
 from .asking import ABSENT, Answer, Answers, Merge
 from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
+from .conflicts import ConflictHandler
+from .consults import SLOTS
 from .errors import Failed
 from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
@@ -148,6 +150,8 @@ class SyncMesh:
     ls = _blocking(Mesh.ls)
     history = _blocking(Mesh.history)
     conflicts = _blocking(Mesh.conflicts)
+    escalations = _blocking(Mesh.escalations)
+    resolve_conflict = _blocking(Mesh.resolve_conflict)
 
     policy = _blocking(Mesh.policy)
     check_policy = _blocking(Mesh.check_policy)
@@ -387,6 +391,18 @@ class SyncMesh:
         return self._registering(self._mesh.on(type, **options))
 
     @overload
+    def on_conflict(self, handler: ConflictHandler, *, slots: int = SLOTS) -> ConflictHandler: ...
+
+    @overload
+    def on_conflict(
+        self, handler: None = None, *, slots: int = SLOTS
+    ) -> Callable[[ConflictHandler], ConflictHandler]: ...
+
+    def on_conflict(self, handler: Any = None, *, slots: int = SLOTS) -> Any:
+        register: Any = self._registering(self._mesh.on_conflict(slots=slots))
+        return register if handler is None else register(handler)
+
+    @overload
     def on_mail(self, handler: MailHandler, **options: Unpack[MailOptions]) -> MailHandler: ...
 
     @overload
@@ -449,7 +465,7 @@ class SyncMesh:
 
 
 _OVERLOADED = ("get", "offer", "on", "on_mail", "register_get", "skill", "watch")
-for _name in (*_OVERLOADED, "run", "tools", "trace"):
+for _name in (*_OVERLOADED, "on_conflict", "run", "tools", "trace"):
     functools.update_wrapper(getattr(SyncMesh, _name), getattr(Mesh, _name))  # for help()
 
 

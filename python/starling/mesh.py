@@ -14,6 +14,7 @@ from .asking import Asking
 from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .claims import Claim
+from .conflicts import Conflicts
 from .contracts import Contracts
 from .errors import Invalid
 from .events import Events
@@ -42,6 +43,7 @@ from .work import Work
 class Mesh(
     Policy,
     Watches,
+    Conflicts,
     Contracts,
     Events,
     Mail,

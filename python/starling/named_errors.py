@@ -479,6 +479,10 @@ class BodyTooLarge(Invalid):
     """The request body exceeds 1 MiB."""
 
 
+class ConflictEnded(Refused):
+    """The escalated conflict has already ended; the message says how."""
+
+
 class ConsultationMalformed(Invalid):
     """The handler has no agent name, an unknown topic or an invalid number of slots."""
 

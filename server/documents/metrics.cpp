@@ -25,6 +25,10 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
      "its task to the award."},
     {"award", "Time from the submission of a task to its assignment."},
     {"calls_open", "Client requests that are waiting for a response."},
+    {"conflicts_ended",
+     "Conflicts by how they ended: the rung that resolved them, manual, superseded or unresolved. "
+     "One node counts each."},
+    {"conflicts_escalated", "Conflicts of the mesh that are open at a rung of the ladder."},
     {"decision", "Latency of changes to registers, leases and decisions."},
     {"disk_free_bytes", "Free space on the disk of the data directory."},
     {"driver_last_turn_ns", "Duration of the last event loop iteration."},
@@ -62,6 +66,9 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"rollbacks",
      "Work that was begun and not completed: task attempts whose worker was lost, events that may "
      "be handled again, and acts that stopped without an end."},
+    {"shared_writes", "Writes of plain shared keys that were made on this node."},
+    {"shared_writes_conflicted",
+     "Writes made on this node that met a later concurrent write of the same key or field."},
     {"staleness", "Time from a write on another node until it is visible on this node."},
     {"state_batches_waiting", "State changes that are waiting for their causal dependencies."},
     {"state_conflicts", "Values that a concurrent write displaced."},
@@ -101,6 +108,7 @@ struct FamilyLabels {
 
 constexpr auto labels = std::to_array<FamilyLabels>({
     {"agent_decision", "kind", "agent"},
+    {"conflicts_ended", "rung"},
     {"group_ack", "group"},
     {"rollbacks", "kind"},
 });

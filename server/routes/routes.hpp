@@ -81,6 +81,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> node_routes();       // routes_node.cpp
 [[nodiscard]] std::span<const Route> connect_routes();    // routes_connect.cpp
 [[nodiscard]] std::span<const Route> state_routes();      // routes_state.cpp
+[[nodiscard]] std::span<const Route> conflict_routes();   // routes_conflicts.cpp
 [[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp
 [[nodiscard]] std::span<const Route> contract_routes();   // routes_contracts.cpp
 [[nodiscard]] std::span<const Route> agreement_routes();  // routes_agreement.cpp

@@ -176,6 +176,8 @@ def state(ask):
     assert len(ask("GET /v1/state", prefix=key)["items"]) == 2
     assert len(ask("GET /v1/history/{key}", key)["items"]) == 2
     assert ask("GET /v1/conflicts")["items"] == []
+    assert ask("GET /v1/escalations")["items"] == []
+    ask("POST /v1/resolutions/{key}", "none", status=404, value=1)
     assert ask("PUT /v1/state/{key}", key, status=412, value=1, if_version="")["current"]["key"]
     ask("DELETE /v1/state/{key}", key)
     ask("GET /v1/state/{key}", key, status=404)

@@ -101,7 +101,7 @@ def escalate_is_accepted_with_a_warning(place):
         warnings = place.json(*words, given=text)["warnings"]
         assert [each["field"] for each in warnings] == fields, (words, warnings)
     for words in (["policy", "diff"], ["apply"], ["policy", "show"]):
-        assert "escalate: has no effect yet" in place.run(*words, given=text).stderr, words
+        assert "escalate: has no effect: strict keys" in place.run(*words, given=text).stderr, words
     assert "2 warnings" in rules_line(place)
     place.json("apply", given=json.dumps(STRICT))
 

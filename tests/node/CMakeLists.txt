@@ -6,6 +6,7 @@ starling_test(node_test
     attempts_test.cpp
     bids_test.cpp
     conflicts_test.cpp
+    ladder_test.cpp
     contract_calls_test.cpp
     contracts_test.cpp
     core_test.cpp

@@ -8,6 +8,7 @@
 #include "gossip/messages.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
+#include "node/services/consults/consult_frames.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
 #include "quorum/homes.hpp"
@@ -73,7 +74,8 @@ constexpr auto known = messages<
     auction::RecordTask, auction::Recorded, auction::Grant, auction::Granted, auction::StoreResult,
     auction::StoredResult, auction::Renew, auction::Query, auction::QueryAnswer,
     auction::DigestNews, auction::Renewed, auction::Informed, auction::Progress, AgentsAsked,
-    AgentsTold, auction::PieceWanted, auction::Piece, auction::QuoteWanted, auction::Quotes,
+    AgentsTold, HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,
+    ConsultClosed, auction::PieceWanted, auction::Piece, auction::QuoteWanted, auction::Quotes,
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
     crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff>();
 

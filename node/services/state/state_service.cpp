@@ -321,6 +321,7 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
         for (const crdt::View& view : read(key, turn)) {
             if (view.type != type || !view.conflicted) continue;
             page.contests.push_back(contest_of(view));
+            if (hooks_.describe_conflict) hooks_.describe_conflict(page.contests.back(), turn);
             for (const crdt::Sibling& each : view.siblings) bytes += each.value.size();
         }
     }

@@ -1,4 +1,4 @@
-// Uses every call for consultations, so that the linker needs them.
+// Uses every call for consultations and conflicts, so that the linker needs them.
 #include "tests/consumer/calls/use.hpp"
 
 namespace consumer {
@@ -9,6 +9,10 @@ void use_all_consultations(starling::Node& node) {
     use(node.ask(calls::answer_consultation("id", 1)));
     use(node.ask(calls::fail_consultation("id", "why")));
     use(node.ask(calls::drain_consultations("session", "conflict")));
+    use(node.ask(calls::escalations()));
+    use(node.ask(calls::resolve_conflict("key", {.value = 1})));
+    static_cast<void>(name_of(starling::ConflictRung::human));
+    static_cast<void>(name_of(starling::EscalationState::open));
 }
 
 }  // namespace consumer

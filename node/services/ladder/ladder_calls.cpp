@@ -1,0 +1,151 @@
+// Ladder service: listing escalations, and resolving a conflict by hand.
+#include "crdt/store.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "node/services/ladder/ladder_service.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t escalations_scanned = 256;  // for one page
+
+std::optional<Error> choice_fault(const ConflictChoice& choice) {
+    if (choice.take.empty() != choice.value.has_value() || choice.value == Value()) {
+        return Error{
+            ErrorCode::invalid, "invalid",
+            "a resolution needs either the version to take or a new value that is not null",
+            "starling conflict show KEY lists the versions", Changed::no};
+    }
+    if (std::max(choice.agent.size(), choice.reason.size()) <= limits::name_bytes)
+        return std::nullopt;
+    return Error{ErrorCode::invalid, "text_too_long", "the agent's name or the reason is too long",
+                 "use at most 256 bytes for each", Changed::no};
+}
+
+Failed conflict_ended(const Escalation& ended) {
+    const std::string how = ended.state == EscalationState::resolved
+                                ? "was already resolved by " + ended.by
+                                : "is no longer escalated: " + ended.reason;
+    Error error{ErrorCode::conflict, "conflict_ended", "the conflict of '" + ended.key + "' " + how,
+                "starling conflict show " + ended.key, Changed::no};
+    error.agent = ended.by;
+    return {std::move(error)};
+}
+
+// The concurrent values of the key that the choice is about, and the value that it chooses.
+Result<std::pair<Contest, Value>> chosen_value(const ConflictResolveAsk& ask,
+                                               std::vector<crdt::View> views,
+                                               const ConflictRule& rule) {
+    for (crdt::View& view : views) {
+        settle_conflict(view, rule);
+        if (!view.conflicted) continue;
+        const Contest contest = contest_of(view);
+        if (ask.choice.value) return std::pair(contest, *ask.choice.value);
+        const auto taken = std::ranges::find(contest.values, ask.choice.take, &Rival::version);
+        if (taken != contest.values.end()) return std::pair(contest, taken->value);
+    }
+    return failure(ErrorCode::not_found, "not_found",
+                   "'" + ask.key + "' has no concurrent value" +
+                       (ask.choice.value ? "s" : " with this version"),
+                   "starling conflict show " + ask.key);
+}
+
+}  // namespace
+
+void LadderService::on(CallId call, const EscalationsAsk& ask, const Turn& turn) {
+    const EscalationQuery& query = ask.query;
+    const std::string stem = query.key.empty() ? "" : escalation_stem(query.key);
+    const auto stored = records_.list(stem, query.after, escalations_scanned, turn);
+    EscalationPage page{{}, stored.size() >= escalations_scanned, query.after};
+    std::size_t bytes = 0;
+    for (const StrictRecord& each : stored) {
+        auto record = unpacked_record<LadderRecord>(each.value);
+        if (record && record->shown.key.starts_with(query.prefix)) {
+            page.escalations.push_back(std::move(record->shown));
+            bytes += value_bytes(each.value).size();
+        }
+        page.last = each.name;
+        if (bytes <= limits::page_bytes) continue;
+        page.more = true;
+        break;
+    }
+    turn.out.answer(call, Ok{std::move(page)});
+}
+
+void LadderService::describe(Contest& contest, const Turn& turn) {
+    if (contest.type != KeyType::last_writer) return;
+    const auto conflict = conflict_at(contest.key, turn);
+    const auto record = conflict ? current_of(*conflict, turn).record : std::nullopt;
+    if (!record) return;
+    contest.rung = name_of(record->shown.rung);
+    contest.state = name_of(record->shown.state);
+}
+
+void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& turn) {
+    const ConflictChoice& choice = ask.choice;
+    if (const auto fault = choice_fault(choice)) return turn.out.answer(call, Failed{*fault});
+    rules_.refresh(store_, turn.out);
+    const ConflictRule rule = rules_.policy().conflict_rule(ask.key);
+    const auto chosen = chosen_value(ask, store_.read(ask.key, turn.out), rule);
+    if (!chosen) return turn.out.answer(call, Failed{chosen.error()});
+    const auto& [contest, value] = *chosen;
+    const auto conflict =
+        contest.type == KeyType::last_writer ? conflict_at(ask.key, turn) : std::nullopt;
+    const auto record = conflict ? current_of(*conflict, turn).record : std::nullopt;
+    const bool is_decided =
+        record && record->shown.state == EscalationState::resolved && !record->is_closed;
+    if (is_decided) return turn.out.answer(call, conflict_ended(record->shown));
+    if (!record || !record->is_open()) {
+        return resolve_by_write(call, ask, WriteStep::set(ask.key, value, contest.type));
+    }
+    auto fault = rules_.foreign_agent(choice.agent, self_.node);
+    if (!fault && !is_escalated_to(*record, rule, choice.agent)) {
+        fault = rules_.foreign_write(ask.key, choice.agent);
+    }
+    if (fault) return turn.out.answer(call, Failed{*fault});
+    const auto verdict =
+        choosing_verdict({ConflictRung::manual, {}, choice.take, choice.agent, choice.reason},
+                         value, contest, rules_);
+    if (!verdict) return turn.out.answer(call, Failed{verdict.error()});
+    resolve_by_record(call, *record, *verdict, turn);
+}
+
+// A conflict that is not escalated ends with an ordinary write, which needs no quorum.
+void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step) {
+    WriteOptions options{ask.choice.agent, ask.choice.reason};
+    if (options.reason.empty()) options.reason = "conflict resolved";
+    resolving_.insert(call);
+    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)},
+               [this, call](const Result<Written>& written, const Turn& later) {
+                   if (resolving_.erase(call) == 0) return;
+                   if (written) return later.out.answer(call, Ok{*written});
+                   later.out.answer(call, Failed{written.error()});
+               });
+}
+
+void LadderService::resolve_by_record(CallId call, const LadderRecord& record,
+                                      const RungVerdict& verdict, const Turn& turn) {
+    const auto then = [this, call, verdict](const Result<LadderRecord>& ended, const Turn& later) {
+        const bool is_own = ended && ended->driver == self_ && ended->shown.rung == verdict.rung &&
+                            ended->shown.by == verdict.by && ended->shown.taken == verdict.taken &&
+                            (!verdict.taken.empty() || ended->shown.value == verdict.value);
+        const auto version = is_own ? write_resolution(*ended, later) : std::nullopt;
+        if (resolving_.erase(call) == 0) return;
+        if (!ended) return later.out.answer(call, Failed{ended.error()});
+        if (version) return later.out.answer(call, Ok{Written{*version}});
+        Failed refusal = conflict_ended(ended->shown);
+        if (is_own) {
+            refusal.error.message = "the choice is recorded, but '" + ended->shown.key +
+                                    "' was written again before it could take effect";
+            refusal.error.changed = Changed::yes;
+        }
+        later.out.answer(call, refusal);
+    };
+    resolving_.insert(call);
+    edit(record.shown.id, deciding(record.shown.key, verdict, turn), then, turn);
+}
+
+}  // namespace starling::node
