@@ -12,6 +12,7 @@ target_sources(starling_sim PRIVATE
   clients/act_load.cpp
   clients/claim_load.cpp
   clients/ask_load.cpp
+  clients/conflict_load.cpp
   clients/bid_load.cpp
   clients/decision_load.cpp
   disk/disk.cpp

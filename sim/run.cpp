@@ -19,6 +19,7 @@
 #include "sim/clients/ask_load.hpp"
 #include "sim/clients/bid_load.hpp"
 #include "sim/clients/claim_load.hpp"
+#include "sim/clients/conflict_load.hpp"
 #include "sim/clients/decision_load.hpp"
 #include "sim/clients/edit_load.hpp"
 #include "sim/clients/fact_load.hpp"
@@ -98,6 +99,12 @@ LoadSetup writer_setup(const Plan& plan, std::uint32_t rate, const LostWrites& l
     return setup;
 }
 
+LoadSetup conflict_setup(const Plan& plan, const LostWrites& lost) {
+    LoadSetup setup = load_setup(plan, plan.load.conflicts, tasks_settle);
+    setup.lost = &lost;
+    return setup;
+}
+
 LoadSetup publisher_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost,
                           const EventRetention& retention) {
     LoadSetup setup = writer_setup(plan, rate, lost);
@@ -138,6 +145,7 @@ struct Programs {
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
           questions(load_setup(plan, plan.load.questions, tasks_settle), findings),
+          conflicts(conflict_setup(plan, lost), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
           retries(
@@ -149,9 +157,10 @@ struct Programs {
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,  &state,   &registers, &tasks, &listings, &leases, &decisions,
-                &edits,   &facts,   &records,   &acts,  &claims,   &groups, &mail,
-                &watches, &members, &names,     &bids,  &retries,  &asks,   &questions};
+        return {&survey,    &state,   &registers, &tasks,    &listings, &leases,
+                &decisions, &edits,   &facts,     &records,  &acts,     &claims,
+                &conflicts, &groups,  &mail,      &watches,  &members,  &names,
+                &bids,      &retries, &asks,      &questions};
     }
 
     Survey survey;
@@ -170,6 +179,7 @@ struct Programs {
     ActLoad acts;
     ClaimLoad claims;
     QuestionLoad questions;
+    ConflictLoad conflicts;
     GroupLoad groups;
     RetryLoad retries;
     MailLoad mail;

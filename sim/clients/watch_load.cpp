@@ -76,8 +76,9 @@ void WatchLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
         if (record->phase == starling::Phase::current) paint(picture, std::move(record->entry));
         if (record->phase == starling::Phase::change) {
             const auto listing = listings_.find(host);
-            const bool is_agreed =
-                record->entry.type == KeyType::strict || record->entry.reason.starts_with("group ");
+            const bool is_agreed = record->entry.type == KeyType::strict ||
+                                   record->entry.reason.starts_with("group ") ||
+                                   record->entry.key.starts_with("ladder/");
             if (is_agreed && listing != listings_.end()) {
                 listing->second.later.emplace(record->entry.key, record->entry.type);
             }

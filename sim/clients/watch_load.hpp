@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   watches_miss_nothing  the picture that the changes make is what the node holds; a strict write
-//                         whose outcome was unknown may take effect after the node was asked
+//                         whose outcome was unknown may take effect after the node was asked, and
+//                         so may the resolution of a conflict
 //   watches_catch_up      every watch is told that it has everything that was there before
 //
 // Not thread safe.

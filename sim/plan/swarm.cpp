@@ -45,6 +45,7 @@ enum class SwarmDraw : std::uint64_t {
     bids,
     asks,
     questions = 300,
+    conflicts = 312,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -339,6 +340,12 @@ void choose_questions(Plan& plan) {
     if (rng.chance(1, 5)) plan.load.questions = static_cast<std::uint32_t>(scaled(rng, 300, 1500));
 }
 
+void choose_conflicts(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::conflicts);
+    const bool is_quiet = company_of(plan.seed).quiet != Quiet::no;
+    if (!is_quiet && rng.chance(1, 5)) plan.load.conflicts = rate(rng, 1500);
+}
+
 void choose_records(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::records);
     plan.load.records = rate(rng, 8000);
@@ -394,6 +401,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_load(plan);
     choose_agreements_and_edits(plan);
     choose_facts(plan);
+    choose_conflicts(plan);
     choose_bids(plan);
     choose_asks(plan);
     choose_records(plan);
