@@ -33,6 +33,7 @@ nav:
       - guides/handlers.md
       - guides/locks.md
       - guides/policy.md
+      - guides/conflicts.md
       - guides/contracts.md
       - guides/patterns.md
       - guides/python.md
