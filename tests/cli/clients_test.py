@@ -319,8 +319,8 @@ def bids(ask):
     assert any(each["workers"] for each in ask("GET /v1/agents")["items"])
     assert ask("POST /v1/session/drain", session=session)["counts"]
     ask.stream("GET /v1/consultations", agent="judge", topic="conflict", session=session)("ready")
-    ask("POST /v1/consultations/{consultation}", "none", status=409, value=1)
-    ask("POST /v1/consultations/{consultation}/fail", "none", status=409, reason=TEXT)
+    ask("POST /v1/consultations/{consultation}", "none", status=412, value=1)
+    ask("POST /v1/consultations/{consultation}/fail", "none", status=412, reason=TEXT)
     ask("POST /v1/session/drain-consultations", session=session, topic="conflict")
 
 
