@@ -32,6 +32,7 @@ nav:
       - guides/humans.md
       - guides/handlers.md
       - guides/locks.md
+      - guides/limits.md
       - guides/policy.md
       - guides/conflicts.md
       - guides/contracts.md

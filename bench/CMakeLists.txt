@@ -7,7 +7,7 @@ set_target_properties(bench_values PROPERTIES
 target_link_libraries(bench_values PRIVATE ${components})
 
 # What a program with a node of its own does; the script beside it measures.
-foreach(bench durable_sets events)
+foreach(bench durable_sets events limits)
   add_executable(bench_${bench} ${bench}/node.cpp)
   set_target_properties(bench_${bench} PROPERTIES OUTPUT_NAME ${bench} CXX_EXTENSIONS OFF
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)

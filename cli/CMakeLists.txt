@@ -28,6 +28,7 @@ target_sources(starling_cli PRIVATE
   commands/invite.cpp
   commands/join.cpp
   commands/leases.cpp
+  commands/limits.cpp
   commands/mail.cpp
   commands/members.cpp
   commands/names.cpp

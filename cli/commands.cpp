@@ -63,9 +63,9 @@ std::span<const Command> commands() {
               new_agent_commands(),  acp_commands(),        mcp_commands(),
               about_commands(),      policy_commands(),     contract_commands(),
               act_commands(),        conflict_commands(),   claim_commands(),
-              help_commands(),       openapi_commands(),    event_commands(),
-              group_commands(),      mail_commands(),       wait_commands(),
-              backup_commands(),     inbox_commands()}) {
+              limit_commands(),      help_commands(),       openapi_commands(),
+              event_commands(),      group_commands(),      mail_commands(),
+              wait_commands(),       backup_commands(),     inbox_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -9,6 +9,7 @@ target_sources(starling_node PRIVATE
   client/contract_calls.cpp
   client/event_calls.cpp
   client/group_calls.cpp
+  client/limit_calls.cpp
   client/mail_calls.cpp
   client/member_calls.cpp
   client/lock_calls.cpp
@@ -87,6 +88,17 @@ target_sources(starling_node PRIVATE
   services/ladder/ladder_service.cpp
   services/ladder/ladder_steps.cpp
   services/ladder/rung_runner.cpp
+  services/limits/bookings.cpp
+  services/limits/id_exchange.cpp
+  services/limits/ledger.cpp
+  services/limits/limit_admin.cpp
+  services/limits/limit_errors.cpp
+  services/limits/limit_inquiries.cpp
+  services/limits/limit_record.cpp
+  services/limits/limit_service.cpp
+  services/limits/local_share.cpp
+  services/limits/share_draws.cpp
+  services/limits/share_keeper.cpp
   services/members/agent_service.cpp
   services/members/member_service.cpp
   services/questions/question_drafts.cpp

@@ -40,6 +40,7 @@ target_sources(starling_server PRIVATE
   routes/routes_events.cpp
   routes/routes_groups.cpp
   routes/routes_holds.cpp
+  routes/routes_limits.cpp
   routes/routes_mail.cpp
   routes/routes_node.cpp
   routes/routes_policy.cpp

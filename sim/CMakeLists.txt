@@ -27,6 +27,7 @@ target_sources(starling_sim PRIVATE
   world/identities.cpp
   network/latency_matrix.cpp
   clients/lease_load.cpp
+  clients/limit_load.cpp
   clients/mail_load.cpp
   clients/member_watch.cpp
   checks/membership_check.cpp

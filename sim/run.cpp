@@ -25,6 +25,7 @@
 #include "sim/clients/fact_load.hpp"
 #include "sim/clients/group_load.hpp"
 #include "sim/clients/lease_load.hpp"
+#include "sim/clients/limit_load.hpp"
 #include "sim/clients/mail_load.hpp"
 #include "sim/clients/member_watch.hpp"
 #include "sim/clients/name_survey.hpp"
@@ -153,14 +154,15 @@ struct Programs {
               findings),
           mail(publisher_setup(plan, plan.load.records / 2 + plan.load.mail, lost, retention),
                findings),
+          reservations(load_setup(plan, plan.load.reservations, tasks_settle), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,    &state,   &registers, &tasks,    &listings, &leases,
-                &decisions, &edits,   &facts,     &records,  &acts,     &claims,
-                &conflicts, &groups,  &mail,      &watches,  &members,  &names,
-                &bids,      &retries, &asks,      &questions};
+        return {&survey,    &state,   &registers, &tasks,     &listings,    &leases,
+                &decisions, &edits,   &facts,     &records,   &acts,        &claims,
+                &conflicts, &groups,  &mail,      &watches,   &members,     &names,
+                &bids,      &retries, &asks,      &questions, &reservations};
     }
 
     Survey survey;
@@ -183,6 +185,7 @@ struct Programs {
     GroupLoad groups;
     RetryLoad retries;
     MailLoad mail;
+    LimitLoad reservations;
     WatchLoad watches;
     MemberWatch members;
 };

@@ -33,6 +33,7 @@ RARE_FOR_MODELS = Gap("Models rarely need it, and every tool costs tokens in eve
 BY_SIGNAL = Gap("The process that owns the node drains it on SIGTERM.")
 BY_STRICT_KEYS = Gap("A strict key with `if_version` does the same for a model.")
 INBOX_TOOLS = Gap("The MCP tools for asking a human are not built yet.")
+LIMIT_TOOLS = Gap("The MCP tools for limits are not built yet.")
 NO_FILES = Gap("A simulated node has no files.")
 ON_DISCONNECT = Gap("The node does this when a worker that has drained disconnects.")
 REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messages with it.")
@@ -118,6 +119,20 @@ TABLE = [
     row("Claim paths", "ClaimAsk ClaimAddAsk ClaimEndAsk", "claim, add_claim, end_claim",
         "POST /v1/claims/{claim}/hold, POST /v1/claims, DELETE /v1/claims/{claim}", "claim",
         "claim", "claim_acquire, claim_release"),
+    row("Set and remove limits", "LimitSetAsk LimitRemoveAsk", "set_limit, remove_limit",
+        "POST /v1/limits/{limit}, DELETE /v1/limits/{limit}", "limit set, limit rm",
+        "set_limit, remove_limit", NOT_FOR_MODELS),
+    row("Read limits", "LimitShowAsk LimitListAsk", "limit, list_limits",
+        "GET /v1/limits/{limit}, GET /v1/limits", "limit show, limit ls", "limit, limits",
+        LIMIT_TOOLS),
+    row("Reserve", "ReserveAsk", "reserve, try_reserve", "POST /v1/limits/{limit}/reserve",
+        "limit reserve", "reserve", LIMIT_TOOLS),
+    row("Settle and return", "SettleAsk", "settle, end_hold, return_amount",
+        "POST /v1/reservations/{reservation}/settle, POST /v1/reservations/{reservation}/end, "
+        "POST /v1/reservations/{reservation}/return", "limit settle, limit return",
+        "settle, return_amount", LIMIT_TOOLS),
+    row("Reconcile a share", "LimitReconcileAsk", "reconcile_limit",
+        "POST /v1/limits/{limit}/reconcile", "limit reconcile", "reconcile_limit", NOT_FOR_MODELS),
     row("List claims", "ClaimListAsk", "claims", "GET /v1/claims", "claim ls", "claims",
         "claim_list"),
     row("Ask a human", "QuestionOpenAsk QuestionWaitAsk QuestionWithdrawAsk",

@@ -27,6 +27,7 @@
 #include <starling/group.hpp>
 #include <starling/invitation.hpp>
 #include <starling/journal.hpp>
+#include <starling/limit.hpp>
 #include <starling/lock.hpp>
 #include <starling/log.hpp>
 #include <starling/mail.hpp>

@@ -16,6 +16,7 @@
 #include "node/services/groups/mail_service.hpp"
 #include "node/services/groups/seen_by_service.hpp"
 #include "node/services/ladder/ladder_service.hpp"
+#include "node/services/limits/limit_service.hpp"
 #include "node/services/members/agent_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/state/act_service.hpp"
@@ -29,10 +30,10 @@
 
 namespace starling::node {
 
-using Services =
-    std::tuple<StateService, HistoryService, ContractService, EventService, EventExchange,
-               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
-               AgreementService, TaskService, WorkerService, AskService, AgentService, ActService,
-               ClaimService, QuestionService, ConsultService, HandlerService, LadderService>;
+using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
+                            EventExchange, EventSweeper, GroupService, SurveyService, MailService,
+                            SeenByService, AgreementService, TaskService, WorkerService, AskService,
+                            AgentService, ActService, ClaimService, QuestionService, ConsultService,
+                            HandlerService, LimitService, LadderService>;
 
 }  // namespace starling::node

@@ -25,6 +25,7 @@ from .consults import SLOTS
 from .errors import Failed
 from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
+from .limits import Amount, SyncHold
 from .loop_thread import LoopThread
 from .mesh import Mesh
 from .questions import HumanQuestion
@@ -233,6 +234,14 @@ class SyncMesh:
     vote = _blocking(Mesh.vote)
     decision = _blocking(Mesh.decision)
     decisions = _blocking(Mesh.decisions)
+
+    set_limit = _blocking(Mesh.set_limit)
+    limit = _blocking(Mesh.limit)
+    limits = _blocking(Mesh.limits)
+    remove_limit = _blocking(Mesh.remove_limit)
+    reconcile_limit = _blocking(Mesh.reconcile_limit)
+    settle = _blocking(Mesh.settle)
+    return_amount = _blocking(Mesh.return_amount)
 
     bids = _blocking(Mesh.bids)
     task = _blocking(Mesh.task)
@@ -443,6 +452,18 @@ class SyncMesh:
         """Takes an advisory lock on paths, for a `with` block. See Mesh.claim."""
         claim = self._mesh.claim(patterns, reason=reason, project=project, under=under)
         return SyncClaim(claim, self._loop)
+
+    def reserve(
+        self,
+        limit: str,
+        amount: Amount,
+        *,
+        id: str | None = None,
+        term: float = 600.0,
+        unit: str | None = None,
+    ) -> SyncHold:
+        """Reserves an amount of a limit, for a `with` block. See Mesh.reserve."""
+        return SyncHold(self._mesh.reserve(limit, amount, id=id, term=term, unit=unit), self._loop)
 
     def lease(
         self,

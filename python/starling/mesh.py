@@ -22,6 +22,7 @@ from .groups import Groups
 from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
 from .inputs import decoding, decoding_bid
 from .leases import Lease
+from .limits import Limits
 from .local_node import LocalNode
 from .mail import Mail
 from .mail_handler import MailHandlers
@@ -47,6 +48,7 @@ class Mesh(
     Contracts,
     Events,
     Mail,
+    Limits,
     Questions,
     Agreement,
     Work,

@@ -27,6 +27,7 @@ SECTIONS = {
     "Contracts": "contracts",
     "Events": "events, groups, dead-events",
     "Messages": "mail, inbox",
+    "Limits": "limits, reservations",
     "Registers, leases, decisions and claims": "registers, leases, holds, acts, watch, decisions, "
     "claims",
     "Agents": "agents, session",

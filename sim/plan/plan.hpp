@@ -45,10 +45,11 @@ struct Load {
     std::uint32_t mail = 0;     // messages, in addition to one for every two of `records`
     // Not a rate: subjects and senders that all hosts share; 0: each host has its own.
     std::uint32_t subjects = 0;
-    std::uint32_t bids = 0;       // tasks for workers that bid
-    std::uint32_t asks = 0;       // of one agent or several
-    std::uint32_t questions = 0;  // for humans, each with its answers
-    std::uint32_t conflicts = 0;  // keys that several agents write at once
+    std::uint32_t bids = 0;          // tasks for workers that bid
+    std::uint32_t asks = 0;          // of one agent or several
+    std::uint32_t questions = 0;     // for humans, each with its answers
+    std::uint32_t conflicts = 0;     // keys that several agents write at once
+    std::uint32_t reservations = 0;  // of limits, most with a settlement
 };
 
 // A kind of operation as people name it.

@@ -351,6 +351,13 @@ void choose_records(Plan& plan) {
     plan.load.records = rate(rng, 8000);
 }
 
+void choose_reservations(Plan& plan) {
+    Rng rng(plan.seed, 0x6c696d02ULL << 32U);
+    const auto some = static_cast<std::uint32_t>(scaled(rng, 1000, 6000));
+    const bool takes_part = rng.chance(1, 5) && company_of(plan.seed).quiet == Quiet::no;
+    plan.load.reservations = takes_part ? some : 0U;
+}
+
 void choose_load(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::load);
     plan.load.puts = rate(rng, 40'000);
@@ -402,6 +409,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_agreements_and_edits(plan);
     choose_facts(plan);
     choose_conflicts(plan);
+    choose_reservations(plan);
     choose_bids(plan);
     choose_asks(plan);
     choose_records(plan);

@@ -275,6 +275,21 @@ def questions(ask):
     assert ask("POST /v1/questions/{id}/withdraw", second)["state"] == "withdrawn"
 
 
+def limits(ask):
+    limit = "/v1/limits/{limit}"
+    ask("POST " + limit, "credit/a", amount="1000000000.5", unit="EUR", per_ms=366 * 86_400_000)
+    assert ask(f"POST {limit}/reserve", "credit/a", amount=0.25, id=TEXT)["amount"] == 0.25
+    refused = ask(f"POST {limit}/reserve", "credit/a", status=412, amount=10**10)
+    assert refused["current"]["free"] == "1000000000.25"
+    assert ask("POST /v1/reservations/{reservation}/end", TEXT)["state"] == "unsettled"
+    assert ask("GET " + limit, "credit/a")["holders"][0]["id"] == TEXT
+    ask("POST /v1/reservations/{reservation}/settle", TEXT, amount=2)
+    assert ask("POST /v1/reservations/{reservation}/return", TEXT, amount=1)["counted"] == 1
+    assert ask("GET /v1/limits")["items"][0]["spent"] == 1
+    ask(f"POST {limit}/reconcile", "credit/a", status=404, node="gone", spent=0)
+    ask("DELETE " + limit, "credit/a")
+
+
 def tasks(ask):
     worker = ask.stream("GET /v1/serve", skill="echo")
 
@@ -347,7 +362,8 @@ def main():
         for name, client in clients(folder).items():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
-                for part in (node, state, events, mail, agreement, tasks, bids, mismatches):
+                for part in (node, state, events, mail, agreement, limits, tasks, bids,
+                             mismatches):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0

@@ -26,6 +26,7 @@ add_executable(consumer
   calls/consults.cpp
   calls/groups.cpp
   calls/handlers.cpp
+  calls/limits.cpp
   calls/locks.cpp
   calls/mail.cpp
   calls/questions.cpp

@@ -23,6 +23,7 @@ starling_test(node_test
     history_test.cpp
     holds_test.cpp
     joining_test.cpp
+    limits_test.cpp
     links_test.cpp
     mail_calls_test.cpp
     mail_test.cpp

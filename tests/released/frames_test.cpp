@@ -11,6 +11,7 @@
 #include "node/services/consults/consult_frames.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
+#include "node/services/limits/limit_frames.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
 #include "tests/node/village.hpp"
@@ -65,13 +66,14 @@ constexpr auto messages() {
 }
 
 constexpr auto known = messages<
-    gossip::Hello, Reject, Mark, Recalled, gossip::Ping, gossip::Pong, gossip::Cells,
-    gossip::TableDigest, gossip::TableEntries, crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies,
-    quorum::Purge, quorum::Prepare, quorum::Promise, quorum::Accept, quorum::Accepted,
-    quorum::Conflict, quorum::Read, quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed,
-    quorum::Seats, auction::Cfp, auction::Propose, auction::Refuse, auction::AcceptProposal,
-    auction::RejectProposal, auction::Agree, auction::Inform, auction::Failure, auction::Cancel,
-    auction::RecordTask, auction::Recorded, auction::Grant, auction::Granted, auction::StoreResult,
+    LimitInquiry, LimitReport, LimitIds, LimitSliceStored, gossip::Hello, Reject, Mark, Recalled,
+    gossip::Ping, gossip::Pong, gossip::Cells, gossip::TableDigest, gossip::TableEntries,
+    crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies, quorum::Purge, quorum::Prepare,
+    quorum::Promise, quorum::Accept, quorum::Accepted, quorum::Conflict, quorum::Read,
+    quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed, quorum::Seats, auction::Cfp,
+    auction::Propose, auction::Refuse, auction::AcceptProposal, auction::RejectProposal,
+    auction::Agree, auction::Inform, auction::Failure, auction::Cancel, auction::RecordTask,
+    auction::Recorded, auction::Grant, auction::Granted, auction::StoreResult,
     auction::StoredResult, auction::Renew, auction::Query, auction::QueryAnswer,
     auction::DigestNews, auction::Renewed, auction::Informed, auction::Progress, AgentsAsked,
     AgentsTold, HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,

@@ -1,0 +1,212 @@
+#include "node/services/limits/limit_service.hpp"
+
+#include "node/policy/standing_rules.hpp"
+#include "node/services/limits/limit_errors.hpp"
+
+#include <array>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+Error reservation_ambiguous(const Reservation& one, const Reservation& other) {
+    return {ErrorCode::invalid, "reservation_ambiguous",
+            "the limits '" + one.limit + "' and '" + other.limit + "' both have a reservation '" +
+                one.id + "'",
+            "name the limit, as with --limit", Changed::no};
+}
+
+Error reservation_unreached(const std::string& id, const std::string& nodes, Changed changed) {
+    return {changed == Changed::no ? ErrorCode::no_quorum : ErrorCode::unknown,
+            "reservation_unreachable",
+            "the reservation '" + id + "' may be at a node that did not respond: " + nodes,
+            "retry when that node is back; until then the reservation counts in full", changed};
+}
+
+void answer_settlement(CallId call, const Result<Reservation>& result, const Turn& turn) {
+    if (!result) return turn.out.answer(call, Failed{result.error()});
+    turn.out.answer(call, Ok{*result});
+}
+
+}  // namespace
+
+LimitService::LimitService(const Cores& cores)
+    : gossip_(cores.gossip),
+      rules_(cores.rules),
+      ledger_(cores.setup, cores.records, cores.now),
+      records_(cores, limit_prefix,
+               [this](const StrictRecord& replica, bool, const Turn&) { follow(replica); }),
+      inquiries_(cores),
+      exchange_(cores.gossip, ledger_),
+      keeper_(cores, records_, ledger_, inquiries_),
+      admin_(cores.gossip, records_, ledger_, inquiries_) {}
+
+void LimitService::follow(const StrictRecord& replica) {
+    const auto record = unpacked_record<LimitRecord>(replica.value);
+    keeper_.on_replica(replica.name, record);
+    holders_.erase(replica.name);
+    if (!record) return;
+    const bool has_account = ledger_.find(replica.name) != nullptr;
+    for (const ShareStatement& share : record->shares) {
+        holders_[replica.name].insert(share.node);
+        if (has_account) exchange_.add_peer(share.node);
+    }
+}
+
+std::string LimitService::fresh_id() {
+    if (id_prefix_.empty()) {
+        std::array<std::uint8_t, 8> bytes{};
+        store_u64(bytes, ledger_.fresh_number());
+        id_prefix_ = to_hex(bytes) + '-';
+    }
+    return id_prefix_ + std::to_string(++ids_);
+}
+
+void LimitService::on(CallId call, const ReserveAsk& ask, const Turn& turn) {
+    auto fault = fault_in_reservation(ask);
+    if (!fault) fault = rules_.foreign_agent(ask.options.agent, gossip_.id());
+    if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
+    ledger_.check_journal(turn.out);
+    ReserveAsk named = ask;
+    if (named.options.id.empty()) {
+        named.options.id = fresh_id();
+        named.options.unique = true;
+    }
+    keeper_.reserve(call, std::move(named), turn);
+}
+
+// ---- settlements
+
+void LimitService::on(CallId call, const SettleAsk& ask, const Turn& turn) {
+    auto fault = fault_in_settlement(ask.settlement);
+    if (!fault && !ask.options.limit.empty()) fault = fault_in_limit_name(ask.options.limit);
+    if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
+    const auto found = ledger_.owned(ask.options.limit, ask.settlement.id);
+    if (found.empty()) return locate(call, ask, turn);
+    if (found.size() > 1) {
+        return turn.out.answer(call, Failed{reservation_ambiguous(found[0], found[1])});
+    }
+    const auto then = [call](const Result<Reservation>& result, const Turn& at) {
+        answer_settlement(call, result, at);
+    };
+    settle_here(found[0].limit, ask.settlement, then, turn);
+}
+
+void LimitService::settle_here(const std::string& limit, const Settlement& settlement,
+                               const Settled& then, const Turn& turn) {
+    ledger_.check_journal(turn.out);
+    const auto result = ledger_.settle(limit, settlement, turn);
+    if (result && settlement.kind == SettlementKind::settle && result->counted > result->amount) {
+        // The other nodes must not grant the excess once the client has its answer.
+        return keeper_.after_settlement(
+            limit, [then, result](const Turn& at) { then(result, at); }, turn);
+    }
+    keeper_.after_settlement(limit, {}, turn);
+    then(result, turn);
+}
+
+void LimitService::locate(CallId call, const SettleAsk& ask, const Turn& turn) {
+    // A neighbour may have drawn its first share a moment ago, which the replica does not show.
+    std::set<NodeId> nodes(turn.neighbours.begin(), turn.neighbours.end());
+    for (const auto& [limit, holders] : holders_) {
+        if (!ask.options.limit.empty() && limit != ask.options.limit) continue;
+        nodes.insert(holders.begin(), holders.end());
+    }
+    nodes.erase(gossip_.id());
+    const auto then = [this, call, ask](const LimitRound& round, const Turn& at) {
+        forward(call, ask, round, at);
+    };
+    inquiries_.start({.limit = ask.options.limit, .ids = {ask.settlement.id}}, std::move(nodes),
+                     then, turn);
+}
+
+void LimitService::forward(CallId call, const SettleAsk& ask, const LimitRound& round,
+                           const Turn& turn) {
+    const std::string& id = ask.settlement.id;
+    std::vector<std::pair<NodeId, Reservation>> found;
+    for (const auto& [node, report] : round.reports) {
+        for (const Reservation& each : report.found) found.emplace_back(node, each);
+    }
+    if (found.empty()) {
+        const std::string silent = inquiries_.names_of(round.silent);
+        return turn.out.answer(
+            call, Failed{silent.empty() ? reservation_missing(id)
+                                        : reservation_unreached(id, silent, Changed::no)});
+    }
+    // If two nodes have the id and have not merged it yet, the settled one is the one that stays.
+    const auto& best =
+        *std::ranges::max_element(found, {}, [](const auto& each) { return each.second.state; });
+    for (const auto& [node, other] : found) {
+        if (other.limit == best.second.limit) continue;
+        return turn.out.answer(call, Failed{reservation_ambiguous(best.second, other)});
+    }
+    Settlement settlement = ask.settlement;
+    if (settlement.return_id.empty()) settlement.return_id = fresh_id();  // the frame is repeated
+    const auto then = [this, call, id](const LimitRound& sent, const Turn& at) {
+        for (const auto& [node, report] : sent.reports) {
+            if (report.error) return at.out.answer(call, Failed{*report.error});
+            if (!report.found.empty()) return at.out.answer(call, Ok{report.found.front()});
+        }
+        const std::string silent = inquiries_.names_of(sent.silent);
+        at.out.answer(call, Failed{reservation_unreached(id, silent, Changed::unknown)});
+    };
+    inquiries_.start({.limit = best.second.limit, .settlement = std::move(settlement)},
+                     {best.first}, then, turn);
+}
+
+// ---- frames
+
+void LimitService::on(const NodeId& from, const LimitInquiry& inquiry, const Turn& turn) {
+    ledger_.check_journal(turn.out);
+    if (!inquiry.settlement) return keeper_.on_inquiry(from, inquiry, turn);
+    const Settlement& settlement = *inquiry.settlement;
+    if (fault_in_settlement(settlement)) return;
+    const auto then = [from, serial = inquiry.serial](const Result<Reservation>& result,
+                                                      const Turn& at) {
+        LimitReport report{serial};
+        if (result) report.found.push_back(*result);
+        if (!result) report.error = result.error();
+        at.out.send(from, report);
+    };
+    settle_here(inquiry.limit, settlement, then, turn);
+}
+
+void LimitService::on(const NodeId& from, const LimitReport& report, const Turn& /*turn*/) {
+    inquiries_.on_report(from, report);
+}
+
+void LimitService::on(const NodeId& from, const LimitIds& ids, const Turn& turn) {
+    exchange_.on_ids(from, ids, turn);
+    for (const std::string& limit : ledger_.take_merged()) {
+        keeper_.after_settlement(limit, {}, turn);
+    }
+}
+
+void LimitService::on(const NodeId& from, const LimitSliceStored& stored, const Turn& /*turn*/) {
+    if (from == gossip_.id()) keeper_.on_slice_stored(stored);
+}
+
+// ---- time
+
+void LimitService::on_tick(const Turn& turn) {
+    ledger_.check_journal(turn.out);
+    records_.on_tick(turn);
+    ledger_.on_tick(turn);
+    inquiries_.on_tick(turn);
+    keeper_.on_tick(turn);
+    exchange_.on_tick(turn);
+}
+
+std::optional<BootTime> LimitService::next_deadline() const {
+    const auto own = earlier(ledger_.next_deadline(), keeper_.next_deadline());
+    const auto others = earlier(inquiries_.next_deadline(), exchange_.next_deadline());
+    return earlier(earlier(own, others), records_.next_deadline());
+}
+
+void LimitService::measure(Metrics& metrics) const {
+    keeper_.measure(metrics);
+    metrics.counters.push_back({"reservation_conflicts", ledger_.conflicts()});
+    metrics.gauges.push_back({"reservations_stored", ledger_.bookings().size()});
+}
+
+}  // namespace starling::node

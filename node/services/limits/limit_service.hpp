@@ -1,0 +1,99 @@
+// Limits (starling/limit.hpp): a strict record per limit, and a share of it at each node.
+//
+//   limit_record     the record, and who may change a share        pure
+//   local_share      what this node may grant                      pure
+//   bookings         its reservations, by id                       pure
+//   ledger           both of them, in the journal
+//   share_keeper     reserve, draw and release
+//   limit_admin      set, show, list, remove, reconcile
+//   limit_inquiries  requests to the other holders
+//   id_exchange      ids that two nodes have granted
+//
+// Invariants:
+//   I1  Only the node that granted a reservation changes it. Other nodes forward settlements.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/services/limits/id_exchange.hpp"
+#include "node/services/limits/limit_admin.hpp"
+#include "node/services/limits/share_keeper.hpp"
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+
+namespace starling::node {
+
+class LimitService : public Service {
+public:
+    using Asks = std::tuple<LimitSetAsk, LimitShowAsk, LimitListAsk, LimitRemoveAsk,
+                            LimitReconcileAsk, ReserveAsk, SettleAsk>;
+    using Frames = std::tuple<LimitInquiry, LimitReport, LimitIds, LimitSliceStored>;
+
+    explicit LimitService(const Cores& cores);
+
+    void on(CallId call, const LimitSetAsk& ask, const Turn& turn) { admin_.set(call, ask, turn); }
+
+    void on(CallId call, const LimitShowAsk& ask, const Turn& turn) {
+        admin_.show(call, ask, turn);
+    }
+
+    void on(CallId call, const LimitListAsk& ask, const Turn& turn) {
+        admin_.list(call, ask, turn);
+    }
+
+    void on(CallId call, const LimitRemoveAsk& ask, const Turn& turn) {
+        admin_.remove(call, ask, turn);
+    }
+
+    void on(CallId call, const LimitReconcileAsk& ask, const Turn& turn) {
+        admin_.reconcile(call, ask, turn);
+    }
+
+    void on(CallId call, const ReserveAsk& ask, const Turn& turn);
+    void on(CallId call, const SettleAsk& ask, const Turn& turn);
+
+    void on_call_ended(CallId call) { keeper_.on_call_ended(call); }
+
+    void on(const NodeId& from, const LimitInquiry& inquiry, const Turn& turn);
+    void on(const NodeId& from, const LimitReport& report, const Turn& turn);
+    void on(const NodeId& from, const LimitIds& ids, const Turn& turn);
+    void on(const NodeId& from, const LimitSliceStored& stored, const Turn& turn);
+
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+    void drain() { keeper_.drain(); }
+
+    [[nodiscard]] bool is_busy() const { return keeper_.is_busy(); }
+
+    void measure(Metrics& metrics) const;
+
+private:
+    using Settled = std::function<void(const Result<Reservation>& result, const Turn& turn)>;
+
+    void follow(const StrictRecord& replica);
+    void settle_here(const std::string& limit, const Settlement& settlement, const Settled& then,
+                     const Turn& turn);
+    void locate(CallId call, const SettleAsk& ask, const Turn& turn);
+    void forward(CallId call, const SettleAsk& ask, const LimitRound& round, const Turn& turn);
+    [[nodiscard]] std::string fresh_id();
+
+    const gossip::Gossip& gossip_;
+    const StandingRules& rules_;
+    LimitLedger ledger_;
+    StrictRecords records_;
+    LimitInquiries inquiries_;
+    IdExchange exchange_;
+    ShareKeeper keeper_;
+    LimitAdmin admin_;
+    std::map<std::string, std::set<NodeId>> holders_;  // by limit, as the replicas list them
+    std::string id_prefix_;
+    std::uint64_t ids_ = 0;
+};
+
+}  // namespace starling::node

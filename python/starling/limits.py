@@ -1,0 +1,334 @@
+"""Limits that all agents share: `async with mesh.reserve("credit/acme", 600) as held:`."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from decimal import Decimal, InvalidOperation
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from .errors import Error, Invalid
+from .limit_records import AmountInvalid, LimitInfo, Reservation
+from .local_node import log
+from .loop_thread import LoopThread
+from .session import Session
+from .tracing import fresh_id
+from .wire import given, milliseconds, path_of
+
+Amount: TypeAlias = Decimal | int | float | str
+
+_AMOUNT_MAX = 10**12
+_DECIMALS = 6
+_cancellations: set[asyncio.Task[None]] = set()  # the loop keeps only weak references
+
+
+def _exact(amount: Amount) -> Decimal:
+    """Checks an amount here too, because Hold.settle() must fail before its block ends."""
+    if isinstance(amount, bool) or not isinstance(amount, Decimal | int | float | str):
+        raise TypeError(f"an amount must be a Decimal, int, float or str, not {amount!r:.60}")
+    try:
+        number = Decimal(float.__repr__(amount) if isinstance(amount, float) else amount)
+    except InvalidOperation:
+        number = Decimal("NaN")
+    if not number.is_finite():
+        why = "it is not a number"
+    elif number < 0:
+        why = "it is negative"
+    elif number > _AMOUNT_MAX:
+        why = "it is larger than 10^12"
+    else:
+        _, digits, exponent = number.as_tuple()
+        excess = -int(exponent) - _DECIMALS
+        if excess <= 0 or not any(digits[-excess:]):
+            return number
+        why = "it has more than 6 decimal places"
+    shown = amount if isinstance(amount, str) else str(number)
+    raise AmountInvalid(
+        f"invalid amount {shown!r:.60}: {why}",
+        "use a number from 0 to 10^12; round a computed float, as with round(x, 6)",
+        code="E454",
+    )
+
+
+class Hold:
+    """A reservation for the time of a block: `async with mesh.reserve(name, 600) as held:`.
+
+    The settlement is sent when the block ends, also if it raises. Without one, the whole amount
+    counts as spent, because the work may have been done. `repeated` is true if an earlier call with
+    this id made the reservation; `reservation.state` then tells whether it was settled.
+    """
+
+    reservation: Reservation
+
+    def __init__(
+        self, mesh: Limits, limit: str, amount: Amount, id: str | None, fields: dict[str, Any]
+    ) -> None:
+        self.limit = limit
+        self.amount = _exact(amount)
+        self.id = id or fresh_id()
+        self.repeated = False
+        self._mesh = mesh
+        self._fields = {**fields, "amount": str(self.amount), "id": self.id, "unique": not id}
+        self._spent: Decimal | None = None
+        self._is_open = False
+        self._was_used = False
+
+    def __repr__(self) -> str:
+        return f"<hold {self.id} on {self.amount} of {self.limit}>"
+
+    def settle(self, spent: Amount) -> None:
+        """Sets what was really spent. The rest is free again when the block ends.
+
+        Args:
+            spent: 0 cancels the reservation. An amount above the hold is taken from what is free,
+                and the rest is recorded as over.
+
+        Raises:
+            AmountInvalid: The amount is negative, not finite, too large or too precise.
+            Invalid: The block has ended; use `mesh.settle`.
+        """
+        if not self._is_open:
+            raise Invalid(f"{self!r} is not open", f"use mesh.settle({self.id!r}, amount)")
+        self._spent = _exact(spent)
+
+    async def begin(self) -> None:
+        """Makes the reservation."""
+        if self._was_used:
+            raise Invalid(f"{self!r} was already used", "call mesh.reserve() for each block")
+        self._was_used = True
+        path = path_of("limits", self.limit, "reserve")
+        request = asyncio.ensure_future(self._mesh._post(path, self._fields))
+        try:
+            document = await asyncio.shield(request)
+        except asyncio.CancelledError:
+            cancellation = asyncio.create_task(self._cancel(request))
+            _cancellations.add(cancellation)
+            cancellation.add_done_callback(_cancellations.discard)
+            raise
+        self.reservation = Reservation.of(document)
+        self.repeated = document["repeated"] and not self._fields["unique"]
+        self._is_open = True
+
+    async def _cancel(self, request: asyncio.Future[Any]) -> None:
+        """Frees a grant whose block never ran. One with an id is left for the retry."""
+        with suppress(Error):
+            await request
+            if self._fields["unique"]:
+                await self._mesh.settle(self.id, 0, limit=self.limit)
+
+    async def conclude(self, error: BaseException | None) -> None:
+        """Sends the settlement, or ends the hold without one."""
+        self._is_open = False
+        try:
+            if self._spent is not None:
+                self.reservation = await self._mesh.settle(self.id, self._spent, limit=self.limit)
+            elif self.reservation.state == "held":
+                path = path_of("reservations", self.id, "end")
+                ended = await self._mesh._post(path, {"limit": self.limit})
+                self.reservation = Reservation.of(ended)
+        except Error as failure:
+            if error is None and self._spent is not None:
+                raise
+            log.warning("%r counts in full: %s", self, failure.message)
+
+    async def __aenter__(self) -> Hold:
+        await self.begin()
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        at: TracebackType | None,
+    ) -> None:
+        await self.conclude(error)
+
+
+class SyncHold:
+    """A Hold for blocking code: `with mesh.reserve("credit/acme", 600) as held:`."""
+
+    limit: str
+    id: str
+    amount: Decimal
+    repeated: bool
+    reservation: Reservation
+
+    def __init__(self, hold: Hold, loop: LoopThread) -> None:
+        self._hold = hold
+        self._loop = loop
+
+    if not TYPE_CHECKING:  # so that type checkers report a misspelt attribute
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self._hold, name)
+
+    def __repr__(self) -> str:
+        return repr(self._hold)
+
+    def settle(self, spent: Amount) -> None:
+        """Sets what was really spent. See Hold.settle."""
+        self._hold.settle(spent)
+
+    def __enter__(self) -> SyncHold:
+        self._loop.run(self._hold.begin())
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        at: TracebackType | None,
+    ) -> None:
+        if not self._loop.is_inherited:  # otherwise the parent settles it
+            self._loop.run(self._hold.conclude(error))
+
+
+class Limits(Session):
+    """Budgets that hold across agents and partitions. Amounts are exact to 6 decimal places."""
+
+    async def _post(self, path: str, fields: dict[str, Any]) -> Any:
+        return await self._node.call("POST", path, fields, safe=True)
+
+    def _quorum_wait(self) -> dict[str, int]:
+        """The node gives up before this client does, so that the error names the cause."""
+        return {"timeout_ms": milliseconds("timeout", min(0.8 * self._node.timeout, 60))}
+
+    def reserve(
+        self,
+        limit: str,
+        amount: Amount,
+        *,
+        id: str | None = None,
+        term: float = 600.0,
+        unit: str | None = None,
+    ) -> Hold:
+        """Reserves an amount for a block: `async with mesh.reserve("credit/acme", 600) as held:`.
+
+        Call `held.settle(spent)` in the block. Otherwise the whole amount counts as spent.
+
+        Args:
+            limit: The name of the limit.
+            amount: The most that the block may spend.
+            id: An idempotency key. A repeated call, at any node, gets the same reservation.
+            term: After this many seconds the hold is listed as unsettled. It still counts.
+            unit: Refuse the reservation unless the limit has this unit.
+
+        Returns:
+            A context manager, which raises the errors below.
+
+        Raises:
+            LimitReached: Too little is free; see `.free`, `.holders` and `.resets`.
+            ShareUsed: This node has used its share and cannot reach the others.
+            LimitMissing: There is no such limit.
+            IdDiffers: The id has reserved another amount.
+            AmountInvalid: The amount is 0, negative, not finite, too large or too precise.
+        """
+        fields = {"agent": self.agent, "term_ms": milliseconds("term", term), **given(unit=unit)}
+        return Hold(self, limit, amount, id, fields | self._quorum_wait())
+
+    async def settle(self, id: str, spent: Amount, *, limit: str | None = None) -> Reservation:
+        """Records what a reservation really cost, also after its hold has ended. It is idempotent.
+
+        Args:
+            id: The id of the reservation, which any node may have granted.
+            spent: What was spent; 0 cancels the reservation.
+            limit: The limit, if several have a reservation with this id.
+
+        Raises:
+            ReservationMissing: No node has the reservation.
+            ReservationUnreachable: The node that may have it does not respond.
+            IdDiffers: It was settled with another amount.
+        """
+        fields = given(amount=str(_exact(spent)), limit=limit)
+        return Reservation.of(await self._post(path_of("reservations", id, "settle"), fields))
+
+    async def return_amount(
+        self, reservation: str, amount: Amount, *, id: str | None = None, limit: str | None = None
+    ) -> Reservation:
+        """Frees a part of what a reservation counts, as for a refund.
+
+        Args:
+            reservation: The id of the reservation.
+            amount: What to give back.
+            id: An idempotency key for this return.
+            limit: The limit, if several have a reservation with this id.
+
+        Raises:
+            AmountInvalid: The amount is more than the reservation counts.
+            ReservationMissing: No node has the reservation.
+        """
+        fields = given(amount=str(_exact(amount)), id=id or fresh_id(), limit=limit)
+        path = path_of("reservations", reservation, "return")
+        return Reservation.of(await self._post(path, fields))
+
+    async def set_limit(
+        self, name: str, amount: Amount, *, unit: str | None = None, per: float | None = None
+    ) -> LimitInfo:
+        """Creates a limit, or raises or lowers it. What was spent still counts.
+
+        Args:
+            name: Such as "credit/acme".
+            amount: The most that all agents together may spend.
+            unit: A label such as "EUR".
+            per: The length of a period in seconds; 86400 begins at midnight UTC.
+
+        Raises:
+            LimitDiffers: The limit exists with another unit or period.
+            NoQuorum: A quorum of voters is not reachable.
+        """
+        per_ms = None if per is None else milliseconds("per", per)
+        fields = given(amount=str(_exact(amount)), unit=unit, per_ms=per_ms) | self._quorum_wait()
+        return LimitInfo.of(await self._post(path_of("limits", name), fields))
+
+    async def limit(self, name: str) -> LimitInfo:
+        """Returns a limit with what is free, its shares and its holders.
+
+        Args:
+            name: The name of the limit.
+
+        Raises:
+            LimitMissing: There is no such limit.
+        """
+        return LimitInfo.of(await self._node.call("GET", path_of("limits", name)))
+
+    async def limits(self, prefix: str = "") -> list[LimitInfo]:
+        """Returns the limits with their totals.
+
+        Args:
+            prefix: Only limits whose names start with this.
+        """
+        limits: list[LimitInfo] = []
+        async for page in self._pages("/v1/limits", "name", prefix=prefix):
+            limits += map(LimitInfo.of, page["items"])
+        return limits
+
+    async def remove_limit(self, name: str) -> None:
+        """Removes a limit with its reservations.
+
+        Args:
+            name: The name of the limit.
+
+        Raises:
+            LimitMissing: There is no such limit.
+        """
+        await self._node.call("DELETE", path_of("limits", name), self._quorum_wait())
+
+    async def reconcile_limit(
+        self, name: str, node: str, spent: Amount, *, stopped: bool = False
+    ) -> LimitInfo:
+        """Replaces the share of a node that is gone with what it really spent.
+
+        Args:
+            name: The name of the limit.
+            node: The node's name or id.
+            spent: The total that was spent from its share in this period.
+            stopped: You guarantee that the node does not run, although it has not left the mesh.
+
+        Raises:
+            ShareInUse: The node may still grant from its share.
+            ShareMissing: The node has no share of this limit.
+        """
+        fields = {"node": node, "spent": str(_exact(spent)), "stopped": stopped}
+        path = path_of("limits", name, "reconcile")
+        return LimitInfo.of(await self._node.call("POST", path, fields, waits=self._node.timeout))

@@ -1,0 +1,149 @@
+"""Limits on three real nodes."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+import sys
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import pytest
+from conftest import PATIENCE
+
+import starling
+from starling.testing import PrivateMesh
+
+
+async def spend(mesh: starling.Mesh, limit: str, amount: Any, id: str | None = None) -> bool:
+    try:
+        async with mesh.reserve(limit, amount, id=id) as held:
+            held.settle(amount)
+    except starling.LimitReached:
+        return False
+    return True
+
+
+async def test_three_nodes_spend_a_limit_to_the_last_cent(dev: PrivateMesh) -> None:
+    async with dev.connect() as one, dev.connect(node=2) as two, dev.connect(node=3) as three:
+        await one.set_limit("cents", "4.5", unit="EUR")
+        amounts = [0.1, "0.10", Decimal("1e-1")] * 7
+        meshes = (one, two, three)
+        done = await asyncio.gather(*(spend(m, "cents", a) for m in meshes for a in amounts))
+        limit = await two.limit("cents")
+    assert (sum(done), limit.spent, limit.free, limit.unit) == (45, Decimal("4.5"), 0, "EUR")
+
+
+async def test_holds_count_until_they_are_settled_or_returned(dev: PrivateMesh) -> None:
+    async with dev.connect("orders") as orders, dev.connect("returns", node=2) as returns:
+        await orders.set_limit("credit/a", 1000)
+        with pytest.raises(KeyError):
+            async with orders.reserve("credit/a", 600, id="o/1"):
+                with pytest.raises(starling.LimitReached, match="orders holds 600") as full:
+                    await returns.reserve("credit/a", 401).begin()
+                raise KeyError("the work failed, perhaps after its effect")
+        assert (full.value.free, full.value.holders[0].id, full.value.resets) == (400, "o/1", None)
+        limit = await returns.limit("credit/a")
+        assert (limit.spent, [each.state for each in limit.holders]) == (600, ["unsettled"])
+        for _ in range(2):
+            assert (await returns.settle("o/1", "380.25")).state == "settled"
+        for _ in range(2):
+            assert (await returns.return_amount("o/1", 0.25, id="refund")).counted == 380
+        with pytest.raises(starling.IdDiffers):
+            await returns.settle("o/1", 1)
+        with pytest.raises(starling.AmountInvalid, match="counts only 380"):
+            await orders.return_amount("o/1", 381)
+        async with returns.reserve("credit/a", 600, id="o/1") as again:
+            assert (again.repeated, again.reservation.state) == (True, "settled")
+        async with returns.reserve("credit/a", 20) as held:
+            held.settle(700)
+        limit = await orders.limit("credit/a")
+        assert (limit.spent, limit.free, limit.over) == (1080, 0, 80)
+        assert not await spend(orders, "credit/a", 1)
+
+
+async def test_a_limit_is_raised_lowered_and_removed(dev: PrivateMesh) -> None:
+    async with dev.connect() as admin, dev.connect(node=2) as buyer:
+        await admin.set_limit("resized", 1000, unit="EUR")
+        assert await spend(buyer, "resized", 10, id="first")
+        assert (await admin.set_limit("resized", 12)).free == 2
+        assert not await spend(buyer, "resized", 3)
+        assert (await admin.set_limit("resized", 13)).unit == "EUR"
+        assert await spend(buyer, "resized", 3)
+        with pytest.raises(starling.LimitDiffers):
+            await admin.set_limit("resized", 13, per=60)
+        with pytest.raises(starling.LimitDiffers):
+            await buyer.reserve("resized", 1, unit="USD").begin()
+        assert [each.spent for each in await admin.limits("resi")] == [13]
+        await admin.remove_limit("resized")
+        with pytest.raises(starling.LimitMissing):
+            await spend(buyer, "resized", 1)
+        daily = await admin.set_limit("resized", 5, per=86400)
+        assert daily.resets is not None
+        assert (daily.free, daily.resets.hour, daily.resets.minute) == (5, 0, 0)
+        assert not await spend(buyer, "resized", 10, id="first")
+
+
+async def test_an_id_that_two_nodes_grant_counts_once(dev: PrivateMesh) -> None:
+    async with dev.connect() as one, dev.connect(node=2) as two:
+        for name in ("twice", "twice-too"):
+            await one.set_limit(name, 1000)
+            for mesh in (one, two):
+                assert await spend(mesh, name, 5)  # now both have a share
+        await asyncio.gather(spend(one, "twice", 7, "same"), spend(two, "twice", 7, "same"))
+        while (await one.limit("twice")).spent != 17:
+            await asyncio.sleep(0.02)
+        for name in ("twice", "twice-too"):
+            await one.reserve(name, 1, id="both").begin()
+        with pytest.raises(starling.ReservationAmbiguous):
+            await two.settle("both", 1)
+        assert (await two.settle("both", 0, limit="twice")).counted == 0
+        with pytest.raises(starling.ReservationMissing):
+            await two.settle("nobody's", 1)
+
+
+@pytest.mark.parametrize(
+    ("amount", "why"),
+    [
+        (-1, "negative"),
+        (float("nan"), "not a number"),
+        ("ten", "not a number"),
+        (0.1 + 0.2, "decimal places"),
+        ("0.0000001", "decimal places"),
+        (10**12 + 1, "larger"),
+        ("1e30", "larger"),
+    ],
+)
+def test_a_bad_amount_is_refused_by_name(dev: PrivateMesh, amount: Any, why: str) -> None:
+    with dev.connect_sync() as mesh:
+        with pytest.raises(starling.AmountInvalid, match=why):
+            mesh.set_limit("never", amount)
+        with pytest.raises(starling.AmountInvalid, match=why):
+            mesh.request("POST", "/v1/limits/never", {"amount": amount})
+        assert mesh.limits("never") == []
+
+
+def test_commands_and_the_blocking_client_share_a_limit(dev: PrivateMesh) -> None:
+    assert dev.run("limit", "set", "shell", "1", "--unit", "EUR").returncode == 0
+    with dev.connect_sync("ann", node=2) as mesh:
+        with mesh.reserve("shell", 0.5, id="s-1") as held:
+            assert "ann" in dev.run("limit", "show", "shell").stdout
+            held.settle(0.25)
+        with pytest.raises(starling.Invalid, match="not open"):
+            held.settle(0)
+        assert not [each for each in mesh.ls() if "limit" in each.key]
+        with pytest.raises(starling.ShareInUse):
+            mesh.reconcile_limit("shell", "dev-2", 0, stopped=True)
+    assert dev.run("limit", "reserve", "shell", "0.76").returncode == 5
+    assert dev.run("limit", "reserve", "shell", "0").returncode == 2
+    assert dev.run("limit", "return", "s-1", "0.05").stdout == "s-1  settled 0.2 of shell\n"
+    assert json.loads(dev.run("limit", "ls", "shell", "--json").stdout)["items"][0]["free"] == 0.8
+    assert dev.run("limit", "rm", "shell").returncode == 0
+
+
+def test_the_example_ships_ten_orders(dev: PrivateMesh) -> None:
+    command = [sys.executable, str(Path(__file__).parents[2] / "examples/python/credit_limit.py")]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.stdout.endswith("shipped for 991.50 EUR; 8.5 of 1000 is free\n"), done.stderr
