@@ -19,13 +19,13 @@ from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overlo
 
 from . import forks
 from .asking import ABSENT, Answer, Answers, Merge
-from .blocking_parts import SyncAct, SyncClaim, SyncLease, SyncMessage
+from .blocking_holds import SyncHolds
+from .blocking_parts import SyncMessage
 from .conflicts import ConflictHandler
 from .consults import SLOTS
 from .errors import Failed
 from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
-from .limits import Amount, SyncHold
 from .loop_thread import LoopThread
 from .mesh import Mesh
 from .questions import HumanQuestion
@@ -89,7 +89,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh:
+class SyncMesh(SyncHolds):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -436,50 +436,6 @@ class SyncMesh:
         loop = self._loop
         with stop_signals(lambda number: loop.post(self._mesh._on_signal, number)):
             loop.run(self._mesh._run())
-
-    def act(self, key: str, what: str, *, within: float = 30.0) -> SyncAct:
-        """Opens an exclusive section on a strict key, for a `with` block. See Mesh.act."""
-        return SyncAct(self._mesh.act(key, what, within=within), self._loop)
-
-    def claim(
-        self,
-        patterns: str | Iterable[str],
-        *,
-        reason: str = "",
-        project: str = "",
-        under: str = "",
-    ) -> SyncClaim:
-        """Takes an advisory lock on paths, for a `with` block. See Mesh.claim."""
-        claim = self._mesh.claim(patterns, reason=reason, project=project, under=under)
-        return SyncClaim(claim, self._loop)
-
-    def reserve(
-        self,
-        limit: str,
-        amount: Amount,
-        *,
-        id: str | None = None,
-        term: float = 600.0,
-        unit: str | None = None,
-    ) -> SyncHold:
-        """Reserves an amount of a limit, for a `with` block. See Mesh.reserve."""
-        return SyncHold(self._mesh.reserve(limit, amount, id=id, term=term, unit=unit), self._loop)
-
-    def lease(
-        self,
-        name: str,
-        *,
-        term: float = 10.0,
-        within: float = 0.0,
-        holder: str | None = None,
-        timeout_ms: int | None = None,
-        term_ms: int | None = None,
-    ) -> SyncLease:
-        """Holds a lease while a `with` block runs. See Mesh.lease."""
-        lease = self._mesh.lease(
-            name, term=term, within=within, holder=holder, timeout_ms=timeout_ms, term_ms=term_ms
-        )
-        return SyncLease(lease, self._loop, self.lease_info)
 
     def trace(self, reason: str = "") -> Trace:
         return self._mesh.trace(reason)
