@@ -27,6 +27,7 @@ nav:
       - guides/state.md
       - guides/tasks.md
       - guides/bids.md
+      - guides/asking.md
       - guides/events.md
       - guides/messages.md
       - guides/humans.md

@@ -283,8 +283,8 @@ class SyncMesh(SyncHolds):
         id: str | None = None,
     ) -> Answer[T]:
         """Asks one agent that has a skill. See Mesh.ask."""
-        options: dict[str, Any] = dict(within=within, max_age=max_age, fallback=fallback)
-        options |= dict(require=require, prefer=prefer, id=id)
+        options: dict[str, Any] = {"within": within, "max_age": max_age, "fallback": fallback}
+        options |= {"require": require, "prefer": prefer, "id": id}
         return self._loop.run(self._mesh.ask(skill, data, returns=returns, **options))
 
     def ask_all(
@@ -305,8 +305,9 @@ class SyncMesh(SyncHolds):
         id: str | None = None,
     ) -> Answers[T]:
         """Asks several different agents at once. See Mesh.ask_all."""
-        options: dict[str, Any] = dict(n=n, agents=agents, within=within, merge=merge, field=field)
-        options |= dict(weights=weights, fallback=fallback, require=require, prefer=prefer, id=id)
+        options: dict[str, Any] = {"n": n, "agents": agents, "within": within, "merge": merge}
+        options |= {"field": field, "weights": weights, "fallback": fallback}
+        options |= {"require": require, "prefer": prefer, "id": id}
         return self._loop.run(self._mesh.ask_all(skill, data, returns=returns, **options))
 
     def tools(self, form: Literal["anthropic", "openai"] = "anthropic") -> list[dict[str, Any]]:

@@ -416,7 +416,7 @@ class PreferMalformed(Invalid):
 
 
 class AskMalformed(Invalid):
-    """An option of the ask is out of range, or does not fit the others. Nobody was asked."""
+    """An option of the ask is out of range, or does not fit the others. No agent was asked."""
 
 
 class NoAnswer(Unknown):

@@ -43,6 +43,16 @@ def test_the_router_picks_the_cheapest_model_that_is_confident_enough(dev: Priva
     assert [line.split()[:2] for line in lines[9:]] == [["<large", "won"], ["<small", "unmatched"]]
 
 
+def test_the_report_of_the_researchers_names_the_one_that_failed(dev: PrivateMesh) -> None:
+    command = [sys.executable, str(EXAMPLES / "researchers.py")]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.stdout.splitlines() == [
+        "lifetime value: 1400 EUR",
+        "partial: 2 of 3 researchers answered",
+        "missing: tickets, the handler failed: the ticket system is down",
+    ], done.stderr
+
+
 class Pipeline:
     """The programs of log_pipeline.py, each in a process that may be killed."""
 

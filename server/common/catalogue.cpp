@@ -369,7 +369,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The bid is not valid. It counts as failed, and the task loses no attempt.",
      "use a cost and seconds from 0 to 1e9, and a confidence from 0 to 1"},
     {"E540", "ask_malformed", Exit::usage,
-     "An option of the ask is out of range, or does not fit the others. Nobody was asked.",
+     "An option of the ask is out of range, or does not fit the others. No agent was asked.",
      "correct the option that the message names"},
     {"E541", "no_answer", Exit::timed_out,
      "No agent answered within the budget, and the ask has no cached or fallback value.",

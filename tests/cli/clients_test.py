@@ -330,6 +330,9 @@ def bids(ask):
     ask("POST /v1/tasks", skill="paint", bid_within_ms=10_000)
     answer = {"request": worker("bid")["id"], "bid": {"declined": True, "reason": TEXT}}
     assert ask("POST /v1/bid-answers", items=[answer])["items"][0]["counts"]
+    assert ask("POST /v1/ask", skill="nobody", within_ms=1, fallback=TEXT)["value"] == TEXT
+    assert ask("POST /v1/ask-all", skill="nobody", agents=["ann"], within_ms=1, merge="median",
+               fallback=None)["missing"]["ann"]
     assert len(ask("POST /v1/bids", skill="echo")["items"]) == 1
     assert any(each["workers"] for each in ask("GET /v1/agents")["items"])
     assert ask("POST /v1/session/drain", session=session)["counts"]

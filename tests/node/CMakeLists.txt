@@ -3,6 +3,7 @@ starling_test(node_test
     ../crdt/world.cpp
     acts_test.cpp
     agents_test.cpp
+    asking_test.cpp
     attempts_test.cpp
     bids_test.cpp
     conflicts_test.cpp
