@@ -32,6 +32,10 @@ Result<std::string> answerer_of(const Invocation& call) {
 
 // The question with this id, or else the only one whose id begins with it.
 Result<Value> question_named(const HttpClient& client, const std::string& word) {
+    if (word.empty()) {
+        return failure(ErrorCode::invalid, "question_malformed", "the question id is empty",
+                       "starling inbox ls shows the ids");
+    }
     auto exact = client.get(question_route(word));
     if (exact || word.size() < shortest_question_prefix) return exact;
     if (exact.error().name != "question_missing" && exact.error().name != "no_quorum") return exact;

@@ -41,22 +41,32 @@ std::string cited_vote_line(const Value& vote) {
                        reason_suffix(vote));
 }
 
-std::string cited_key_line(const Value& key) {
+// The version of an eventually consistent key would fill the line.
+std::string cited_version(const Value& cited, EvidenceDetail detail) {
+    constexpr std::size_t number_digits = 20;
+    const std::string version = printable(text_at(cited, "version"));
+    const bool is_too_long = detail == EvidenceDetail::brief && version.size() > number_digits;
+    return version.empty() || is_too_long ? "" : " (version " + version + ")";
+}
+
+std::string cited_key_line(const Value& key, EvidenceDetail detail) {
     const std::string name = printable(text_at(key, "key"));
     if (key["version"].is_null() && key["value"].is_null()) return "key      " + name + " (absent)";
     const std::string value = key["value"].is_null() ? "" : " = " + printable(key["value"].json());
-    return fmt::format("key      {}{} (version {})", name, value, answer_line(key["version"]));
+    return "key      " + name + value + cited_version(key, detail);
 }
 
-std::vector<std::string> evidence_lines(const Value& evidence) {
+std::vector<std::string> evidence_lines(const Value& evidence, EvidenceDetail detail) {
     std::vector<std::string> lines;
     for (const Value& vote : list_at(evidence, "votes")) lines.push_back(cited_vote_line(vote));
-    for (const Value& key : list_at(evidence, "keys")) lines.push_back(cited_key_line(key));
+    for (const Value& key : list_at(evidence, "keys")) {
+        lines.push_back(cited_key_line(key, detail));
+    }
     for (const Value& each : list_at(evidence, "values")) {
         const std::string agent = printable(text_at(each, "agent"));
-        lines.push_back(fmt::format("value    {}{}{}, version {}", printable(each["value"].json()),
+        lines.push_back(fmt::format("value    {}{}{}{}", printable(each["value"].json()),
                                     agent.empty() ? "" : " by " + agent, reason_suffix(each),
-                                    answer_line(each["version"])));
+                                    cited_version(each, detail)));
     }
     const Value& details = evidence["details"];
     if (const auto* fields = details.as<Value::Map>()) {
@@ -71,7 +81,7 @@ std::vector<std::string> evidence_lines(const Value& evidence) {
 
 std::string evidence_text(const Value& evidence, EvidenceDetail detail) {
     const bool is_brief = detail == EvidenceDetail::brief;
-    const auto lines = evidence_lines(evidence);
+    const auto lines = evidence_lines(evidence, detail);
     std::string text;
     for (std::size_t i = 0; i < lines.size(); ++i) {
         if (is_brief && i == brief_evidence_lines) {
