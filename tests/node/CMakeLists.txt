@@ -30,6 +30,7 @@ starling_test(node_test
     mail_test.cpp
     marks_test.cpp
     position_test.cpp
+    questions_test.cpp
     reach_test.cpp
     service_calls_test.cpp
     seen_by_test.cpp
