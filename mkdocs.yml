@@ -34,6 +34,7 @@ nav:
       - guides/handlers.md
       - guides/locks.md
       - guides/limits.md
+      - guides/votes.md
       - guides/policy.md
       - guides/conflicts.md
       - guides/contracts.md

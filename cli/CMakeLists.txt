@@ -40,6 +40,7 @@ target_sources(starling_cli PRIVATE
   commands/start.cpp
   commands/state.cpp
   commands/tasks.cpp
+  commands/votes.cpp
   commands/wait.cpp
   commands/watches.cpp
   config_file.cpp
@@ -121,6 +122,7 @@ target_sources(starling_cli PRIVATE
   terminal.cpp
   texts.cpp
   typed.cpp
+  vote_texts.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/new_agent_text.cpp
 )
 

@@ -35,6 +35,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> lease_commands();       // cli/commands/leases.cpp
 [[nodiscard]] std::span<const Command> limit_commands();       // cli/commands/limits.cpp
 [[nodiscard]] std::span<const Command> agreement_commands();   // cli/commands/agreement.cpp
+[[nodiscard]] std::span<const Command> vote_commands();        // cli/commands/votes.cpp
 [[nodiscard]] std::span<const Command> watch_commands();       // cli/commands/agreement_watches.cpp
 [[nodiscard]] std::span<const Command> mcp_commands();         // mcp/mcp.cpp
 [[nodiscard]] std::span<const Command> bench_commands();       // load/bench.cpp

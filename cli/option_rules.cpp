@@ -49,6 +49,7 @@ std::vector<OptionRule> command_rules() {
          {"remove"}},
         {{"conflict resolve"}, {"take"}, OptionRule::excludes, {"value"}},
         {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
+        {{"decide ask"}, {"default", "human-within", "to"}, OptionRule::needs, {"human"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
         {{"members"}, {"once"}, OptionRule::needs, {"watch"}},
         {{"bench registers"}, {"restart-after"}, OptionRule::needs, {"kill-every"}},

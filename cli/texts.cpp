@@ -2,6 +2,7 @@
 
 #include "cli/bid_texts.hpp"
 #include "cli/terminal.hpp"
+#include "cli/vote_texts.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
@@ -154,6 +155,7 @@ std::string lease_text(const Value& lease) {
 }
 
 std::string decision_text(const Value& decision) {
+    if (!at(decision, "rules").is_null()) return asked_vote_text(decision);
     const auto& votes = list_at(decision, "votes");
     std::string text = flag_at(decision, "closed")
                            ? fmt::format("{}  ({})\n", printable(text_at(decision, "decided")),
@@ -196,8 +198,9 @@ std::string decisions_text(const Value::List& decisions) {
         {"DECISION", "OUTCOME", "VOTES", "LEFT", "QUESTION"}};
     for (const Value& each : decisions) {
         const bool is_closed = flag_at(each, "closed");
-        rows.push_back({brief_name(each),
-                        is_closed ? shortened(printable(text_at(each, "decided")), 12) : "open",
+        const std::string decided = shortened(printable(text_at(each, "decided")), 12);
+        const std::string outcome = at(each, "decided").is_null() ? "undecided" : decided;
+        rows.push_back({brief_name(each), is_closed ? outcome : "open",
                         fmt::format("{} of {}", list_at(each, "votes").size(),
                                     list_at(each, "electors").size()),
                         is_closed ? "-" : age_at(each, "remaining_ms"),

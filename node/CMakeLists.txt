@@ -18,6 +18,7 @@ target_sources(starling_node PRIVATE
   client/questions.cpp
   client/state_calls.cpp
   client/task_calls.cpp
+  client/vote_calls.cpp
   client/work_calls.cpp
   core/call_layout.cpp
   core/core.cpp
@@ -32,6 +33,7 @@ target_sources(starling_node PRIVATE
   kit/service_calls.cpp
   kit/step_timers.cpp
   kit/strict_records.cpp
+  kit/vote_numbers.cpp
   links/envelope.cpp
   links/links.cpp
   links/rollback_marks.cpp
@@ -122,4 +124,10 @@ target_sources(starling_node PRIVATE
   services/tasks/worker_bids.cpp
   services/tasks/worker_service.cpp
   services/tasks/worker_slots.cpp
+  services/votes/vote_coordinator.cpp
+  services/votes/vote_index.cpp
+  services/votes/vote_input.cpp
+  services/votes/vote_rules.cpp
+  services/votes/vote_service.cpp
+  services/votes/vote_views.cpp
 )

@@ -5,6 +5,7 @@ target_sources(starling_server PRIVATE
   common/moments.cpp
   common/places.cpp
   common/words.cpp
+  documents/decisions.cpp
   documents/documents.cpp
   documents/events.cpp
   documents/mail.cpp
@@ -47,6 +48,7 @@ target_sources(starling_server PRIVATE
   routes/routes_questions.cpp
   routes/routes_state.cpp
   routes/routes_tasks.cpp
+  routes/routes_votes.cpp
   routes/routes_watches.cpp
   tools/routes_tools.cpp
   tools/tools.cpp

@@ -36,6 +36,7 @@
 #include "sim/clients/state_load.hpp"
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
+#include "sim/clients/vote_load.hpp"
 #include "sim/clients/watch_load.hpp"
 #include "sim/plan/deadlines.hpp"
 #include "sim/report/timings.hpp"
@@ -146,6 +147,7 @@ struct Programs {
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
           questions(load_setup(plan, plan.load.questions, tasks_settle), findings),
+          votes(load_setup(plan, plan.load.votes, tasks_settle), findings),
           conflicts(conflict_setup(plan, lost), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
@@ -159,10 +161,10 @@ struct Programs {
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,    &state,   &registers, &tasks,     &listings,    &leases,
-                &decisions, &edits,   &facts,     &records,   &acts,        &claims,
-                &conflicts, &groups,  &mail,      &watches,   &members,     &names,
-                &bids,      &retries, &asks,      &questions, &reservations};
+        return {&survey,    &state,   &registers, &tasks,     &listings, &leases,
+                &decisions, &edits,   &facts,     &records,   &acts,     &claims,
+                &conflicts, &groups,  &mail,      &watches,   &members,  &names,
+                &bids,      &retries, &asks,      &questions, &votes,    &reservations};
     }
 
     Survey survey;
@@ -181,6 +183,7 @@ struct Programs {
     ActLoad acts;
     ClaimLoad claims;
     QuestionLoad questions;
+    VoteLoad votes;
     ConflictLoad conflicts;
     GroupLoad groups;
     RetryLoad retries;

@@ -171,6 +171,8 @@ TABLE = [
         "GET /v1/decisions/{decision}, GET /v1/decisions",
         "decide propose, decide vote, decide show, decide ls",
         "propose, vote, decision, decisions", RARE_FOR_MODELS),
+    row("Votes of agents", "VoteAsk", "decide, vote_requests, cast_vote", "POST /v1/votes",
+        "decide ask, run --vote", "decide, vote", Gap("The tools for votes are not written yet.")),
 
     # ---- events and messages
     row("Publish an event", "WriteAsk", "publish",

@@ -58,6 +58,9 @@ BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/f
              "auction/bid_values.hpp", "auction/bid_values.cpp"}
 # A merged answer goes only to its caller, so no replica depends on its arithmetic.
 MERGE_FILES = {"node/services/asking/merging.cpp"}
+# The same for the weights and confidences of votes.
+BID_FILES |= {"include/starling/decision.hpp", "include/starling/vote.hpp",
+              "node/kit/vote_numbers.hpp", "node/kit/vote_numbers.cpp"}
 
 
 @dataclass

@@ -221,7 +221,8 @@ const std::vector<Command> agreement_table{
      .usage = "NAME",
      .options = {{"wait", "", "wait until the decision closes or --timeout expires"}},
      .examples = {"starling decide show ship --wait --timeout 1m"},
-     .notes = "Shows the newest decision with this name, for 400 days after it closed.",
+     .notes = "Shows the newest decision with this name, for 400 days after it closed.\n"
+              "The name of a vote from starling decide ask is its id.",
      .run = decide_show},
     {.name = "decide ls",
      .group = "agreement",

@@ -9,15 +9,20 @@
 // A closed decision stays readable for 400 days.  Its name may be proposed again 24 h after it
 // closed; the earlier decision is then readable as NAME@TIME, with the UTC time of its closing.
 //
+// A vote whose electors are asked (starling/vote.hpp) is read and listed as a Decision, too.
+//
 // Values, not thread safe; const ones are.
 #pragma once
 
 #include <starling/export.hpp>
 #include <starling/register.hpp>
+#include <starling/value.hpp>
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace starling {
@@ -50,6 +55,42 @@ struct Vote {
     std::string option;
     std::string agent;
     std::string reason;
+    std::optional<double> confidence{};  // 0 to 1, if the elector gave one
+    std::uint32_t round = 1;
+};
+
+struct MissingVote {
+    std::string elector;
+    std::string reason{};
+};
+
+enum class VoteWeight : std::uint8_t { equal, confidence };
+
+// The weight of one elector: 0 to 1000. An elector without one has the weight 1.
+struct RoleWeight {
+    std::string elector;
+    double weight = 1;
+};
+
+// The question for a person when the electors do not decide (starling/question.hpp).
+struct HumanFallback {
+    std::string default_option{};  // the outcome if the question expires; empty: none
+    std::chrono::nanoseconds within = std::chrono::hours(24);  // at most 400 days
+    std::string to{};                                          // who alone may answer; empty: all
+};
+
+// How the electors of a Motion decide. Numbers are rounded to millionths. A share is a part of the
+// total weight, in which a missing elector counts in full.
+struct VoteRules {
+    std::string rule = "majority";  // or "unanimous", or the least share as a fraction: "2/3"
+    VoteWeight weight{};
+    std::vector<RoleWeight> roles{};  // multiplied by the confidence if `weight` says so
+    double margin = 0;                // the least share by which the winner leads: 0 to 1
+    double min_confidence = 0;        // the least mean confidence of the winner's electors
+    bool sealed = false;              // readers see no votes until the electors have finished
+    std::uint32_t rounds = 1;         // up to 5; later rounds show the votes of the round before
+    std::chrono::nanoseconds within = std::chrono::minutes(5);  // of each round, at most 24 h
+    std::optional<HumanFallback> human{};
 };
 
 struct STARLING_EXPORT Decision {
@@ -64,6 +105,21 @@ struct STARLING_EXPORT Decision {
     std::string decided;  // once closed
     std::string why;      // majority, or why the status quo holds
     std::chrono::nanoseconds remaining{};
+
+    // The rest is set only for a Motion. Its `decided` stays empty if it closed undecided.
+    std::optional<VoteRules> rules{};
+    std::string by{};                    // "vote", "human:NAME" or "expired"; empty: undecided
+    std::vector<MissingVote> missing{};  // the electors without a vote in this round, and why
+    std::uint32_t round = 1;             // to which `votes` and `missing` belong
+    std::vector<Vote> earlier_votes{};   // of the rounds before
+    std::string question_id{};           // in the human inbox, once it has been escalated
+    std::string human_reason{};
+    std::string asker{};
+    Value data{};
+    std::uint64_t opened_ms = 0;  // milliseconds since 1970
+    std::uint64_t closed_ms = 0;
 };
+
+[[nodiscard]] STARLING_EXPORT std::string_view name_of(VoteWeight weight);
 
 }  // namespace starling

@@ -47,3 +47,4 @@
 #include <starling/task.hpp>
 #include <starling/value.hpp>
 #include <starling/version.hpp>
+#include <starling/vote.hpp>

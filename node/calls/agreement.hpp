@@ -18,6 +18,10 @@ constexpr RegisterOutcome last_of(RegisterOutcome) {
     return RegisterOutcome::unknown;
 }
 
+constexpr VoteWeight last_of(VoteWeight) {
+    return VoteWeight::confidence;
+}
+
 STARLING_DESCRIBE(CasOptions, expected, operation, timeout)
 STARLING_DESCRIBE(RegisterState, outcome, value, version, operation)
 STARLING_DESCRIBE(Lease, outcome, held, mine, node, holder, fence, term, remaining, session)
@@ -27,9 +31,15 @@ STARLING_DESCRIBE(NamePage, names, last, more)
 
 STARLING_DESCRIBE(Proposal, name, question, options, status_quo, electors, within)
 STARLING_DESCRIBE(Ballot, option, agent, reason)
-STARLING_DESCRIBE(Vote, elector, option, agent, reason)
+STARLING_DESCRIBE(Vote, elector, option, agent, reason, confidence, round)
+STARLING_DESCRIBE(MissingVote, elector, reason)
+STARLING_DESCRIBE(RoleWeight, elector, weight)
+STARLING_DESCRIBE(HumanFallback, default_option, within, to)
+STARLING_DESCRIBE(VoteRules, rule, weight, roles, margin, min_confidence, sealed, rounds, within,
+                  human)
 STARLING_DESCRIBE(Decision, outcome, name, question, options, status_quo, electors, votes, closed,
-                  decided, why, remaining)
+                  decided, why, remaining, rules, by, missing, round, earlier_votes, question_id,
+                  human_reason, asker, data, opened_ms, closed_ms)
 
 }  // namespace starling
 

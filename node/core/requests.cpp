@@ -95,6 +95,30 @@ void on(const Serving& request, const DecideProposeAsk& ask) {
     request.parts.the<AgreementService>().on(request.call, named, request.turn);
 }
 
+// Clients see proposed decisions and votes as one kind. The vote service asks for the former.
+bool is_from_client(const Serving& request) {
+    return (request.call.value & internal_calls) == 0;
+}
+
+void on(const Serving& request, const DecideShowAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (is_from_client(request)) return parts.the<VoteService>().show(call, ask, turn);
+    parts.the<AgreementService>().on(call, ask, turn);
+}
+
+void on(const Serving& request, const DecideListAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    if (is_from_client(request)) return parts.the<VoteService>().list(call, ask);
+    parts.the<AgreementService>().on(call, ask, turn);
+}
+
+void on(const Serving& request, const DecideVoteAsk& ask) {
+    const auto& [parts, call, turn] = request;
+    VoteService& votes = parts.the<VoteService>();
+    if (is_from_client(request) && votes.has_vote(ask.name)) return votes.cast(call, ask);
+    parts.the<AgreementService>().on(call, ask, turn);
+}
+
 void on(const Serving& request, const WriteAsk& ask) {
     const auto& [parts, call, turn] = request;
     if (!ask.options.seen_by.empty()) return parts.the<SeenByService>().write(call, ask, turn);

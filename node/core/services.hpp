@@ -25,6 +25,7 @@
 #include "node/services/state/state_service.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/worker_service.hpp"
+#include "node/services/votes/vote_service.hpp"
 
 #include <tuple>
 
@@ -34,6 +35,6 @@ using Services = std::tuple<StateService, HistoryService, ContractService, Event
                             EventExchange, EventSweeper, GroupService, SurveyService, MailService,
                             SeenByService, AgreementService, TaskService, WorkerService, AskService,
                             AgentService, ActService, ClaimService, QuestionService, ConsultService,
-                            HandlerService, LimitService, LadderService>;
+                            HandlerService, VoteService, LimitService, LadderService>;
 
 }  // namespace starling::node

@@ -78,10 +78,12 @@ from .records import Record as Record
 from .records import Register as Register
 from .records import Status as Status
 from .records import TaskInfo as TaskInfo
+from .records import Vote as Vote
 from .skills import BlockingTask as BlockingTask
 from .skills import Task as Task
 from .tracing import Trace as Trace
 from .tracing import current_trace as current_trace
+from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 
 __version__ = "0.1.0"

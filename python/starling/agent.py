@@ -16,7 +16,7 @@ from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .blocking import SyncMesh
 from .conflicts import ConflictHandler
-from .consults import check_consulted
+from .consults import SLOTS, check_consulted
 from .errors import Failed, Invalid
 from .events import Since
 from .handlers import arguments_of, check_handler, skill_name_of
@@ -33,6 +33,7 @@ from .signatures import (
     SkillOptions,
 )
 from .supervisor import stop_signals
+from .votes import Elector, check_elector
 
 Hook = TypeVar("Hook", bound=Callable[[], object])
 
@@ -246,6 +247,27 @@ class Agent(metaclass=AlsoNamesRecords):
         def declare(handler: MailHandler) -> MailHandler:
             check_handler(handler)
             self._add(object(), lambda mesh: mesh.on_mail(handler, **options))
+            return handler
+
+        return declare if handler is None else declare(handler)
+
+    @overload
+    def vote(self, handler: Elector, *, slots: int = SLOTS) -> Elector: ...
+
+    @overload
+    def vote(self, *, slots: int = SLOTS) -> Callable[[Elector], Elector]: ...
+
+    def vote(self, handler: Any = None, *, slots: int = SLOTS) -> Any:
+        """Declares the function that casts this agent's votes, as with Mesh.vote: `@agent.vote`.
+
+        Args:
+            handler: The function, which receives a VoteRequest.
+            slots: How many requests it handles at a time.
+        """
+
+        def declare(handler: Elector) -> Elector:
+            check_elector(handler, slots)
+            self._add(("vote",), lambda mesh: mesh.vote(handler, slots=slots))
             return handler
 
         return declare if handler is None else declare(handler)

@@ -163,28 +163,8 @@ class Agreement(Session):
         }
         return Decision.of(await self._agree(path_of("decisions", name), fields, safe=False))
 
-    async def vote(self, name: str, option: str, *, reason: str | None = None) -> Decision:
-        """Casts this agent's vote if it is an elector, and otherwise this node's vote.
-
-        Args:
-            name: The name of the decision.
-            option: One of its options.
-            reason: Why the elector votes so.
-
-        Returns:
-            The decision with this vote.
-
-        Raises:
-            NotApplied: The elector has already voted, or the decision is closed.
-            NoQuorum: Too few voters are reachable.
-        """
-        fields = {"option": option, "agent": self.agent, "reason": reason or ""}
-        return Decision.of(
-            await self._agree(path_of("decisions", name, "votes"), fields, safe=False)
-        )
-
     async def decision(self, name: str, *, wait: float = 0.0) -> Decision:
-        """Reads a decision.
+        """Reads a decision, or the vote that decide() opened under this id.
 
         Args:
             name: The name of the decision.

@@ -29,7 +29,7 @@ from .handlers import Handler
 from .loop_thread import LoopThread
 from .mesh import Mesh
 from .questions import HumanQuestion
-from .records import Record, Register, TaskInfo
+from .records import Decision, Record, Register, TaskInfo
 from .session import GRACE
 from .signatures import (
     BatchHandler,
@@ -42,6 +42,7 @@ from .signatures import (
 )
 from .supervisor import stop_signals
 from .tracing import Trace
+from .votes import Elector
 from .work import OfferOptions, Prefer
 
 P = ParamSpec("P")
@@ -231,7 +232,7 @@ class SyncMesh(SyncHolds):
     lease_info = _blocking(Mesh.lease_info)
     watch_lease = _iterating(Mesh.watch_lease)
     propose = _blocking(Mesh.propose)
-    vote = _blocking(Mesh.vote)
+    decide = _blocking(Mesh.decide)
     decision = _blocking(Mesh.decision)
     decisions = _blocking(Mesh.decisions)
 
@@ -375,6 +376,22 @@ class SyncMesh(SyncHolds):
         return self._loop.run(self._mesh.offer(*args, **options))
 
     @overload
+    def vote(self, name: str, option: str, *, reason: str | None = None) -> Decision: ...
+
+    @overload
+    def vote(self, name: Elector, *, slots: int = SLOTS) -> Elector: ...
+
+    @overload
+    def vote(self, *, slots: int = SLOTS) -> Callable[[Elector], Elector]: ...
+
+    def vote(self, name: Any = None, *args: Any, **options: Any) -> Any:
+        vote: Callable[..., Any] = self._mesh.vote
+        if callable(name):
+            return self._registering(vote(None, *args, **options))(name)
+        made = vote(name, *args, **options)
+        return self._registering(made) if name is None else self._loop.run(made)
+
+    @overload
     def skill(self, name: SkillHandler, **options: Unpack[SkillOptions]) -> SkillHandler: ...
 
     @overload
@@ -442,7 +459,7 @@ class SyncMesh(SyncHolds):
         return self._mesh.trace(reason)
 
 
-_OVERLOADED = ("get", "offer", "on", "on_mail", "register_get", "skill", "watch")
+_OVERLOADED = ("get", "offer", "on", "on_mail", "register_get", "skill", "vote", "watch")
 for _name in (*_OVERLOADED, "on_conflict", "run", "tools", "trace"):
     functools.update_wrapper(getattr(SyncMesh, _name), getattr(Mesh, _name))  # for help()
 

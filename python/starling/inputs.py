@@ -23,7 +23,7 @@ from .local_node import log
 from .scopes import evaluated
 from .shapes import Shape
 
-Kind: TypeAlias = Literal["task", "event", "message"]
+Kind: TypeAlias = Literal["task", "event", "message", "vote"]
 _Step: TypeAlias = Callable[[Any], Any]  # makes one argument of the handler
 
 
@@ -96,6 +96,11 @@ def decoding_bid(bid: Any, handler: Callable[..., Any], validate: bool) -> Any:
 def message_shape(handler: Callable[..., Any], validate: bool) -> Shape | None:
     """The shape into which a handler's messages are decoded. Equal annotations share one."""
     return next((shape for _, _, shape in _inputs_of(handler, "message", validate)), None)
+
+
+def vote_shape(handler: Callable[..., Any]) -> Shape | None:
+    """The shape of the data of an elector that is annotated with VoteRequest[T]."""
+    return next((shape for _, _, shape in _inputs_of(handler, "vote", False)), None)
 
 
 def check_batch(handler: Callable[..., Any], is_batch: bool) -> None:
@@ -179,7 +184,7 @@ def _carried(annotation: Any, handler: Callable[..., Any], kind: Kind) -> Any:
     if carrier_of(annotation):
         return next(iter(get_args(annotation)), inspect.Parameter.empty)
     if kind != "task" and is_record(annotation):
-        name, carrier = annotation.__name__, kind.title()
+        name, carrier = annotation.__name__, "VoteRequest" if kind == "vote" else kind.title()
         raise Invalid(
             f"{name_of(handler)} is annotated to take {name}, but it receives the {kind}",
             f"annotate it as starling.{carrier}[{name}], and read {kind}.data",

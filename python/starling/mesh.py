@@ -9,7 +9,6 @@ from types import TracebackType
 from typing import Any, Unpack, overload
 
 from .acts import Act
-from .agreement import Agreement
 from .asking import Asking
 from .bidding import Bidding, BidFunction
 from .bids import Bid
@@ -36,6 +35,7 @@ from .skills import Skill
 from .supervisor import Registration
 from .tools import Tools
 from .tracing import Trace
+from .votes import Votes
 from .watches import Watches
 from .wire import given, not_a_string, query_of
 from .work import Work
@@ -50,7 +50,7 @@ class Mesh(
     Mail,
     Limits,
     Questions,
-    Agreement,
+    Votes,
     Work,
     Asking,
     Tools,

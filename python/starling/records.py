@@ -247,6 +247,25 @@ class TaskInfo:
         return f"<task {_brief(self.id)} {self.skill} {self.state}{why}{result}>"
 
 
+@dataclass(slots=True)
+class Vote:
+    """The vote of one elector. An elector returns one with the first three members."""
+
+    option: str
+    confidence: float | None = None  # from 0 to 1
+    reason: str = ""
+    elector: str = ""
+    round: int = 1
+
+    @classmethod
+    def of(cls, document: Document) -> Vote:
+        said = document.get
+        elector = said("agent") or document["elector"]
+        return cls(
+            document["option"], said("confidence"), said("reason", ""), elector, said("round", 1)
+        )
+
+
 @dataclass(slots=True, repr=False)
 class Decision:
     """A question that electors (agents or nodes) vote on."""
@@ -259,6 +278,11 @@ class Decision:
     votes: dict[str, str]  # option by agent, or by node if the vote names no agent
     remaining: float | None  # until it closes
     document: Document = field(default_factory=dict, compare=False)
+    ballots: list[Vote] = field(default_factory=list)  # of all rounds, with their reasons
+    closed: bool = False  # a vote from decide() can close without an outcome
+    by: str | None = None  # of such a vote: "vote", "human:NAME" or "expired"
+    missing: dict[str, str] = field(default_factory=dict)  # why each of these electors has no vote
+    question_id: str | None = None  # in the human inbox, if the vote was escalated
 
     @classmethod
     def of(cls, document: Document) -> Decision:
@@ -273,7 +297,15 @@ class Decision:
             votes,
             seconds(said("remaining_ms")),
             document,
+            [Vote.of(each) for each in (*said("earlier_votes", ()), *said("votes", ()))],
+            bool(said("closed")),
+            said("by"),
+            said("missing") or {},
+            said("question_id"),
         )
 
     def __repr__(self) -> str:
-        return f"<decision {self.name}: {self.outcome or 'open'} ({self.why}), {self.votes}>"
+        state = self.outcome or ("undecided" if self.closed else "open")
+        by = f" by {self.by}" if self.by else ""
+        missing = f", missing {', '.join(self.missing)}" if self.missing else ""
+        return f"<decision {self.name}: {state}{by} ({self.why}), {self.votes}{missing}>"

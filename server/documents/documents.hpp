@@ -30,6 +30,7 @@ namespace starling::cli {
 [[nodiscard]] Value::Map document_of(const TaskInfo& task);  // `result`, `offer` only when there
 [[nodiscard]] Value::Map document_of(const Task& task);      // an assignment
 [[nodiscard]] Value::Map document_of(const Award& award, TaskStop why);
+[[nodiscard]] Value::Map document_of(const Decision& decision);  // decisions.cpp
 
 template <Described T>
 [[nodiscard]] Value::Map document_of(const T& whole);

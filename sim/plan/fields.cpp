@@ -150,6 +150,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::bids>({"load", "bids"}),
     rate<load, &Load::asks>({"load", "asks"}),
     rate<load, &Load::questions>({"load", "questions"}),
+    rate<load, &Load::votes>({"load", "votes"}),
     rate<load, &Load::reservations>({"load", "reservations"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),

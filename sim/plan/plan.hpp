@@ -48,6 +48,7 @@ struct Load {
     std::uint32_t bids = 0;          // tasks for workers that bid
     std::uint32_t asks = 0;          // of one agent or several
     std::uint32_t questions = 0;     // for humans, each with its answers
+    std::uint32_t votes = 0;         // whose electors are asked
     std::uint32_t conflicts = 0;     // keys that several agents write at once
     std::uint32_t reservations = 0;  // of limits, most with a settlement
 };

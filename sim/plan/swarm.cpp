@@ -45,6 +45,7 @@ enum class SwarmDraw : std::uint64_t {
     bids,
     asks,
     questions = 300,
+    votes = 310,
     conflicts = 312,
 };
 
@@ -358,6 +359,11 @@ void choose_reservations(Plan& plan) {
     plan.load.reservations = takes_part ? some : 0U;
 }
 
+void choose_votes(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::votes);
+    if (rng.chance(1, 5)) plan.load.votes = static_cast<std::uint32_t>(scaled(rng, 300, 1500));
+}
+
 void choose_load(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::load);
     plan.load.puts = rate(rng, 40'000);
@@ -382,7 +388,7 @@ void leave_out_clients(Plan& plan) {
     if (quiet != Quiet::but_state) load.puts = load.edits = 0;
     if (quiet != Quiet::but_agreements)
         load.swaps = load.leases = load.decisions = load.records = 0;
-    if (quiet != Quiet::but_agreements) load.questions = 0;
+    if (quiet != Quiet::but_agreements) load.questions = load.votes = 0;
     if (quiet != Quiet::but_tasks) load.tasks = load.bids = load.asks = 0;
 }
 
@@ -414,6 +420,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_asks(plan);
     choose_records(plan);
     choose_questions(plan);
+    choose_votes(plan);
     leave_out_clients(plan);
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {

@@ -242,6 +242,8 @@ def agreement(ask):
     ask("POST /v1/leases/{lease}/release", TEXT, fence=fence)
     ask("POST /v1/decisions/{decision}/votes", TEXT, option="yes")
     assert ask("GET /v1/decisions/{decision}", TEXT)["votes"]
+    assert ask("POST /v1/votes", question=TEXT, options=["yes", "no"], electors=["absent"],
+               within_ms=1, human={"default": "no", "within_ms": 1})["missing"]
     claim = "ab" * 16
     ask.stream("GET /v1/holds/{lease}", "claim/" + claim)("held")
     ask("POST /v1/claims", id=claim, patterns=["src/**"])

@@ -30,6 +30,7 @@ add_executable(consumer
   calls/locks.cpp
   calls/mail.cpp
   calls/questions.cpp
+  calls/votes.cpp
   main.cpp)
 target_link_libraries(consumer PRIVATE starling::starling)
 target_compile_options(consumer PRIVATE -iquote ${CMAKE_CURRENT_LIST_DIR}/../..)

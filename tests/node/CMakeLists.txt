@@ -41,4 +41,5 @@ starling_test(node_test
     group_backlog_test.cpp
     older_rules_test.cpp
     village.cpp
+    votes_test.cpp
   COMPONENTS node)

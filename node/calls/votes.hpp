@@ -1,0 +1,32 @@
+// The call that puts a motion to its electors (starling/vote.hpp).
+//
+// Values, thread safe.
+#pragma once
+
+#include "node/calls/agreement.hpp"
+#include <starling/vote.hpp>
+
+#include <string_view>
+
+namespace starling {
+
+STARLING_DESCRIBE(Motion, question, options, electors, rules, data, id, agent, trace, timeout)
+
+}  // namespace starling
+
+namespace starling::node {
+
+// The topic on which electors are consulted.
+inline constexpr std::string_view vote_topic = "vote";
+
+// Answered once, when the vote has closed. After it has opened, it waits through any outage.
+struct VoteAsk {
+    static constexpr Call call{230, Effect::kept};
+    using Answer = Decision;
+
+    Motion motion;
+
+    STARLING_FIELDS(motion)
+};
+
+}  // namespace starling::node

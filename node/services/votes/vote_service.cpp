@@ -1,0 +1,246 @@
+#include "node/services/votes/vote_service.hpp"
+
+#include "base/limits.hpp"
+#include "base/mutant.hpp"
+#include "node/kit/decision_metrics.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "node/services/agreement/lock_ids.hpp"
+#include "node/services/votes/vote_input.hpp"
+#include "node/services/votes/vote_views.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t open_votes_max = 10'000;
+constexpr std::size_t votes_deleted_per_vote = 4;
+constexpr std::size_t vote_name_digits = 16;
+
+Error vote_id_differs(const std::string& id) {
+    return {ErrorCode::conflict, "id_differs",
+            "the id '" + id + "' belongs to a vote with another question, electors or rules",
+            "repeat the request unchanged, or use another id", Changed::no};
+}
+
+Error too_many_votes(bool is_full) {
+    return {ErrorCode::overloaded, "overloaded",
+            is_full ? "the votes of this mesh take 96 MiB" : "this mesh has 10,000 open votes",
+            "try again when older votes have closed or expired", Changed::no};
+}
+
+Error vote_is_gone(const std::string& id) {
+    return {ErrorCode::not_found, "not_found", id + ": the vote has been deleted",
+            "starling decide ls --all lists the stored decisions", Changed::no};
+}
+
+bool has_vote_terms(const Value& stored, const VoteTerms& terms) {
+    const auto record = vote_record_in(stored);
+    return record && encoded(record->terms) == encoded(terms);
+}
+
+bool reopens_votes() {
+    return STARLING_MUTANT(308, false, true);
+}
+
+bool is_no_proposal(const Result<Decision>& decision) {
+    return !decision &&
+           (decision.error().name == "not_found" || decision.error().name == "wrong_content");
+}
+
+}  // namespace
+
+VoteService::VoteService(const Cores& cores)
+    : setup_(cores.setup),
+      rules_(cores.rules),
+      calls_(cores.calls),
+      metrics_(cores.decisions),
+      self_(cores.gossip.id()),
+      position_(cores.store),
+      records_(cores, vote_prefix,
+               [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
+                   on_record(stored, turn);
+               }),
+      coordinator_(cores, records_) {}
+
+void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
+    const Motion& motion = ask.motion;
+    auto terms = vote_terms_of(motion);
+    if (!terms) return turn.out.answer(call, Failed{terms.error()});
+    if (auto foreign = rules_.foreign_agent(motion.agent, self_)) {
+        return turn.out.answer(call, Failed{std::move(*foreign)});
+    }
+    const std::string id =
+        motion.id.empty() ? fresh_lock_id(setup_, call).substr(0, vote_name_digits) : motion.id;
+    callers_[call] = {id};
+    // The terms never change, so a replica is enough, and a restarted asker needs no quorum.
+    if (const Value stored = records_.read(id, turn).value; !stored.is_null()) {
+        if (!has_vote_terms(stored, *terms)) {
+            return answer(call, tl::unexpected(vote_id_differs(id)), turn);
+        }
+        if (!reopens_votes()) return wait(call, std::nullopt, turn);
+    }
+    delete_expired(turn);
+    if (index_.is_full() || coordinator_.open_count() >= open_votes_max) {
+        return answer(call, tl::unexpected(too_many_votes(index_.is_full())), turn);
+    }
+    metrics_.begin(call, DecisionKind::vote, motion.agent, turn.now.boot_time);
+    open(call, id, new_record(call, motion, std::move(*terms), turn), motion.timeout, turn);
+}
+
+VoteRecord VoteService::new_record(CallId call, const Motion& motion, VoteTerms terms,
+                                   const Turn& turn) {
+    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    return {.terms = std::move(terms),
+            .asker = motion.agent,
+            .trace = motion.trace,
+            .position = position_.here(turn),
+            .question_id = "vote-" + fresh_lock_id(setup_, call).substr(0, vote_name_digits),
+            .opened_ms = now_ms,
+            .coordinator = self_,
+            .epoch_ms = now_ms};
+}
+
+void VoteService::open(CallId call, const std::string& id, VoteRecord record, Duration timeout,
+                       const Turn& turn) {
+    const auto create = [id, record = std::move(record)](const Value& current,
+                                                         const Turn& /*at*/) -> Result<Value> {
+        if (current.is_null() || reopens_votes()) return packed_record(record);  // I1
+        if (has_vote_terms(current, record.terms)) return current;
+        return tl::unexpected(vote_id_differs(id));
+    };
+    const auto then = [this, call](const Result<Value>& stored, const Turn& at) {
+        if (!callers_.contains(call)) return;
+        if (!stored) return answer(call, tl::unexpected(stored.error()), at);
+        wait(call, std::nullopt, at);
+    };
+    records_.change(id, create, then, turn, timeout);
+}
+
+void VoteService::delete_expired(const Turn& turn) {
+    for (const std::string& id : index_.expired(wall_ms(turn.now.wall), votes_deleted_per_vote)) {
+        if (records_.is_changing(id)) continue;
+        // The id may have been deleted and used again meanwhile.
+        const auto remove = [expired = records_.read(id, turn).value](
+                                const Value& current, const Turn& /*at*/) -> Result<Value> {
+            return value_bytes(current) == value_bytes(expired) ? Value() : current;
+        };
+        records_.change(id, remove, {}, turn);
+    }
+}
+
+void VoteService::on_record(const StrictRecord& stored, const Turn& turn) {
+    const std::string& id = stored.name;
+    const auto record = vote_record_in(stored.value);
+    const auto* bytes = stored.value.as<Value::Bytes>();
+    if (!record || bytes == nullptr) {
+        index_.erase(id);
+    } else if (record->phase == VotePhase::closed) {
+        index_.put(id, record->closed_ms, bytes->size());
+    } else {
+        index_.put(id, std::nullopt, bytes->size());
+        return coordinator_.follow(id, *record, turn.now.boot_time);
+    }
+    coordinator_.forget(id);
+    const auto waiting = waiting_.extract(id);
+    if (waiting.empty()) return;
+    for (const CallId call : waiting.mapped()) wait(call, turn.now.boot_time, turn);
+}
+
+void VoteService::wait(CallId call, std::optional<BootTime> deadline, const Turn& turn) {
+    const std::string id = callers_.at(call).id;
+    const auto record = vote_record_in(records_.read(id, turn).value);
+    if (!record) return answer(call, tl::unexpected(vote_is_gone(id)), turn);
+    if (record->phase == VotePhase::closed || (deadline && *deadline <= turn.now.boot_time)) {
+        return answer(call, vote_decision(id, *record, wall_ms(turn.now.wall)), turn);
+    }
+    waiting_[id].insert(call);
+    deadlines_.set(call, deadline);
+}
+
+void VoteService::answer(CallId call, const Result<Decision>& decision, const Turn& turn) {
+    if (decision) {
+        turn.out.answer(call, Ok{*decision});
+    } else {
+        turn.out.answer(call, Failed{decision.error()});
+    }
+    on_call_ended(call);
+}
+
+void VoteService::show(CallId call, const DecideShowAsk& ask, const Turn& turn) {
+    const BootTime deadline =
+        turn.now.boot_time + std::clamp(ask.timeout, Duration{}, limits::operation_lifetime);
+    const auto then = [this, call, waits = ask.wait, deadline](const Result<Decision>& proposed,
+                                                               const Turn& at) {
+        callers_.at(call).inner.reset();
+        if (!is_no_proposal(proposed)) return answer(call, proposed, at);
+        show_vote(call, waits, deadline, proposed.error(), at);
+    };
+    callers_[call] = {ask.name, calls_.ask(ask, then)};
+}
+
+void VoteService::show_vote(CallId call, bool waits, BootTime deadline, Error missing,
+                            const Turn& turn) {
+    const std::string id = callers_.at(call).id;
+    if (id.size() > vote_id_bytes || !crdt::is_key(id)) {
+        return answer(call, tl::unexpected(std::move(missing)), turn);
+    }
+    const auto then = [this, call, waits, deadline, missing = std::move(missing)](
+                          const Result<Value>& stored, const Turn& at) {
+        if (!callers_.contains(call)) return;
+        if (!stored) return answer(call, tl::unexpected(stored.error()), at);
+        if (stored->is_null()) return answer(call, tl::unexpected(missing), at);
+        wait(call, waits ? deadline : at.now.boot_time, at);
+    };
+    records_.latest(id, then, turn, deadline - turn.now.boot_time);
+}
+
+void VoteService::list(CallId call, const DecideListAsk& ask) {
+    const auto then = [this, call, ask](const Result<NamePage>& page, const Turn& at) {
+        callers_.erase(call);
+        if (!page) return at.out.answer(call, Failed{page.error()});
+        at.out.answer(call, Ok{index_.merged(*page, ask, wall_ms(at.now.wall))});
+    };
+    callers_[call] = {{}, calls_.ask(ask, then)};
+}
+
+void VoteService::cast(CallId call, const DecideVoteAsk& ask) {
+    const auto then = [this, call, name = ask.name](const Result<Decision>& cast, const Turn& at) {
+        callers_.at(call).inner.reset();
+        if (!is_no_proposal(cast)) return answer(call, cast, at);
+        const Error asked{ErrorCode::invalid, "invalid",
+                          name + ": this vote asks its electors, and accepts no other votes",
+                          "register an elector with @mesh.vote or starling run --vote",
+                          Changed::no};
+        answer(call, tl::unexpected(asked), at);
+    };
+    callers_[call] = {ask.name, calls_.ask(ask, then)};
+}
+
+void VoteService::on_call_ended(CallId call) {
+    const auto ended = callers_.extract(call);
+    if (ended.empty()) return;
+    const Caller& caller = ended.mapped();
+    if (caller.inner) calls_.end(*caller.inner);
+    deadlines_.set(call, std::nullopt);
+    const auto waiting = waiting_.find(caller.id);
+    if (waiting == waiting_.end()) return;
+    waiting->second.erase(call);
+    if (waiting->second.empty()) waiting_.erase(waiting);
+}
+
+void VoteService::on_tick(const Turn& turn) {
+    records_.on_tick(turn);
+    coordinator_.on_tick(turn);
+    while (const auto call = deadlines_.due(turn.now.boot_time)) {
+        wait(*call, turn.now.boot_time, turn);
+    }
+}
+
+std::optional<BootTime> VoteService::next_deadline() const {
+    return earlier(records_.next_deadline(),
+                   earlier(coordinator_.next_deadline(), deadlines_.first()));
+}
+
+}  // namespace starling::node

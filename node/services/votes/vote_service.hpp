@@ -1,0 +1,85 @@
+// Serves votes to clients (starling/vote.hpp), and shows them among the proposed decisions.
+//
+//   VoteAsk ──> create the record, or find it under its id ──> wait until the replica is closed
+//
+// A request opens a vote and waits for it, but does not drive it: see vote_coordinator.hpp. Each
+// new vote deletes a few expired ones, so an idle mesh has no timer.
+//
+// Invariants:
+//   I1  A record is created once, and a closed one never changes.
+//   I2  A name means a proposed decision if there is one, and otherwise a vote.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/calls/votes.hpp"
+#include "node/kit/position.hpp"
+#include "node/kit/service.hpp"
+#include "node/kit/strict_records.hpp"
+#include "node/services/votes/vote_coordinator.hpp"
+#include "node/services/votes/vote_index.hpp"
+#include "quorum/timers.hpp"
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+
+namespace starling::node {
+
+class VoteService : public Service {
+public:
+    using Asks = std::tuple<VoteAsk>;
+
+    explicit VoteService(const Cores& cores);
+
+    void on(CallId call, const VoteAsk& ask, const Turn& turn);
+
+    // These ask the agreement service first, and complete its answer (I2).
+    void show(CallId call, const DecideShowAsk& ask, const Turn& turn);
+    void list(CallId call, const DecideListAsk& ask);
+    void cast(CallId call, const DecideVoteAsk& ask);
+
+    [[nodiscard]] bool has_vote(const std::string& id) const { return index_.contains(id); }
+
+    void on_member(const gossip::MemberChange& change, const Turn& /*turn*/) {
+        coordinator_.on_member(change.node);
+    }
+
+    void on_call_ended(CallId call);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    struct Caller {
+        std::string id;                 // of the vote
+        std::optional<CallId> inner{};  // the call to the agreement service
+    };
+
+    void on_record(const StrictRecord& stored, const Turn& turn);
+    [[nodiscard]] VoteRecord new_record(CallId call, const Motion& motion, VoteTerms terms,
+                                        const Turn& turn);
+    void open(CallId call, const std::string& id, VoteRecord record, Duration timeout,
+              const Turn& turn);
+    void delete_expired(const Turn& turn);
+    void show_vote(CallId call, bool waits, BootTime deadline, Error missing, const Turn& turn);
+    // Answers when the vote has closed, or at the deadline.
+    void wait(CallId call, std::optional<BootTime> deadline, const Turn& turn);
+    void answer(CallId call, const Result<Decision>& decision, const Turn& turn);
+
+    const Setup& setup_;
+    const StandingRules& rules_;
+    ServiceCalls& calls_;
+    DecisionMetrics& metrics_;
+    NodeId self_;
+    Position position_;
+    StrictRecords records_;
+    VoteCoordinator coordinator_;
+    VoteIndex index_;
+    std::map<CallId, Caller> callers_;
+    std::map<std::string, std::set<CallId>> waiting_;  // by vote
+    quorum::Timers<CallId> deadlines_;
+};
+
+}  // namespace starling::node
