@@ -16,6 +16,7 @@ namespace {
 constexpr std::size_t recorded_values_max = 16;
 constexpr std::size_t recorded_value_bytes = 512;
 constexpr std::size_t stem_digits = 20;
+constexpr std::size_t question_digits = 12;
 constexpr Duration conflict_question_time = std::chrono::hours{365 * 24};
 
 // The first configured rung from this one on.
@@ -30,7 +31,10 @@ void enter_rung(LadderRecord& record, ConflictRung rung, const ConflictRule& rul
     Escalation& shown = record.shown;
     shown.rung = rung;
     if (rung != ConflictRung::human) return;
-    shown.question = "conflict/" + shown.id + "-" + std::to_string(shown.opened_ms);
+    // The inbox keeps an id far longer than this record keeps its name.
+    Hasher instance("starling/v1/conflict-question");
+    instance.add(std::string_view(shown.id)).add(shown.opened_ms);
+    shown.question = "conflict/" + instance.finish().hex().substr(0, question_digits);
     record.addressee = rule.escalate == "human" ? "" : auction::cut_text(rule.escalate);
 }
 
