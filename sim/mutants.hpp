@@ -356,7 +356,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "grants_stay_within_limits"},
     {321, "node/services/limits/ledger.cpp", "a hold that ends without a settlement is free again",
      "grants_stay_within_limits"},
-    {322, "node/services/limits/local_share.cpp", "a share stays usable in the next period",
+    {322, "node/services/limits/local_share.cpp", "a node that restarts begins the period anew",
      "grants_stay_within_limits"},
     {323, "node/services/limits/limit_record.cpp", "a late release replaces a newer draw",
      "grants_stay_within_limits"},

@@ -36,10 +36,11 @@ bool LocalShare::belongs_to(const LimitRecord& record) const {
 }
 
 void LocalShare::adopt(const LimitRecord& record) {
-    if (record.period != stored_.period) {
+    const bool is_new_period = record.period != stored_.period;
+    if (STARLING_MUTANT(322, is_new_period,
+                        is_new_period || (record.period_ms != 0 && is_outdated_))) {
         stored_.period = record.period;
-        size_ = STARLING_MUTANT(322, 0, size_);
-        stored_.used = held_ = low_mark_ = 0;
+        size_ = stored_.used = held_ = low_mark_ = 0;
         ends_ = {};
         close_slice();
     }

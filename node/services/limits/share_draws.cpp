@@ -8,6 +8,7 @@ namespace starling::node {
 namespace {
 
 constexpr Duration draw_timeout = std::chrono::milliseconds{2500};
+constexpr int fruitless_changes_max = 8;  // in a row; then the job pauses
 
 // Whether every holder that is not silent has released its share and has not drawn again.
 bool is_all_released(const LimitRecord& record, const LimitRound& round, std::uint64_t own) {
@@ -97,6 +98,7 @@ void ShareKeeper::on_changed(const std::string& limit, const Result<Value>& valu
     Job& job = jobs_.at(limit);
     job.is_changing = false;
     job.is_working = false;
+    const std::size_t waiting = job.waiters.size();
     const auto record = value ? unpacked_record<LimitRecord>(*value) : std::nullopt;
     // Other nodes kept winning the record, so the waiters try again until their own deadlines.
     const bool is_contended = !value && value.error().name == "overloaded" &&
@@ -110,7 +112,14 @@ void ShareKeeper::on_changed(const std::string& limit, const Result<Value>& valu
     for (const Covered& covered : attempt.covered) covered(turn);
     for (const auto& [from, inquiry] : std::exchange(job.deferred, {})) report(from, inquiry, turn);
     if (!value) job.wants_change = false;  // the next replica or inquiry tries again
-    if (record) go_on(limit, *record, turn);
+    const bool is_fruitless = waiting > 0 && job.waiters.size() == waiting;
+    job.fruitless = is_fruitless ? job.fruitless + 1 : 0;
+    if (job.fruitless == fruitless_changes_max) {
+        job.fruitless = 0;
+        job.paused_until = turn.now.boot_time + job_pause;
+    } else if (record) {
+        go_on(limit, *record, turn);
+    }
 }
 
 void ShareKeeper::on_failed(const std::string& limit, const Error& error, const Turn& turn) {
@@ -153,10 +162,10 @@ void ShareKeeper::absorb(const std::string& limit, const LimitRecord& record,
 
 void ShareKeeper::refuse_short(const LimitAccount& account, const LimitRecord& record,
                                const LimitRound& round, const Turn& turn) {
-    if (!is_all_released(record, round, account.share.stored().id)) return;  // I2
     LimitRound known = round;
     known.reports[gossip_.id()] = {.share = account.share.report(),
                                    .holders = ledger_.holders(account)};
+    if (!is_all_released(record, known, account.share.stored().id)) return;  // I2
     const LimitState state = known.shown(account.name, record);
     Millionths uncertain = 0;  // what silent nodes may be able to free
     std::set<NodeId> silent;

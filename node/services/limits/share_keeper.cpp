@@ -12,7 +12,6 @@ namespace {
 
 constexpr Duration idle_slice_kept = std::chrono::milliseconds{250};
 constexpr Duration idle_share_kept = std::chrono::seconds{30};
-constexpr Duration vouching_look = std::chrono::milliseconds{50};
 constexpr std::size_t waiters_per_limit = 4096;
 constexpr std::size_t inquiries_deferred_max = 1024;
 
@@ -247,16 +246,19 @@ void ShareKeeper::on_tick(const Turn& turn) {
             if (now >= waiter.deadline) refuse_unreached(waiter, turn);
             return now >= waiter.deadline;
         });
-        if (!job.is_working && marks_.is_vouched_for()) start(limit, job, turn);  // I4
+        const bool is_ready = !job.is_working && now >= job.paused_until;
+        if (is_ready && marks_.is_vouched_for()) start(limit, job, turn);  // I4
     }
     if (!marks_.is_vouched_for()) return;
-    std::erase_if(jobs_, [](const auto& each) { return !each.second.is_working; });
+    std::erase_if(jobs_, [now](const auto& each) {
+        return !each.second.is_working && now >= each.second.paused_until;
+    });
 }
 
 std::optional<BootTime> ShareKeeper::next_deadline() const {
     std::optional<BootTime> next = idle_.first();
     for (const auto& [limit, job] : jobs_) {
-        if (!job.is_working) next = earlier(next, ticked_at_ + vouching_look);
+        if (!job.is_working) next = earlier(next, ticked_at_ + job_pause);
         for (const Waiter& waiter : job.waiters) next = earlier(next, waiter.deadline);
     }
     return next;

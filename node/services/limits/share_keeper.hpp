@@ -20,6 +20,7 @@
 #include "node/services/limits/limit_inquiries.hpp"
 #include "quorum/timers.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -62,6 +63,9 @@ public:
 private:
     using Round = std::shared_ptr<const LimitRound>;
 
+    // How soon a job that cannot start is looked at again.
+    static constexpr Duration job_pause = std::chrono::milliseconds{50};
+
     struct Waiter {
         CallId call;
         ReserveAsk ask;
@@ -80,6 +84,8 @@ private:
         bool wants_change = false;
         bool wants_spare = false;
         bool wants_release = false;
+        int fruitless = 0;  // changes in a row that ended no waiter
+        BootTime paused_until{};
     };
 
     // One change of the record.
