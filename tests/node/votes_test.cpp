@@ -136,6 +136,28 @@ TEST_CASE("the largest vote fits into a record, and its evidence into a question
           47 * 1024);
 }
 
+TEST_CASE("a C++ elector reads the node's request, and the node reads its vote", "[votes]") {
+    VoteRecord record = voted({.rounds = 2}, {with("yes", 0.25), "no"});
+    end_vote_round(record, 1);
+    const Consultation asked{ConsultPhase::asked, "1.1", elector_request("o-17", record)};
+    const auto request = calls::vote_requests("c").read(encoded(Ok{asked}), {});
+    REQUIRE(request);
+    CHECK(request->decision == "o-17");
+    CHECK(request->options == record.terms.options);
+    CHECK(request->round == 2);
+    REQUIRE(request->previous.size() == 2);
+    CHECK(request->previous[0].confidence == 0.25);
+    CHECK(request->previous[1].option == "no");
+
+    const auto cast = calls::cast_vote(request->id, {"later", 0.5, "too early"}).call;
+    REQUIRE(cast);
+    Decoder decoder;
+    const auto sent = request_from<ConsultAnswerAsk>(decoder, cast->bytes);
+    const Value choice = sent.value_or(ConsultAnswerAsk{}).value;
+    CHECK(encoded(vote_answer_of(record, 2, {ConsultEnd::answered, choice})) ==
+          encoded(VoteAnswer{2, 2, 2, vote_unit / 2, "too early"}));
+}
+
 constexpr std::uint64_t hour_ms = 3'600'000;
 
 TEST_CASE("a closed vote expires after 400 days, or after an hour if room is short", "[votes]") {
