@@ -334,7 +334,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "votes_close_early_safely"},
     {306, "node/services/votes/vote_rules.cpp", "missing electors are left out of the total weight",
      "votes_follow_rules"},
-    {307, "node/services/votes/vote_coordinator.cpp", "a write that failed is never tried again",
+    {307, "node/services/votes/vote_coordinator.cpp", "a vote ignores the end of its question",
      "votes_close"},
     {308, "node/services/votes/vote_service.cpp", "a repeated request opens its vote again",
      "votes_are_final"},

@@ -111,6 +111,7 @@ void VoteCoordinator::step(const std::string& id, const Turn& turn) {
     }
     if (starts) ask_human(id, *record);
     if (!vote.question) return;
+    if (STARLING_MUTANT(307, false, true)) return;
     write(
         id,
         [ended = *vote.question](VoteRecord& stored, std::uint64_t now_ms) {
@@ -210,7 +211,7 @@ void VoteCoordinator::write(const std::string& id, Edit edit, const Turn& turn) 
     const auto then = [this, id, epoch](const Result<Value>& written, const Turn& at) {
         const auto found = open_.find(id);
         if (found == open_.end() || found->second.epoch != epoch) return;
-        found->second.is_writing = STARLING_MUTANT(307, false, !written);
+        found->second.is_writing = false;
         if (found->second.coordinator != gossip_.id()) return;  // its takeover timer repeats
         steps_.set(id, at.now.boot_time + (written ? Duration{} : vote_step_retry));
     };
