@@ -28,6 +28,7 @@ nav:
       - guides/tasks.md
       - guides/bids.md
       - guides/asking.md
+      - guides/features.md
       - guides/events.md
       - guides/messages.md
       - guides/humans.md

@@ -92,6 +92,11 @@ enum class Kind : std::uint8_t {
     limit_ids = 98,           // the reservation ids that the sender has granted
     limit_slice_stored = 99,  // to the sender itself: the record of a slice is durable
 
+    // features
+    feature_wanted = 104,  // to a node with a server: replace this value
+    feature_told = 105,
+    feature_clock = 106,  // what does the clock of that node show?
+
     // events that a node missed
     events_wanted = 80,
     events_given = 81,
@@ -135,6 +140,8 @@ enum class Kind : std::uint8_t {
         Kind::record, Kind::grant, Kind::store_result, Kind::quote_wanted, Kind::quotes,
         // pieces of results: their hashes tell whether they are right
         Kind::piece_wanted, Kind::piece,
+        // features: they name only values that a quorum has stored
+        Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,
         // agents: what is so now
         Kind::agents_asked, Kind::agents_told,
         // consultations: nothing of them is stored

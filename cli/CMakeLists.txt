@@ -22,6 +22,7 @@ target_sources(starling_cli PRIVATE
   commands/conflicts.cpp
   commands/contracts.cpp
   commands/events.cpp
+  commands/features.cpp
   commands/dead_events.cpp
   commands/groups.cpp
   commands/identify.cpp
@@ -67,6 +68,7 @@ target_sources(starling_cli PRIVATE
   exec/run.cpp
   exec/run_consults.cpp
   exec/run_events.cpp
+  exec/run_feature.cpp
   exec/runner.cpp
   exec/worker.cpp
   guesses.cpp

@@ -8,6 +8,7 @@ target_sources(starling_node PRIVATE
   client/consult_calls.cpp
   client/contract_calls.cpp
   client/event_calls.cpp
+  client/feature_calls.cpp
   client/group_calls.cpp
   client/limit_calls.cpp
   client/mail_calls.cpp
@@ -61,6 +62,13 @@ target_sources(starling_node PRIVATE
   services/events/event_service.cpp
   services/events/event_times.cpp
   services/events/event_values.cpp
+  services/features/feature_ages.cpp
+  services/features/feature_jobs.cpp
+  services/features/feature_records.cpp
+  services/features/feature_requests.cpp
+  services/features/feature_servers.cpp
+  services/features/feature_service.cpp
+  services/features/feature_store.cpp
   services/groups/checkpoints.cpp
   services/groups/consumer_liveness.cpp
   services/groups/dead_letters.cpp

@@ -39,6 +39,7 @@ target_sources(starling_server PRIVATE
   routes/routes_consults.cpp
   routes/routes_contracts.cpp
   routes/routes_events.cpp
+  routes/routes_features.cpp
   routes/routes_groups.cpp
   routes/routes_holds.cpp
   routes/routes_limits.cpp

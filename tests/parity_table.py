@@ -37,6 +37,7 @@ LIMIT_TOOLS = Gap("The MCP tools for limits are not built yet.")
 NO_FILES = Gap("A simulated node has no files.")
 ON_DISCONNECT = Gap("The node does this when a worker that has drained disconnects.")
 REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messages with it.")
+FEATURE_TOOLS = Gap("The tools for features come in a later release.")
 
 # Requests, routes and tools that are no capability of the node.
 OUTSIDE = {
@@ -207,6 +208,21 @@ TABLE = [
         "receive_messages, report_delivery, acknowledge_delivery, redeliver",
         "GET /v1/inbox, POST /v1/inbox/done",
         "run --on-mail", "mail, on_mail, Message.done, Message.reply", NO_STREAMS),
+
+    # ---- features
+    row("Get the value of a feature", "FeatureGetAsk", "get_feature, await_feature",
+        "GET /v1/features/{feature}/value", "feature get", "get_feature", FEATURE_TOOLS),
+    row("Serve a feature", "FeatureServeAsk FeatureReportAsk FeatureDrainAsk",
+        "serve_feature, finish_computation, fail_computation, drain_feature",
+        "GET /v1/features/{feature}/serve, POST /v1/computations/{computation}/finish, "
+        "POST /v1/computations/{computation}/fail, POST /v1/features/{feature}/drain",
+        "feature serve", "feature", NO_HANDLERS),
+    row("List features and their values", "FeatureListAsk FeatureValuesAsk",
+        "features, feature_values", "GET /v1/features, GET /v1/features/{feature}/values",
+        "feature ls", "features, feature_values", FEATURE_TOOLS),
+    row("Remove a feature or a value", "FeatureRemoveAsk", "remove_feature, remove_feature_value",
+        "DELETE /v1/features/{feature}, DELETE /v1/features/{feature}/value", "feature rm",
+        "remove_feature, remove_feature_value", NOT_FOR_MODELS),
 
     # ---- tasks
     row("Offer a task", "TaskOfferAsk", "offer, offer_and_wait",

@@ -24,6 +24,7 @@
 #include <starling/error.hpp>
 #include <starling/event.hpp>
 #include <starling/export.hpp>
+#include <starling/feature.hpp>
 #include <starling/group.hpp>
 #include <starling/invitation.hpp>
 #include <starling/journal.hpp>

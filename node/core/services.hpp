@@ -10,6 +10,7 @@
 #include "node/services/consults/handler_service.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/events/event_service.hpp"
+#include "node/services/features/feature_service.hpp"
 #include "node/services/groups/event_sweeper.hpp"
 #include "node/services/groups/group_service.hpp"
 #include "node/services/groups/group_status.hpp"
@@ -31,10 +32,11 @@
 
 namespace starling::node {
 
-using Services = std::tuple<StateService, HistoryService, ContractService, EventService,
-                            EventExchange, EventSweeper, GroupService, SurveyService, MailService,
-                            SeenByService, AgreementService, TaskService, WorkerService, AskService,
-                            AgentService, ActService, ClaimService, QuestionService, ConsultService,
-                            HandlerService, VoteService, LimitService, LadderService>;
+using Services =
+    std::tuple<StateService, HistoryService, ContractService, EventService, EventExchange,
+               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
+               AgreementService, TaskService, WorkerService, AskService, AgentService, ActService,
+               ClaimService, FeatureService, QuestionService, ConsultService, HandlerService,
+               VoteService, LimitService, LadderService>;
 
 }  // namespace starling::node

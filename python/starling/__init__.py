@@ -47,6 +47,16 @@ from .errors import Retry as Retry
 from .errors import Unknown as Unknown
 from .errors import ValueMismatch as ValueMismatch
 from .events import Event as Event
+from .feature_errors import FeatureCycle as FeatureCycle
+from .feature_errors import FeatureFailed as FeatureFailed
+from .feature_errors import FeatureMalformed as FeatureMalformed
+from .feature_errors import FeatureMissing as FeatureMissing
+from .feature_errors import FeatureOutdated as FeatureOutdated
+from .feature_errors import FeaturesFull as FeaturesFull
+from .feature_errors import FeatureTaken as FeatureTaken
+from .feature_errors import FeatureUnserved as FeatureUnserved
+from .features import FeatureInfo as FeatureInfo
+from .features import FeatureValue as FeatureValue
 from .groups import DeadEvent as DeadEvent
 from .groups import GroupInfo as GroupInfo
 from .leases import Lease as Lease

@@ -19,6 +19,7 @@ from .conflicts import ConflictHandler
 from .consults import SLOTS, check_consulted
 from .errors import Failed, Invalid
 from .events import Since
+from .features import FEATURE_SLOTS, FeatureHandler, check_feature_handler
 from .handlers import arguments_of, check_handler, skill_name_of
 from .local_node import log
 from .mesh import Mesh
@@ -271,6 +272,31 @@ class Agent(metaclass=AlsoNamesRecords):
             return handler
 
         return declare if handler is None else declare(handler)
+
+    def feature(
+        self,
+        name: str,
+        *,
+        version: int = 1,
+        fingerprint: str | None = None,
+        slots: int = FEATURE_SLOTS,
+        limit: float | None = None,
+    ) -> Callable[[FeatureHandler], FeatureHandler]:
+        """Declares a function as the definition of a feature. See Mesh.feature."""
+
+        def decorator_of(mesh: Mesh) -> Callable[[Any], object]:
+            return mesh.feature(
+                name, version=version, fingerprint=fingerprint, slots=slots, limit=limit
+            )
+
+        decorator_of(self._checker)
+
+        def declare(handler: FeatureHandler) -> FeatureHandler:
+            check_feature_handler(handler)
+            self._add(("feature", name), lambda mesh: decorator_of(mesh)(handler))
+            return handler
+
+        return declare
 
     def _add(self, key: Hashable, registration: Registration) -> None:
         self._definition.handlers[key] = registration

@@ -19,6 +19,7 @@ from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, Unpack, overlo
 
 from . import forks
 from .asking import ABSENT, Answer, Answers, Merge
+from .blocking_features import SyncFeatures
 from .blocking_holds import SyncHolds
 from .blocking_parts import SyncMessage
 from .conflicts import ConflictHandler
@@ -90,7 +91,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh(SyncHolds):
+class SyncMesh(SyncHolds, SyncFeatures):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -253,6 +254,11 @@ class SyncMesh(SyncHolds):
     dead_letter = _blocking(Mesh.dead_letter)
     requeue_dead_letter = _blocking(Mesh.requeue_dead_letter)
     drop_dead_letter = _blocking(Mesh.drop_dead_letter)
+
+    features = _blocking(Mesh.features)
+    feature_values = _blocking(Mesh.feature_values)
+    remove_feature = _blocking(Mesh.remove_feature)
+    remove_feature_value = _blocking(Mesh.remove_feature_value)
 
     status = _blocking(Mesh.status)
     metrics = _blocking(Mesh.metrics)

@@ -17,6 +17,7 @@ from .conflicts import Conflicts
 from .contracts import Contracts
 from .errors import Invalid
 from .events import Events
+from .features import Features
 from .groups import Groups
 from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
 from .inputs import decoding, decoding_bid
@@ -55,6 +56,7 @@ class Mesh(
     Asking,
     Tools,
     Groups,
+    Features,
     MailHandlers,
 ):
     """An agent's asyncio connection to the mesh. Durations are in seconds.

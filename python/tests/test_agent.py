@@ -58,7 +58,7 @@ async def test_every_kind_of_handler_is_served(dev: PrivateMesh) -> None:
         _ = agent.mesh
 
 
-@pytest.mark.parametrize("method", ["skill", "on", "on_mail"])
+@pytest.mark.parametrize("method", ["skill", "feature", "on", "on_mail"])
 def test_the_decorators_have_the_parameters_of_a_connection(method: str) -> None:
     def parameters(owner: type) -> dict[str, object]:
         found = inspect.signature(getattr(owner, method)).parameters

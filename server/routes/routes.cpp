@@ -179,8 +179,8 @@ std::span<const Route> routes() {
               contract_routes(), agreement_routes(), vote_routes(),     hold_routes(),
               claim_routes(),    question_routes(),  event_routes(),    group_routes(),
               mail_routes(),     limit_routes(),     task_routes(),     bid_routes(),
-              ask_routes(),      consult_routes(),   agent_routes(),    tool_routes(),
-              connect_routes(),  watch_routes()}) {
+              ask_routes(),      consult_routes(),   feature_routes(),  agent_routes(),
+              tool_routes(),     connect_routes(),   watch_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -92,6 +92,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> question_routes();   // routes_questions.cpp
 [[nodiscard]] std::span<const Route> limit_routes();      // routes_limits.cpp
 [[nodiscard]] std::span<const Route> event_routes();      // routes_events.cpp
+[[nodiscard]] std::span<const Route> feature_routes();    // routes_features.cpp
 [[nodiscard]] std::span<const Route> group_routes();      // routes_groups.cpp
 [[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
 [[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp

@@ -9,6 +9,7 @@ story leaves out fails the test. Node and Go are left out where they are not ins
 """
 
 import collections
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -344,6 +345,27 @@ def bids(ask):
     ask("POST /v1/session/drain-consultations", session=session, topic="conflict")
 
 
+def features(ask):
+    value = "GET /v1/features/{feature}/value"
+    server = ask.stream("GET /v1/features/{feature}/serve", "clv", fingerprint="a", session="s")
+    server("ready")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        failed = pool.submit(ask, value, "clv", status=500, subject=TEXT)
+        ask("POST /v1/computations/{computation}/fail", server("compute")["id"], reason=TEXT)
+        assert TEXT in failed.result()["message"]
+        computed = pool.submit(ask, value, "clv", subject=TEXT)
+        ask("POST /v1/computations/{computation}/finish", server("compute")["id"], value=7)
+        assert computed.result()["value"] == 7
+    assert ask("GET /v1/features")["items"][0]["values"] == 1
+    assert ask("GET /v1/features/{feature}/values", "clv")["items"][0]["subject"] == TEXT
+    ask("POST /v1/features/{feature}/drain", "clv", session="s")
+    unserved = ask(value, "clv", status=404, subject=TEXT, max_age_ms=0, within_ms=0)
+    assert unserved["current"]["value"] == 7
+    assert ask("DELETE /v1/features/{feature}/value", "clv", subject=TEXT)["removed"]
+    assert ask("DELETE /v1/features/{feature}", "clv")["removed"]
+    assert server("error")["name"] == "feature_missing"
+
+
 def mismatches(ask):
     """The comparison with the document notices each kind of difference."""
     written = ask("PUT /v1/state/{key}", "mismatch", value=1)
@@ -367,7 +389,7 @@ def main():
         for name, client in clients(folder).items():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
-                for part in (node, state, events, mail, agreement, limits, tasks, bids,
+                for part in (node, state, events, mail, agreement, limits, tasks, bids, features,
                              mismatches):
                     part(ask)
                 ask("POST /v1/leave")

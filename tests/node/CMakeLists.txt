@@ -16,6 +16,7 @@ starling_test(node_test
     event_keeper_test.cpp
     event_rules_test.cpp
     events_test.cpp
+    features_test.cpp
     group_outputs_test.cpp
     group_pipelining_test.cpp
     group_retries_test.cpp
