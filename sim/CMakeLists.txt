@@ -18,6 +18,7 @@ target_sources(starling_sim PRIVATE
   disk/disk.cpp
   clients/edit_load.cpp
   clients/fact_load.cpp
+  clients/feature_load.cpp
   clients/group_load.cpp
   plan/fault_reader.cpp
   checks/head_check.cpp

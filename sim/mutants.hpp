@@ -376,6 +376,17 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "budgets_shrink"},
     {331, "node/services/asking/answer_cache.cpp", "a cached answer is used at any age",
      "sources_are_true"},
+    {332, "node/services/features/feature_jobs.cpp",
+     "a result replaces the value that another node stored meanwhile", "feature_has_one_value"},
+    {333, "node/services/features/feature_servers.cpp", "a lower version replaces the definition",
+     "feature_versions_rise"},
+    {334, "node/services/features/feature_servers.cpp",
+     "a second definition of a version replaces the first", "feature_has_one_definition"},
+    {335, "node/services/features/feature_ages.cpp", "an age is a difference of two wall clocks",
+     "feature_ages_hold"},
+    {336, "node/services/features/feature_jobs.cpp",
+     "a job computes although a quorum has a value that the requester has not seen",
+     "feature_has_one_value"},
 });
 
 }  // namespace starling::sim

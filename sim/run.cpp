@@ -23,6 +23,7 @@
 #include "sim/clients/decision_load.hpp"
 #include "sim/clients/edit_load.hpp"
 #include "sim/clients/fact_load.hpp"
+#include "sim/clients/feature_load.hpp"
 #include "sim/clients/group_load.hpp"
 #include "sim/clients/lease_load.hpp"
 #include "sim/clients/limit_load.hpp"
@@ -141,6 +142,7 @@ struct Programs {
           decisions(load_setup(plan, plan.load.decisions, tasks_settle), findings),
           edits(writer_setup(plan, plan.load.edits, lost), findings),
           facts(load_setup(plan, plan.load.facts, tasks_settle), findings),
+          features(load_setup(plan, plan.load.features, tasks_settle), findings),
           bids(load_setup(plan, plan.load.bids, tasks_settle), moves, findings),
           asks(load_setup(plan, plan.load.asks, tasks_settle), findings),
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
@@ -161,10 +163,10 @@ struct Programs {
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,    &state,   &registers, &tasks,     &listings, &leases,
-                &decisions, &edits,   &facts,     &records,   &acts,     &claims,
-                &conflicts, &groups,  &mail,      &watches,   &members,  &names,
-                &bids,      &retries, &asks,      &questions, &votes,    &reservations};
+        return {&survey,    &state,   &registers,    &tasks,   &listings, &leases,    &decisions,
+                &edits,     &facts,   &records,      &acts,    &claims,   &conflicts, &groups,
+                &mail,      &watches, &members,      &names,   &bids,     &retries,   &asks,
+                &questions, &votes,   &reservations, &features};
     }
 
     Survey survey;
@@ -177,6 +179,7 @@ struct Programs {
     DecisionLoad decisions;
     EditLoad edits;
     FactLoad facts;
+    FeatureLoad features;
     BidLoad bids;
     AskLoad asks;
     RecordLoad records;

@@ -152,6 +152,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::questions>({"load", "questions"}),
     rate<load, &Load::votes>({"load", "votes"}),
     rate<load, &Load::reservations>({"load", "reservations"}),
+    rate<load, &Load::features>({"load", "features"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

@@ -47,6 +47,7 @@ enum class SwarmDraw : std::uint64_t {
     questions = 300,
     votes = 310,
     conflicts = 312,
+    features = 336,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -347,6 +348,12 @@ void choose_conflicts(Plan& plan) {
     if (!is_quiet && rng.chance(1, 5)) plan.load.conflicts = rate(rng, 1500);
 }
 
+void choose_features(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::features);
+    if (company_of(plan.seed).quiet != Quiet::no || !rng.chance(1, 5)) return;
+    plan.load.features = static_cast<std::uint32_t>(scaled(rng, 700, 3000));
+}
+
 void choose_records(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::records);
     plan.load.records = rate(rng, 8000);
@@ -414,6 +421,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_load(plan);
     choose_agreements_and_edits(plan);
     choose_facts(plan);
+    choose_features(plan);
     choose_conflicts(plan);
     choose_reservations(plan);
     choose_bids(plan);
