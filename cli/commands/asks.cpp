@@ -9,6 +9,7 @@
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/message.hpp"
+#include "server/http/server.hpp"
 
 #include <fmt/format.h>
 

@@ -23,7 +23,8 @@ string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
 SECTIONS = {
     "Node and members": "status, ready, members, GET /v1/events, mesh, leave, admit, backup, "
     "disturb, connect, healthz, readyz, metrics",
-    "State": "state, history, conflicts, GET /v1/watch, policy",
+    "State": "state, history, GET /v1/watch, policy",
+    "Conflicts": "conflicts, escalations, resolutions",
     "Contracts": "contracts",
     "Events": "events, groups, dead-events",
     "Messages": "mail, inbox",
@@ -34,6 +35,8 @@ SECTIONS = {
     "Tools for language models": "tools",
     "Tasks": "tasks, serve, dead-letters",
     "Asks": "ask, ask-all",
+    "Votes and questions": "votes, questions, consultations",
+    "Features": "features, computations",
     "Bids": "bids, bid-answers",
 }
 TOPICS = [(topic, name) for name, topics in SECTIONS.items() for topic in topics.split(", ")]
