@@ -171,8 +171,7 @@ void VoteLoad::carry_out(const Step& step, Duration now, Clients& clients) {
         clients.call(step.host, node::request_bytes(step.answer));
         return;
     }
-    Poll& poll = polls_.at(step.poll);
-    if (step.deed == Deed::ask) poll.last_asked = now;
+    const Poll& poll = polls_.at(step.poll);
     const node::DecideShowAsk look{poll.motion.id, false, setup_.last_timeout};
     const auto call = clients.call(step.host, step.deed == Deed::ask
                                                   ? node::request_bytes(node::VoteAsk{poll.motion})
@@ -222,8 +221,11 @@ void VoteLoad::check(const Step& step, const Decision& shown, Duration now) {
         findings_.looked(invariant);
         if (!holds) findings_.violated(invariant, {now, step.host, shown.name + " " + otherwise});
     };
+    // An opening whose outcome was unknown can take effect as late as the first read of its key.
+    const Duration opened = poll.first_shown.value_or(now);
+    poll.first_shown = opened;
     // Two rounds, the human and a takeover come on top of what catching up takes.
-    const Duration due = std::max(poll.last_asked, setup_.healed_at) + setup_.handled_within + 4s;
+    const Duration due = std::max(opened, setup_.healed_at) + setup_.handled_within + 4s;
     if (step.deed == Deed::last_look && due <= setup_.survey_at) {
         expect_that(votes_close, shown.closed, "is still open");
     }

@@ -7,7 +7,7 @@
 //   votes_follow_rules        it holds at most one true vote of each elector, and their outcome
 //   votes_close_early_safely  the electors that were not awaited would not have changed it
 //   sealed_votes_stay_hidden  a sealed vote shows no votes while its electors vote
-//   votes_close               no vote is open long after the faults have ended
+//   votes_close               no vote that a client has seen is open long after the faults end
 //
 // Not thread safe.
 #pragma once
@@ -37,7 +37,7 @@ public:
 private:
     struct Poll {
         Motion motion;
-        Duration last_asked{};
+        std::optional<Duration> first_shown{};
         std::optional<Bytes> closed{};  // as it was first shown
     };
 
