@@ -167,6 +167,15 @@ async def test_values_and_definitions_are_listed_and_removed(dev: PrivateMesh) -
         assert (await get(mesh, "a/b", "s02")).value == "anew"
 
 
+async def test_many_large_values_at_once_do_not_overflow_the_links(dev: PrivateMesh) -> None:
+    async with agents(dev, 2) as (server, client):
+        server.feature("large", slots=64)(lambda subject: subject.ljust(60_000))
+        subjects = [str(i) for i in range(64)]
+        values = await asyncio.gather(*(get(client, "large", each) for each in subjects))
+        assert [each.value.rstrip() for each in values] == subjects
+        assert await client.remove_feature("large")
+
+
 async def test_bad_input_is_refused_by_name(dev: PrivateMesh) -> None:
     async with agents(dev, 1) as (mesh,):
         for options in ({"version": 0}, {"version": True}, {"slots": 0}, {"fingerprint": ""}):

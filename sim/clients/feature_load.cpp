@@ -20,6 +20,7 @@ constexpr std::uint64_t feature_end_stream = 0x66656103ULL << 32U;
 constexpr const char* simulated_feature = "score";
 constexpr std::uint32_t feature_server_hosts = 3;
 constexpr Duration feature_work_max = std::chrono::milliseconds{1500};
+constexpr Duration feature_version_lasts = std::chrono::seconds{20};
 constexpr Duration feature_age_max = std::chrono::seconds{4};
 // A wrong wall clock may end the retention of a value after ten minutes.
 constexpr Duration feature_surely_kept = std::chrono::minutes{8};
@@ -74,7 +75,8 @@ void FeatureLoad::work(Duration now, Clients& clients) {
 }
 
 void FeatureLoad::tend_servers(Rng& choice, Clients& clients) {
-    if (choice.chance(1, 16)) ++version_;
+    // A version must outlast a fault, because a new one discards all jobs and values.
+    if (choice.chance(1, 2 + feature_version_lasts * setup_.rate / rate_unit)) ++version_;
     const auto accepted = fingerprints_.find(version_);
     const std::string usual = accepted == fingerprints_.end() ? "usual" : accepted->second;
     for (std::uint32_t place = 0; place < std::min(feature_server_hosts, clients.hosts());

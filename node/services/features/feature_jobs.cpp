@@ -128,8 +128,8 @@ FeatureJobs::Job& FeatureJobs::begin(const NodeId& from, const FeatureWanted& wa
     const std::string topic = feature_topic(wanted.feature, wanted.subject);
     Job& job = jobs_.emplace(topic, Job{wanted, from, topic, ++last_number_, turn.now.boot_time})
                    .first->second;
-    store_.values().latest(feature_value_name(wanted.definition, wanted.subject),
-                           resume(job, &FeatureJobs::on_checked), turn);
+    store_.read_value(feature_value_name(wanted.definition, wanted.subject),
+                      resume(job, &FeatureJobs::on_checked), turn);
     return job;
 }
 
@@ -223,8 +223,9 @@ void FeatureJobs::write(Job& job, const Turn& turn) {
         return STARLING_MUTANT(332, id == 0 || id == base, true) ? result : current;  // I2
     };
     job.is_writing = true;
-    store_.values().change(feature_value_name(job.first.definition, job.first.subject), change,
-                           resume(job, &FeatureJobs::on_written), turn);
+    store_.change_value(feature_value_name(job.first.definition, job.first.subject),
+                        job.result.value.size(), change, resume(job, &FeatureJobs::on_written),
+                        turn);
 }
 
 void FeatureJobs::on_written(Job& job, const Result<Value>& written, const Turn& turn) {

@@ -260,7 +260,7 @@ void FeatureRequests::on_stored(Demand& demand, const FeatureTold& told, const T
         if (latest) found->second.round = {};
         wake(topic);
     };
-    store_.values().latest(feature_value_name(definition, demand.subject), then, turn);
+    store_.read_value(feature_value_name(definition, demand.subject), then, turn);
 }
 
 void FeatureRequests::on_told(const NodeId& from, const FeatureTold& told, const Turn& turn) {

@@ -13,10 +13,12 @@ namespace {
 constexpr std::size_t features_per_page = 32;  // each may name 64 nodes
 constexpr std::size_t feature_values_per_page = 64;
 constexpr std::size_t feature_deletions_in_flight = 64;
+constexpr std::size_t feature_bytes_in_flight = 256 * 1024;
+constexpr std::size_t feature_request_bytes = 2048;  // counted besides the value
 constexpr Duration feature_retention_min = std::chrono::minutes{10};
 
-void remove_feature_record(StrictRecords& records, const std::string& name, CallId call,
-                           const Turn& turn) {
+// The change that deletes a record, and the response to the client.
+std::pair<StrictRecords::Change, StrictRecords::Then> feature_removal(CallId call) {
     const auto existed = std::make_shared<bool>(false);
     const auto change = [existed](const Value& current, const Turn&) -> Result<Value> {
         *existed = *existed || !current.is_null();
@@ -26,7 +28,7 @@ void remove_feature_record(StrictRecords& records, const std::string& name, Call
         if (!done) return at.out.answer(call, Failed{done.error()});
         at.out.answer(call, Ok{FeatureRemoved{*existed}});
     };
-    records.change(name, change, then, turn);
+    return {change, then};
 }
 
 }  // namespace
@@ -94,6 +96,37 @@ std::optional<StoredFeature> FeatureStore::value(std::uint64_t definition,
     return unpacked_record<StoredFeature>(record.value);
 }
 
+void FeatureStore::change_value(const std::string& name, std::size_t bytes,
+                                StrictRecords::Change change, StrictRecords::Then then,
+                                const Turn& turn) {
+    const StrictRecord stored = values_.read(name, turn);
+    const auto* old = stored.value.as<Value::Bytes>();
+    bytes = std::max(bytes, old == nullptr ? 0 : old->size()) + feature_request_bytes;
+    waiting_.push_back({name, bytes, std::move(change), std::move(then)});
+    start_changes(turn);
+}
+
+void FeatureStore::read_value(const std::string& name, StrictRecords::Then then, const Turn& turn) {
+    const auto keep = [](const Value& current, const Turn&) -> Result<Value> { return current; };
+    change_value(name, 0, keep, std::move(then), turn);
+}
+
+void FeatureStore::start_changes(const Turn& turn) {
+    while (!waiting_.empty() &&
+           bytes_in_flight_ + waiting_.front().bytes <= feature_bytes_in_flight) {
+        ValueChange next = std::move(waiting_.front());
+        waiting_.pop_front();
+        bytes_in_flight_ += next.bytes;
+        auto done = [this, bytes = next.bytes, then = std::move(next.then)](
+                        const Result<Value>& value, const Turn& at) {
+            bytes_in_flight_ -= bytes;
+            then(value, at);
+            start_changes(at);
+        };
+        values_.change(next.name, std::move(next.change), std::move(done), turn);
+    }
+}
+
 std::uint64_t FeatureStore::fresh_id() {
     Hasher hash("starling/v1/feature-id");
     hash.add(gossip_.id().view()).add(setup_.boot.value).add(setup_.random_seed).add(++ids_made_);
@@ -139,15 +172,14 @@ void FeatureStore::on_value(const StrictRecord& record, bool is_live, const Turn
 
 void FeatureStore::delete_due(const std::string& name, const Turn& turn) {
     // The timer fires again if the value is still there.
-    if (deleting_ >= feature_deletions_in_flight || values_.is_changing(name)) return;
+    if (deleting_.size() >= feature_deletions_in_flight || !deleting_.insert(name).second) return;
     const auto change = [id = value_ids_.at(name)](const Value& current,
                                                    const Turn&) -> Result<Value> {
         const auto stored = unpacked_record<StoredFeature>(current);
         return stored && stored->id != id ? current : Value();  // I2
     };
-    const auto then = [this](const Result<Value>&, const Turn&) { --deleting_; };
-    ++deleting_;
-    values_.change(name, change, then, turn);
+    const auto then = [this, name](const Result<Value>&, const Turn&) { deleting_.erase(name); };
+    change_value(name, 0, change, then, turn);
 }
 
 void FeatureStore::on_tick(const Turn& turn) {
@@ -205,13 +237,17 @@ void FeatureStore::remove(CallId call, const FeatureRemoveAsk& ask, const Turn& 
     auto fault = fault_in_feature_name(ask.name);
     if (!fault && ask.subject) fault = fault_in_feature_subject(*ask.subject);
     if (fault) return turn.out.answer(call, Failed{std::move(*fault)});
-    if (!ask.subject) return remove_feature_record(definitions_, ask.name, call, turn);
+    if (!ask.subject) {
+        const auto [change, then] = feature_removal(call);
+        return definitions_.change(ask.name, change, then, turn);
+    }
     const auto then = [this, call, name = ask.name, subject = *ask.subject](
                           const Result<Value>& latest, const Turn& at) {
         if (!latest) return at.out.answer(call, Failed{latest.error()});
         const auto known = unpacked_record<FeatureDefinition>(*latest);
         if (!known) return at.out.answer(call, Failed{feature_missing(name)});
-        remove_feature_record(values_, feature_value_name(known->id, subject), call, at);
+        const auto [change, respond] = feature_removal(call);
+        change_value(feature_value_name(known->id, subject), 0, change, respond, at);
     };
     definitions_.latest(ask.name, then, turn);
 }

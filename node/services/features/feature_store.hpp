@@ -7,6 +7,8 @@
 //       when it is the oldest and all values exceed their budget.
 //   I2  Only the value that was due is deleted, never one that has replaced it.
 //   I3  A wrong wall clock ends no retention within ten minutes after this node first saw a value.
+//   I4  The quorum requests in flight carry at most 256 KiB of values, and the others wait in
+//       order. More would overflow the queues of the links, and then none would succeed.
 //
 // Not thread safe.
 #pragma once
@@ -18,6 +20,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -74,7 +77,10 @@ public:
 
     [[nodiscard]] StrictRecords& definitions() { return definitions_; }
 
-    [[nodiscard]] StrictRecords& values() { return values_; }
+    // As StrictRecords::change and latest, within I4. `bytes` is the size of the new value.
+    void change_value(const std::string& name, std::size_t bytes, StrictRecords::Change change,
+                      StrictRecords::Then then, const Turn& turn);
+    void read_value(const std::string& name, StrictRecords::Then then, const Turn& turn);
 
     [[nodiscard]] FeatureAges& ages() { return ages_; }
 
@@ -91,6 +97,14 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
 private:
+    struct ValueChange {
+        std::string name;
+        std::size_t bytes = 0;
+        StrictRecords::Change change;
+        StrictRecords::Then then;
+    };
+
+    void start_changes(const Turn& turn);
     void on_definition(const StrictRecord& record, const Turn& turn);
     void on_value(const StrictRecord& record, bool is_live, const Turn& turn);
     void delete_due(const std::string& name, const Turn& turn);
@@ -102,7 +116,9 @@ private:
     StrictRecords values_;
     FeatureIndex index_{budget_bytes};
     StepTimers deletions_;
-    std::size_t deleting_ = 0;
+    std::deque<ValueChange> waiting_;
+    std::size_t bytes_in_flight_ = 0;
+    std::set<std::string> deleting_;
     std::uint64_t ids_made_ = 0;
     std::map<std::string, std::uint64_t> definition_ids_;
     std::map<std::string, std::uint64_t> value_ids_;  // of the values that have a timer
