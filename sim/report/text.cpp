@@ -2,6 +2,7 @@
 
 #include "sim/plan/quantity.hpp"
 #include "sim/plan/region_fields.hpp"
+#include <starling/value.hpp>
 
 #include <fmt/format.h>
 
@@ -88,7 +89,7 @@ std::string asked_json(const Report& report) {
     return json;
 }
 
-// Names and texts here are ours: letters, digits, spaces and punctuation without quotes.
+// The name of an invariant needs no escaping, but a violation may quote any value.
 std::string invariants_json(const Report& report) {
     std::string json = "{";
     for (const auto& [name, result] : report.invariants) {
@@ -97,8 +98,9 @@ std::string invariants_json(const Report& report) {
                        result.checks, result.violations);
         if (result.first) {
             fmt::format_to(std::back_inserter(json),
-                           R"(,"first":{{"at_s":{},"node":{},"what":"{}"}})",
-                           seconds(result.first->at), result.first->host + 1, result.first->what);
+                           R"(,"first":{{"at_s":{},"node":{},"what":{}}})",
+                           seconds(result.first->at), result.first->host + 1,
+                           Value(result.first->what).json());
         }
         json += '}';
     }

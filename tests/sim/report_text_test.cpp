@@ -1,6 +1,7 @@
 #include "sim/plan/quantity.hpp"
 #include "sim/plan/text.hpp"
 #include "sim/report/text.hpp"
+#include <starling/value.hpp>
 
 #include <catch2/catch.hpp>
 
@@ -74,6 +75,15 @@ TEST_CASE("the command to run again names the load and the faults that were aske
                    R"("asked":{"puts_per_s":10,"tasks_per_s":5.25,"cas_per_s":0.5,)"
                    R"("leases_per_s":1,"decisions_per_s":0,"edits_per_s":0.25,)"
                    R"("crashes":1,"partitions":2})"));
+}
+
+TEST_CASE("a violation that quotes a value leaves the JSON report readable", "[sim][report_text]") {
+    const std::string what = R"(the answer is "yes")";
+    Report report;
+    report.invariants["some"] = {1, 1, Violation{1s, 0, what}};
+    const auto document = Value::from_json(json_of(report, 1s));
+    REQUIRE(document);
+    CHECK((*document)["invariants"]["some"]["first"]["what"] == Value(what));
 }
 
 TEST_CASE("the usual rates are those of a load that nobody chose", "[sim][report_text]") {
