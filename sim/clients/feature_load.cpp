@@ -76,7 +76,9 @@ void FeatureLoad::work(Duration now, Clients& clients) {
 
 void FeatureLoad::tend_servers(Rng& choice, Clients& clients) {
     // A version must outlast a fault, because a new one discards all jobs and values.
-    if (choice.chance(1, 2 + feature_version_lasts * setup_.rate / rate_unit)) ++version_;
+    const auto requests =
+        static_cast<std::uint64_t>(feature_version_lasts * setup_.rate / rate_unit);
+    if (choice.chance(1, 2 + requests)) ++version_;
     const auto accepted = fingerprints_.find(version_);
     const std::string usual = accepted == fingerprints_.end() ? "usual" : accepted->second;
     for (std::uint32_t place = 0; place < std::min(feature_server_hosts, clients.hosts());
