@@ -12,11 +12,11 @@ constexpr const char* watches_catch_up = "watches_catch_up";
 
 constexpr Duration watch_round = 500ms;
 
-using Seen = std::pair<std::int64_t, std::set<Bytes>>;
-using Picture = std::map<std::pair<std::string, KeyType>, Seen>;
+using WatchedValue = std::pair<std::int64_t, std::set<Bytes>>;
+using Picture = std::map<std::pair<std::string, KeyType>, WatchedValue>;
 
 void paint(Picture& picture, Entry&& entry) {
-    Seen& seen = picture[{std::move(entry.key), entry.type}];
+    WatchedValue& seen = picture[{std::move(entry.key), entry.type}];
     seen.first = entry.sum;
     seen.second = ordered(entry.values);
 }
