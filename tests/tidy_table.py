@@ -39,7 +39,8 @@ LAYERS = {
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
 }
-TABLES = {"server/common/catalogue.cpp"}     # read by searching, so their length has no limit
+# Tables are read by searching, so their length has no limit.
+TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py"}
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
     "journal", "sim", "sim/agents", "tests", "bench", "examples"]
