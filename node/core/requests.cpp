@@ -84,8 +84,14 @@ void on(const Serving& request, const MetricsAsk&) {
     request.turn.out.answer(request.call, Ok{std::move(answer)});
 }
 
-// No electors stand for all voters of the mesh.
+// A proposal must not hide a vote of the same name. Without electors, the voters are its electors.
 void on(const Serving& request, const DecideProposeAsk& ask) {
+    if (request.parts.the<VoteService>().has_vote(ask.proposal.name)) {
+        const Error taken{ErrorCode::conflict, "id_differs",
+                          "the name '" + ask.proposal.name + "' is the id of a vote",
+                          "propose the decision under another name", Changed::no};
+        return request.turn.out.answer(request.call, Failed{taken});
+    }
     DecideProposeAsk named = ask;
     if (named.proposal.electors.empty()) {
         for (const Voter& voter : request.parts.setup.genesis.voters) {

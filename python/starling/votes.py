@@ -21,6 +21,8 @@ from .records import Decision, Vote
 from .tracing import current_trace
 from .wire import given, milliseconds, path_of
 
+_REASON_CHARACTERS = 4097  # more than the node keeps, so the node still sees that it is too long
+
 
 @dataclass(slots=True)
 class VoteRequest(Generic[T]):
@@ -74,7 +76,10 @@ def _listed(keyword: str, names: Iterable[str]) -> list[str]:
 
 def _answer_of(returned: Any) -> Any:
     if isinstance(returned, Vote):
-        return given(option=returned.option, confidence=returned.confidence, reason=returned.reason)
+        vote = returned
+        returned = given(option=vote.option, confidence=vote.confidence, reason=vote.reason)
+    if isinstance(returned, dict) and isinstance(returned.get("reason"), str):
+        return returned | {"reason": returned["reason"][:_REASON_CHARACTERS]}
     return returned
 
 
@@ -138,6 +143,8 @@ class Votes(Agreement, Consulted):
             IdDiffers: The id belongs to a vote with other arguments.
             NoQuorum: Too few voters are reachable to open the vote.
         """
+        if id == "":
+            raise Invalid("the id of the vote is empty", "pass None to have an id generated")
         trace = current_trace()
         fields = given(
             question=question,

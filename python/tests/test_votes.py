@@ -84,6 +84,8 @@ async def test_a_vote_is_an_audit_record_and_its_id_asks_no_elector_again(dev: P
             await mesh.decide("another?", YES_NO, id="audit/1", **terms)
         with pytest.raises(starling.Invalid, match="asks its electors"):
             await mesh.vote("audit/1", "yes")
+        with pytest.raises(starling.IdDiffers, match="id of a vote"):
+            await mesh.propose("audit/1", "ship?", YES_NO, status_quo="no")
         assert await mesh.decision("audit/1") == decision
         await mesh.propose("audit/0", "ship?", YES_NO, status_quo="no")
         assert await mesh.decisions("audit/") == ["audit/0", "audit/1"]
@@ -105,6 +107,7 @@ async def test_a_vote_is_an_audit_record_and_its_id_asks_no_elector_again(dev: P
         ({"rule": "3/2"}, "rule: '3/2'"),
         ({"weight": "age"}, "weight"),
         ({"rounds": 0}, "rounds"),
+        ({"id": ""}, "id of the vote is empty"),
         ({"within": 0}, "within"),
         ({"human": {"default": "maybe"}}, "'maybe' is not one of the options"),
         ({"human": {"whithin": 1}}, "human"),
@@ -141,6 +144,15 @@ async def test_electors_without_a_valid_vote_are_missing_with_the_reason(dev: Pr
     assert (decision.outcome, decision.by, decision.votes) == (None, "expired", {})
     for name, reason in zip(named, electors, strict=True):
         assert reason in decision.missing[name]
+
+
+async def test_a_reason_that_exceeds_a_value_is_shortened(dev: PrivateMesh) -> None:
+    reason = "é" * 200_000
+    as_dict = {"option": "yes", "reason": reason}
+    async with electorate(dev, a=always(Vote("yes", reason=reason)), b=always(as_dict)) as mesh:
+        decision = await mesh.decide("refund?", YES_NO, electors=["a", "b"])
+    assert (decision.outcome, decision.missing) == ("yes", {})
+    assert all(4000 < len(each.reason.encode()) <= 4096 for each in decision.ballots)
 
 
 async def test_a_certain_vote_closes_without_the_absent_elector(dev: PrivateMesh) -> None:
