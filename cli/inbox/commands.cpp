@@ -6,6 +6,7 @@
 #include "cli/inbox/question_texts.hpp"
 #include "cli/inbox/review.hpp"
 #include "cli/typed.hpp"
+#include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/server.hpp"
@@ -15,6 +16,9 @@
 
 #include <cstdlib>
 #include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 namespace starling::cli {
 namespace {
@@ -30,7 +34,13 @@ Result<std::string> answerer_of(const Invocation& call) {
                    fmt::format("starling help {}", call.command->name));
 }
 
-// The question with this id, or else the only one whose id begins with it.
+// A chosen id cannot be abbreviated, because order-217 is not short for order-2170.
+bool is_generated_question_id(const std::string& id) {
+    constexpr std::size_t digits = 12;
+    return id.size() == digits && id.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
+// The question with this id, or else the only one whose generated id begins with it.
 Result<Value> question_named(const HttpClient& client, const std::string& word) {
     if (word.empty()) {
         return failure(ErrorCode::invalid, "question_malformed", "the question id is empty",
@@ -42,7 +52,9 @@ Result<Value> question_named(const HttpClient& client, const std::string& word) 
     const auto page =
         client.get("/v1/questions" + query_of({{"prefix", word}, {"all", "true"}, {"max", "2"}}));
     if (!page || list_at(*page, "items").empty()) return exact;
-    if (list_at(*page, "items").size() == 1) return list_at(*page, "items").front();
+    const Value& first = list_at(*page, "items").front();
+    if (!is_generated_question_id(text_at(first, "id"))) return exact;
+    if (list_at(*page, "items").size() == 1) return first;
     return failure(ErrorCode::not_found, "question_missing",
                    "the ids of several questions begin with " + printable(word),
                    "starling inbox ls --all " + printable(shell_word(word)));
@@ -50,6 +62,13 @@ Result<Value> question_named(const HttpClient& client, const std::string& word) 
 
 std::string full_question_text(const Value& question) {
     return question_card(question, inbox_clock_ms(), EvidenceDetail::full);
+}
+
+std::string ended_question_line(const Value& question) {
+    constexpr std::size_t text_bytes = 60;
+    return fmt::format("{} \"{}\": {}", answer_line(question["id"]),
+                       shortened(answer_line(question["question"]), text_bytes),
+                       question_end_text(question));
 }
 
 // An option is a string, even if it looks like a number.
@@ -90,7 +109,10 @@ Result<Exit> print_question_end(const Result<Value>& ended, Terminal& terminal) 
 Result<Value> question_body(const Invocation& call) {
     const auto within = duration_of(call, "within");
     if (!within) return tl::unexpected(within.error());
-    const auto options = split(call.text("options"), ',');
+    std::vector<std::string> options;
+    for (const std::string& list : call.texts("options")) {
+        for (std::string& option : split(list, ',')) options.push_back(std::move(option));
+    }
     Value::List keys;
     for (const std::string& key : call.texts("key")) keys.emplace_back(Value::Map{{"key", key}});
     Value::Map body{{"question", call.words[0]}, {"options", texts_value(options)},
@@ -204,7 +226,7 @@ Result<Exit> inbox_answer(const Invocation& call, Terminal& terminal) {
     const auto body = reply_body(call, *question, *person);
     if (!body) return tl::unexpected(body.error());
     return print(client->post(question_route(text_at(*question, "id"), "/answer"), *body), terminal,
-                 question_end_text);
+                 ended_question_line);
 }
 
 Result<Exit> inbox_withdraw(const Invocation& call, Terminal& terminal) {
@@ -218,7 +240,7 @@ Result<Exit> inbox_withdraw(const Invocation& call, Terminal& terminal) {
         return failure(ErrorCode::conflict, "question_closed",
                        "the question is closed: " + question_end_text(*ended));
     }
-    return print(ended, terminal, question_end_text);
+    return print(ended, terminal, ended_question_line);
 }
 
 const std::vector<Command> inbox_table{
@@ -247,7 +269,7 @@ const std::vector<Command> inbox_table{
      .usage = "ID",
      .options = {{"wait", "", "wait until the question has ended"}},
      .examples = {"starling inbox show 7f3a"},
-     .notes = "The first four or more characters of an id are enough if they are unique.",
+     .notes = "The first four or more characters of a generated id are enough if they are unique.",
      .run = inbox_show},
     {.name = "inbox answer",
      .group = "agreement",
@@ -265,7 +287,8 @@ const std::vector<Command> inbox_table{
      .group = "agreement",
      .summary = "ask a person, and print the answer",
      .usage = "QUESTION",
-     .options = {{"options", "A,B", "the possible answers; without them any value is an answer"},
+     .options = {{"options", "A,B", "the possible answers; without them any value is an answer", "",
+                  0, true},
                  {"default", "ANSWER", "the answer that applies if the question expires"},
                  {"within", "TIME", "how long people have to answer", "24h"},
                  {"to", "NAME", "the only person who may answer"},
@@ -277,7 +300,8 @@ const std::vector<Command> inbox_table{
      .examples = {"starling inbox ask 'refund o-17?' --options yes,no --default no --within 1h"},
      .notes = "Standard error says who answered, or that the question expired and its default "
               "applies. Exit code 6: it ended without an answer and without a default. The "
-              "question stays open if the command is interrupted.",
+              "question stays open if the command is interrupted. --within limits the wait for the "
+              "answer, and --timeout only each request to the node.",
      .run = inbox_ask},
     {.name = "inbox withdraw",
      .group = "agreement",

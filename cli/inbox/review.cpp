@@ -4,15 +4,20 @@
 #include "cli/inbox/keyboard.hpp"
 #include "cli/inbox/question_texts.hpp"
 #include "cli/typed.hpp"
+#include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
+#include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <deque>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -20,6 +25,8 @@ namespace starling::cli {
 namespace {
 
 constexpr std::chrono::milliseconds review_poll{500};
+constexpr std::chrono::milliseconds review_deadline_margin{2000};
+constexpr std::chrono::milliseconds review_word_pause{2000};
 constexpr std::size_t review_option_keys = 9;
 constexpr std::size_t review_reason_bytes = 1024;
 constexpr char review_end_of_input = '\x04';
@@ -31,6 +38,20 @@ bool is_open_question(const Value& question) {
 std::string brief_question(const Value& question) {
     constexpr std::size_t shown_bytes = 40;
     return '"' + shortened(answer_line(question["question"]), shown_bytes) + '"';
+}
+
+// How long an answer can be held back without missing the question's deadline.
+std::chrono::milliseconds longest_answer_delay(const Value& question) {
+    const std::uint64_t until = ms_since_1970(text_at(question, "until")).value_or(0);
+    const std::uint64_t left = until - std::min(until, inbox_clock_ms());
+    const std::chrono::milliseconds time(static_cast<std::int64_t>(left));
+    return std::max(time, review_deadline_margin) - review_deadline_margin;
+}
+
+// What a person may go on to type after a key that chooses an option.
+std::string rest_of_answer_word(char key) {
+    if (key == 'y') return "es\n";
+    return key == 'n' ? "o\n" : "\n";
 }
 
 // The option that a key stands for: its number, or y and n for "yes" and "no".
@@ -85,7 +106,7 @@ public:
         }
         mode_ = Mode::quitting;
         while (!held_.empty()) send_first();
-        say(fmt::format("{} answered, {} skipped.", sent_, skipped_.size()));
+        say(summary());
         return exit_;
     }
 
@@ -98,6 +119,8 @@ private:
         Value answer;
         std::string reason;
         Clock::time_point send_at;
+        bool is_retried = false;
+        bool may_be_accepted = false;  // an attempt had an unknown outcome
     };
 
     // ---- the screen: lines that scroll, and one prompt below them
@@ -118,6 +141,15 @@ private:
                            current_["draft"].is_null() ? "" : "d draft  ");
     }
 
+    [[nodiscard]] std::string summary() const {
+        const auto skipped = std::ranges::count_if(skipped_, [this](const Value& question) {
+            return !unconfirmed_.contains(text_at(question, "id"));
+        });
+        const std::string text = fmt::format("{} answered, {} skipped", sent_, skipped);
+        if (unconfirmed_.empty()) return text + '.';
+        return fmt::format("{}, {} not confirmed.", text, unconfirmed_.size());
+    }
+
     static bool continues(char byte) { return (static_cast<unsigned char>(byte) & 0xc0U) == 0x80U; }
 
     void redraw() { terminal_.verbatim("\r\x1b[K" + prompt()); }
@@ -133,6 +165,7 @@ private:
             text += fmt::format("  [{}] {}\n", ++number, answer_line(option));
         }
         if (number == 0) text += "  press a or Enter to type the answer\n";
+        if (number > review_option_keys) text += "  type the number, then press Enter\n";
         text.pop_back();
         Keyboard::discard();  // I1
         say(text);
@@ -168,7 +201,23 @@ private:
         redraw();
     }
 
+    void expect_word_rest(std::string rest) {
+        word_rest_ = std::move(rest);
+        word_until_ = Clock::now() + review_word_pause;
+    }
+
+    // I1: after y, the rest of "yes" and Enter are not commands for the next question.
+    bool take_word_rest(char key) {
+        const std::string rest = std::exchange(word_rest_, std::string());
+        if (rest.empty() || Clock::now() > word_until_) return false;
+        if (key == '\n' || key == '\r') return true;
+        if (key != rest.front()) return false;
+        expect_word_rest(rest.substr(1));
+        return true;
+    }
+
     void press(char key) {
+        if (take_word_rest(key)) return redraw();
         if (key == 'q' || key == review_end_of_input) {
             mode_ = Mode::quitting;
         } else if (key == 'u') {
@@ -185,8 +234,15 @@ private:
     }
 
     void choose(char key) {
-        if (const Value* option = option_of_key(list_at(current_, "options"), key)) {
-            return hold(*option);
+        const Value::List& options = list_at(current_, "options");
+        if (options.size() > review_option_keys && key >= '0' && key <= '9') {
+            begin_line(Mode::answer);  // the number may have a second digit
+            edit_line(key);
+            return redraw();
+        }
+        if (const Value* option = option_of_key(options, key)) {
+            hold(*option);
+            return expect_word_rest(rest_of_answer_word(key));
         }
         if (key == 'a' || key == '\n' || key == '\r') return begin_line(Mode::answer);
         if (key == 'r') return begin_line(Mode::reason);
@@ -235,13 +291,20 @@ private:
     // ---- answers
 
     void hold(const Value& answer) {
-        held_.push_back({current_, answer, reason_, Clock::now() + options_.undo});
-        say("  -> " + answer_line(answer));
+        const auto delay = std::min(options_.undo, longest_answer_delay(current_));
+        const Clock::time_point send_at = Clock::now() + delay;
+        // Answers are sent in order, so that u always refers to the last one.
+        for (HeldAnswer& held : held_) held.send_at = std::min(held.send_at, send_at);
+        held_.push_back({current_, answer, reason_, send_at});
+        const char* note = delay < options_.undo ? " (sent early to meet the deadline)" : "";
+        say("  -> " + answer_line(answer) + note);
         advance();
     }
 
     void undo() {
-        if (held_.empty()) return say("nothing to undo: a sent answer is final");
+        if (held_.empty() || held_.back().may_be_accepted) {
+            return say("nothing to undo: a sent answer is final");
+        }
         const HeldAnswer last = std::move(held_.back());
         held_.pop_back();
         if (mode_ == Mode::choosing) queue_.push_front(current_);
@@ -252,20 +315,31 @@ private:
 
     // I2
     void send_first() {
-        const HeldAnswer held = std::move(held_.front());
+        HeldAnswer held = std::move(held_.front());
         held_.pop_front();
         const Value body = Value::Map{
             {"answer", held.answer}, {"agent", options_.person}, {"reason", held.reason}};
-        const auto sent =
-            client_.post(question_route(text_at(held.question, "id"), "/answer"), body);
+        const std::string id = text_at(held.question, "id");
+        const auto sent = client_.post(question_route(id, "/answer"), body);
+        unconfirmed_.erase(id);
         const std::string what = answer_line(held.answer) + " for " + brief_question(held.question);
         if (sent) {
             ++sent_;
             return say("sent " + what);
         }
         const Error& error = sent.error();
-        const char* verdict = error.changed == Changed::no ? "NOT ACCEPTED" : "NOT CONFIRMED";
-        if (error.name != "question_closed") {
+        held.may_be_accepted = held.may_be_accepted || error.changed != Changed::no;
+        if (passes(error) && mode_ != Mode::quitting) {  // repeating an answer is idempotent
+            if (!held.is_retried) say("the node cannot take " + what + " yet; retrying");
+            held.is_retried = true;
+            held.send_at = Clock::now() + review_poll;
+            held_.push_front(std::move(held));
+            return;
+        }
+        const bool is_closed = error.name == "question_closed";
+        const char* verdict = held.may_be_accepted && !is_closed ? "NOT CONFIRMED" : "NOT ACCEPTED";
+        if (!is_closed) {
+            unconfirmed_.insert(id);
             exit_ = error.name == "answer_undecided" ? Exit::no_quorum : Exit::failed;
             skipped_.push_back(held.question);
         }
@@ -275,7 +349,8 @@ private:
     Exit abandon() {
         mode_ = Mode::quitting;
         for (const HeldAnswer& held : held_) {
-            say("NOT SENT " + answer_line(held.answer) + " for " + brief_question(held.question));
+            const char* verdict = held.may_be_accepted ? "NOT CONFIRMED " : "NOT SENT ";
+            say(verdict + answer_line(held.answer) + " for " + brief_question(held.question));
         }
         say(fmt::format("Interrupted; {} answered.", sent_));
         return Exit::interrupted;
@@ -323,10 +398,13 @@ private:
     std::string cursor_;
     std::deque<Value> queue_;
     std::vector<Value> skipped_;
+    std::set<std::string> unconfirmed_;  // the ids of questions whose answer failed or is a draft
     std::deque<HeldAnswer> held_;
     Value current_;
     std::string reason_;  // for the answer to the current question
     std::string line_;
+    std::string word_rest_;  // keys that are ignored until word_until_
+    Clock::time_point word_until_{};
     Clock::time_point poll_at_{};
     bool is_connected_ = true;
     std::size_t sent_ = 0;

@@ -30,7 +30,7 @@ from .handlers import Handler
 from .loop_thread import LoopThread
 from .mesh import Mesh
 from .questions import HumanQuestion
-from .records import Decision, Record, Register, TaskInfo
+from .records import Decision, Record, Register, TaskInfo, Vote
 from .session import GRACE
 from .signatures import (
     BatchHandler,
@@ -202,7 +202,7 @@ class SyncMesh(SyncHolds, SyncFeatures):
         to: str | None = None,
         id: str | None = None,
         keys: Iterable[str | Record[Any]] = (),
-        votes: Iterable[Mapping[str, Any]] = (),
+        votes: Iterable[Vote | Mapping[str, Any]] = (),
         details: Any = None,
         wait: bool = True,
         returns: TypeOf[T] | None = UNTYPED,

@@ -11,10 +11,11 @@ from datetime import datetime
 from typing import Any, Generic, Literal
 
 from .decoding import decoded, shape_of
-from .errors import Error, error_of
+from .errors import Error, Invalid, error_of
 from .generics import UNTYPED, T, TypeOf
-from .records import Document, Record, shown, time_of
+from .records import Document, Record, Vote, shown, time_of
 from .session import Session
+from .values import snapshot
 from .wire import given, milliseconds, path_of
 
 _DAY = 86400.0
@@ -76,6 +77,14 @@ def _cited(key: str | Record[Any]) -> Document:
     return given(key=key.key, version=None if key.version is None else str(key.version))
 
 
+def _cited_vote(vote: Vote | Mapping[str, Any]) -> Document:
+    if not isinstance(vote, Vote):
+        return dict(vote)
+    return given(
+        agent=vote.elector, option=vote.option, reason=vote.reason, confidence=vote.confidence
+    )
+
+
 class Questions(Session):
     """Questions that agents put to people."""
 
@@ -89,7 +98,7 @@ class Questions(Session):
         to: str | None = None,
         id: str | None = None,
         keys: Iterable[str | Record[Any]] = (),
-        votes: Iterable[Mapping[str, Any]] = (),
+        votes: Iterable[Vote | Mapping[str, Any]] = (),
         details: Any = None,
         wait: bool = True,
         returns: TypeOf[T] | None = UNTYPED,
@@ -101,13 +110,14 @@ class Questions(Session):
 
         Args:
             question: The text that the person reads.
-            options: The possible answers. Without them, any value is an answer.
+            options: The possible answers. Without them, any value except None is an answer.
             default: The answer that applies if nobody answers in time.
             within: How many seconds people have to answer; at most 366 days.
             to: The only person who may answer.
             id: An idempotency key. Asking again, as after a restart, returns the same question.
             keys: Evidence: keys or records. The person sees their versions and small values.
-            votes: Evidence: each with `agent`, `option`, `reason` and `confidence`.
+            votes: Evidence: a decision's `ballots`, or dicts with `agent`, `option`, `reason` and
+                `confidence`.
             details: Evidence: any other value.
             wait: With False, the call returns once the question is stored.
             returns: A type into which the answer is decoded.
@@ -119,10 +129,14 @@ class Questions(Session):
             QuestionMalformed: The text, an option or the evidence is invalid or too large.
             NoSuchOption: The default is not one of the options.
             IdDiffers: The id belongs to another question.
-            ValueMismatch: The answer does not fit `returns`.
+            ValueMismatch: The default or the answer does not fit `returns`.
             NoQuorum: Too few voters are reachable.
         """
         shape = None if returns is None else shape_of(returns)
+        if shape is not None and default is not None:
+            decoded(shape, snapshot("default", default), "default")
+        if id == "":
+            raise Invalid("the question id is empty", "pass None to have an id generated")
         name = id or secrets.token_hex(6)
         fields = given(
             id=name,
@@ -133,7 +147,7 @@ class Questions(Session):
             to=to,
             agent=self.agent,
             keys=[_cited(key) for key in ([keys] if isinstance(keys, str | Record) else keys)],
-            votes=[dict(vote) for vote in votes],
+            votes=[_cited_vote(vote) for vote in votes],
             details=details,
         )
         try:
@@ -147,7 +161,7 @@ class Questions(Session):
             raise
         asked = HumanQuestion.of(document)
         if shape is not None and asked.answer is not None:
-            asked.answer = decoded(shape, asked.answer, "answer", f" of question {name}", "yes")
+            asked.answer = decoded(shape, asked.answer, "answer", f"question {name}", "yes")
         return asked
 
     async def question(self, id: str, *, wait: bool = False) -> HumanQuestion[Any]:
@@ -186,7 +200,7 @@ class Questions(Session):
 
         Args:
             id: The id of the question.
-            answer: One of its options, or any value if it has none.
+            answer: One of its options, or any value except None if it has none.
             reason: Why this is the answer.
             agent: The person to record instead of the caller, as for a chat bot.
 

@@ -103,6 +103,29 @@ async def test_evidence_addressee_and_a_typed_free_answer(own: PrivateMesh) -> N
         assert (await asking).answer == Refund(450)
 
 
+async def test_ballots_are_evidence_and_a_mismatch_names_its_question(own: PrivateMesh) -> None:
+    async with own.connect("boss") as boss:
+        ballots = [starling.Vote("yes", 0.5, "small", "risk")]
+        asked = await boss.ask_human(
+            "how much?", id="typed", votes=ballots, default=Refund(0), returns=Refund, wait=False
+        )
+        assert asked.evidence["votes"] == [
+            {"agent": "risk", "option": "yes", "reason": "small", "confidence": 0.5}
+        ]
+        await boss.answer_question("typed", "lots")
+        with pytest.raises(starling.ValueMismatch, match="answer of question typed: "):
+            await boss.ask_human("how much?", id="typed", default=Refund(0), returns=Refund)
+
+
+def test_a_chosen_id_cannot_be_abbreviated(own: PrivateMesh) -> None:
+    ask = ("inbox", "ask", "refund?", "--options=yes", "--options=no", "--no-wait")
+    assert own.run(*ask, "--id=order-2170").returncode == 0
+    for words in (("answer", "order-217", "yes"), ("withdraw", "order-217")):
+        assert "there is no question order-217" in own.run("inbox", *words, "--as=eva").stderr
+    answered = own.run("inbox", "answer", "order-2170", "no", "--as=eva")
+    assert answered.stdout == 'order-2170 "refund?": answered by eva: no\n'
+
+
 async def test_each_question_is_announced_once(own: PrivateMesh) -> None:
     async with own.connect("boss") as boss, own.connect("bot", node=2) as bot:
         heard: asyncio.Queue[starling.Event[Any]] = asyncio.Queue()
@@ -133,6 +156,7 @@ async def test_bad_input_is_refused_and_changes_nothing(own: PrivateMesh) -> Non
         (starling.QuestionMalformed, {"options": ["yes", "yes"]}),
         (starling.QuestionMalformed, {"options": [""]}),
         (starling.QuestionMalformed, {"within": 0}),
+        (starling.ValueMismatch, {"default": "x", "returns": int}),
         (starling.QuestionMalformed, {"details": "x" * 50_000}),
         (starling.QuestionMalformed, {"keys": ["a//b"]}),
         (starling.Invalid, {"votes": [{"agent": "risk", "confidence": 2}]}),
@@ -141,6 +165,8 @@ async def test_bad_input_is_refused_and_changes_nothing(own: PrivateMesh) -> Non
         for error, arguments in bad:
             with pytest.raises(error):
                 await boss.ask_human("refund?", id="bad", wait=False, **arguments)
+        with pytest.raises(starling.Invalid, match="id is empty"):
+            await boss.ask_human("refund?", id="", wait=False)
         for wait in (False, True):
             with pytest.raises(starling.QuestionMissing):
                 await boss.question("bad", wait=wait)
@@ -248,3 +274,45 @@ def test_forty_questions_are_reviewed_with_one_key_each(own: PrivateMesh) -> Non
             review.press("2", "sent no")
             review.press("u", "nothing to undo")
         assert boss.question("forty/01").answer == "no"
+
+
+def test_the_rest_of_a_typed_answer_does_not_reach_the_next_question(own: PrivateMesh) -> None:
+    teams = [f"team{number}" for number in range(1, 13)]
+    with own.connect_sync("boss") as boss:
+        for number, options in enumerate((teams, YES_NO, YES_NO)):
+            boss.ask_human(f"word {number}?", options, id=f"word/{number}", wait=False)
+        with Review(own, undo="1h") as review:
+            review.press("", "word 0?")
+            review.press("1", "answer: 1")
+            review.press("2\n", "word 1?")
+            review.press("y", "word 2?")
+            for key in ("", "e", "s"):
+                review.press(key, "q quit > ")
+            review.press("q", "2 answered, 0 skipped.")
+        assert [each.answer for each in boss.questions("word/", all=True)] == [
+            "team12",
+            "yes",
+            None,
+        ]
+        boss.withdraw_question("word/2")
+
+
+def test_a_held_answer_meets_the_deadline_and_survives_a_restart(own: PrivateMesh) -> None:
+    with own.connect_sync("boss", node=2) as boss:
+        boss.ask_human("urgent?", YES_NO, default="yes", within=600, id="held/0", wait=False)
+        with Review(own, undo="1h") as review:
+            review.press("", "urgent?")
+            review.press("n", "sent early")
+            review.press("q", "1 answered")
+        boss.ask_human("later?", YES_NO, id="held/1", wait=False)
+        with Review(own, undo="10ms") as review:
+            review.press("", "later?")
+            own.kill(1)
+            try:
+                review.press("n", 'no for "later?" yet; retrying')
+            finally:
+                own.restart(1)
+            review.press("", "sent no")
+        assert [boss.question(f"held/{number}", wait=True).answer for number in (0, 1)] == [
+            "no"
+        ] * 2
