@@ -156,7 +156,8 @@ class Features(Supervisor):
             name: The feature.
             version: The version of the definition. Raise it whenever the meaning changes.
             fingerprint: Identifies the definition. The default is a hash of the function's own
-                code, without what it calls and without the values of outer variables.
+                code and of the arguments of a functools.partial, without what it calls and without
+                the values of outer variables.
             slots: How many computations run at a time.
             limit: How many seconds a computation may take. The default is no limit.
 
@@ -274,6 +275,8 @@ class Features(Supervisor):
 
     async def remove_feature_value(self, name: str, subject: str) -> bool:
         """Removes one value, so that the next request computes it again.
+
+        A computation of it that is running starts again.
 
         Args:
             name: The feature.

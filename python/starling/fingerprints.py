@@ -1,4 +1,4 @@
-"""The fingerprint of a feature's function: a hash of its parameters and its body.
+"""The fingerprint of a feature's function: a hash of its parameters, body and bound arguments.
 
 It hashes the syntax tree, which does not depend on the Python version, comments or formatting. It
 leaves out the function's name, decorators, docstrings and annotations. Without source text, as for
@@ -18,6 +18,7 @@ import linecache
 import sys
 import warnings
 from collections.abc import Callable, Iterator
+from enum import Enum
 from types import CodeType
 from typing import Any
 
@@ -28,33 +29,52 @@ _IGNORED_OPERATIONS = {"NOP", "EXTENDED_ARG", "NOT_TAKEN"}  # they depend on lin
 
 
 def fingerprint_of(handler: Callable[..., Any]) -> str:
-    function = _unwrapped(handler)
+    function, bound = _unwrapped(handler)
     code = getattr(function, "__code__", None)
     if not isinstance(code, CodeType):  # a class, or a function written in C
         named = function if hasattr(function, "__qualname__") else type(function)
-        return _digest("name", [getattr(named, "__module__", ""), named.__qualname__])
+        return _digest("name", [getattr(named, "__module__", ""), named.__qualname__, *bound])
     tree = _tree_of(code, getattr(function, "__globals__", None))
     if tree is None:
-        return _digest(f"py{sys.version_info[0]}.{sys.version_info[1]}", _operations(code))
-    return _digest("py", [_syntax(tree.args), _syntax(_body_of(tree))])
+        version = f"py{sys.version_info[0]}.{sys.version_info[1]}"
+        return _digest(version, [*_operations(code), *bound])
+    return _digest("py", [_syntax(tree.args), _syntax(_body_of(tree)), *bound])
 
 
 def _digest(kind: str, parts: list[Any]) -> str:
     return f"{kind}-{hashlib.sha256(ascii(parts).encode()).hexdigest()[:16]}"
 
 
-def _unwrapped(function: Any) -> Any:
+def _unwrapped(function: Any) -> tuple[Any, list[Any]]:
+    """The function inside all wrappers, and the arguments that functools.partial binds."""
+    bound: list[Any] = []
     while True:
         function = inspect.unwrap(function)
         call = inspect.getattr_static(type(function), "__call__", None)
         if isinstance(function, functools.partial):
+            if function.args or function.keywords:
+                bound.append([_argument(function.args), _argument(function.keywords)])
             function = function.func
         elif inspect.ismethod(function):
             function = function.__func__
         elif inspect.isfunction(call) and not inspect.isclass(function):
             function = call
         else:
-            return function
+            return function, bound
+
+
+def _argument(value: Any, depth: int = 16) -> Any:
+    """Plain data counts by value. Other objects count by class, as their repr() is not stable."""
+    if value is None or type(value) in (bool, int, float, complex, str, bytes):
+        return _constant(value)
+    if isinstance(value, Enum):
+        return str(value)
+    if depth and isinstance(value, list | tuple):
+        return [_argument(each, depth - 1) for each in value]
+    if depth and isinstance(value, dict | set | frozenset):
+        items = value.items() if isinstance(value, dict) else value
+        return sorted(ascii(_argument(each, depth - 1)) for each in items)
+    return type(value).__qualname__
 
 
 # ---- with source text

@@ -117,6 +117,24 @@ async def test_computations_lend_their_slot_and_cycles_are_refused(dev: PrivateM
             assert "depends on itself" in error.message
 
 
+async def test_removing_a_value_restarts_its_running_computation(dev: PrivateMesh) -> None:
+    inputs, began = ["old"], asyncio.Event()
+    async with agents(dev, 2) as (ann, bob):
+
+        @ann.feature("restarted", slots=1)
+        async def restarted(subject: str) -> str:
+            seen = inputs[-1]
+            began.set()
+            await asyncio.sleep(LONG if seen == "old" else 0)
+            return seen
+
+        waiting = get(bob, "restarted")
+        await began.wait()
+        inputs.append("new")
+        await bob.remove_feature_value("restarted", "acme")
+        assert (await waiting).value == "new"
+
+
 async def test_a_version_has_one_definition_and_never_goes_back(dev: PrivateMesh) -> None:
     async with agents(dev, 2) as (ann, bob):
         ann.feature("score")(lambda subject: "first")

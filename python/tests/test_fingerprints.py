@@ -94,5 +94,16 @@ def test_lambdas_on_one_line_are_told_apart(tmp_path: Path) -> None:
 
 def test_wrappers_have_the_fingerprint_of_their_function(tmp_path: Path) -> None:
     function = from_file(tmp_path, PLAIN)
-    assert fingerprint_of(functools.partial(functools.cache(function), rate=1)) == PINNED
+    assert fingerprint_of(functools.partial(functools.cache(function))) == PINNED
     assert fingerprint_of(len) != fingerprint_of(str.upper)
+
+
+def test_the_arguments_of_a_partial_count(tmp_path: Path) -> None:
+    function = from_file(tmp_path, PLAIN)
+
+    def bound(*arguments: Any, **keywords: Any) -> str:
+        return fingerprint_of(functools.partial(function, *arguments, **keywords))
+
+    different = [PINNED, bound(1), bound(2), bound(rate=1), bound({"a": [1]}), bound({"a": [2]})]
+    assert len(set(different)) == len(different)
+    assert bound(object(), a=1, b=2) == bound(object(), b=2, a=1)

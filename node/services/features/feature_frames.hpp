@@ -46,10 +46,11 @@ enum class FeatureNews : std::uint8_t {
     lost,          // the server stopped during the computation
     redirected,    // `node` is computing it
     running_here,  // to the node that new requests go to: the sender is computing it
+    removed,       // to the nodes with a server: a running computation is outdated
 };
 
 constexpr FeatureNews last_of(FeatureNews) {
-    return FeatureNews::running_here;
+    return FeatureNews::removed;
 }
 
 struct FeatureTold {

@@ -284,6 +284,17 @@ void FeatureJobs::on_stored(const std::string& topic, const Turn& turn) {
     if (stored && stored->id != job.base) end(job, feature_stored_news(stored->id), turn);
 }
 
+void FeatureJobs::on_removed(const std::string& topic, const Turn& turn) {
+    const auto found = jobs_.find(topic);
+    if (found == jobs_.end() || found->second.stage != Stage::computing) return;
+    Job& job = found->second;
+    servers_.cancel(job.computation, turn);
+    job.computation.clear();
+    job.stage = Stage::queued;
+    queue_.emplace(std::pair(job.first.feature, job.number), job.topic);
+    on_slot_freed(job.first.feature, turn);
+}
+
 std::uint32_t FeatureJobs::depth_of(const std::string& computation) const {
     const FeatureServers::Computation* running = servers_.find(computation);
     const auto found = running == nullptr ? jobs_.end() : jobs_.find(running->topic);

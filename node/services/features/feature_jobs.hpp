@@ -40,6 +40,8 @@ public:
     void on_servers_changed(const std::string& name, const Turn& turn);
     void on_slot_freed(const std::string& name, const Turn& turn);
     void on_stored(const std::string& topic, const Turn& turn);
+    // A client removes the value. A running computation may have read old inputs, so it restarts.
+    void on_removed(const std::string& topic, const Turn& turn);
 
     // How many computations in a row wait for this one.
     [[nodiscard]] std::uint32_t depth_of(const std::string& computation) const;

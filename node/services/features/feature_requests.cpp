@@ -278,6 +278,7 @@ void FeatureRequests::on_told(const NodeId& from, const FeatureTold& told, const
     switch (told.news) {
         case FeatureNews::checking:
         case FeatureNews::running_here:
+        case FeatureNews::removed:
             return;
         case FeatureNews::queued:
         case FeatureNews::computing:

@@ -43,6 +43,7 @@ void FeatureService::on(const NodeId& from, const FeatureWanted& wanted, const T
 }
 
 void FeatureService::on(const NodeId& from, const FeatureTold& told, const Turn& turn) {
+    if (told.news == FeatureNews::removed) return jobs_.on_removed(told.topic, turn);
     if (told.news != FeatureNews::running_here) return requests_.on_told(from, told, turn);
     jobs_.on_running_elsewhere(from, told.topic, turn.now.boot_time);
 }

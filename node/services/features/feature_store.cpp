@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/limits.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/features/feature_frames.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -246,6 +247,10 @@ void FeatureStore::remove(CallId call, const FeatureRemoveAsk& ask, const Turn& 
         if (!latest) return at.out.answer(call, Failed{latest.error()});
         const auto known = unpacked_record<FeatureDefinition>(*latest);
         if (!known) return at.out.answer(call, Failed{feature_missing(name)});
+        const FeatureTold told{feature_topic(name, subject), FeatureNews::removed};
+        for (const NodeId& node : known->nodes) {
+            if (gossip_.may_answer(node)) at.out.send(node, told);
+        }
         const auto [change, respond] = feature_removal(call);
         change_value(feature_value_name(known->id, subject), 0, change, respond, at);
     };
