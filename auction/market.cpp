@@ -186,6 +186,10 @@ void Market::describe(TaskView& view) const {
     const bool has_own = entry.reason != WaitReason::none;
     view.reason = has_own ? entry.reason : lane.reason;
     view.bids = has_own ? entry.table : lane.table;
+    // The workers may have declined another task of the lane, and were too busy to see this one.
+    if (!has_own && view.reason == WaitReason::all_declined && view.attempts.empty()) {
+        view.reason = WaitReason::no_worker;
+    }
     if (entry.request != 0 && view.bids.empty()) {
         view.state = TaskState::open;
         view.reason = WaitReason::none;

@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <cstdint>
 
 namespace starling::cli {
 namespace {
@@ -70,6 +71,10 @@ Result<Value::Map> ask_body(const Invocation& call) {
     if (!prefer) return tl::unexpected(prefer.error());
     auto within = duration_of(call, "within");
     if (!within) return tl::unexpected(within.error());
+    if (call.timeout_given) {
+        const auto* budget = within->as<std::int64_t>();
+        if (budget == nullptr || *budget > call.timeout.count()) *within = timeout_value(call);
+    }
     auto max_age = duration_of(call, "max-age");
     if (!max_age) return tl::unexpected(max_age.error());
     Value::Map body{{"skill", call.words[0]},
@@ -170,16 +175,17 @@ const std::vector<Command> ask_table{
           {"weights", "A=N,B=N", "for weighted: the agents' weights instead of their confidence"},
           {"require", "CONDITION", "only workers whose labels and bid satisfy CONDITION"},
           {"prefer", "RULE", "cheapest, fastest, confident, reliable, or weights: cost=1"},
-          {"id", "ID", "idempotency key: no agent runs the same ask twice"},
+          {"id", "ID", "idempotency key: no agent answers the same ask twice"},
           {"as", "AGENT", "the agent name to act as"}},
          payload_options),
      .examples = {"starling ask price '{\"sku\":42}' --within 200ms --max-age 1m --fallback 99",
                   "starling ask research 'lifetime value' --answers 3 --within 30s",
                   "starling ask estimate 42 --agents ann,bob,cid --merge median"},
-     .notes = "With --merge alone, all agents that have the skill are asked. A cached or fallback "
-              "value is noted on standard error. Under starling run, the ask gets less time than "
-              "the program's own task has left. Exit code 4: an answer is missing; 6: the answers "
-              "are complete but cannot be merged.",
+     .notes =
+         "With --merge alone, all agents that have the skill are asked. A cached or fallback "
+         "value is noted on standard error. Under starling run, the ask gets less time than "
+         "the program's own task has left. A shorter --timeout also shortens the budget. "
+         "Exit code 4: an answer is missing; 6: the answers are complete but cannot be merged.",
      .run = ask_agents},
 };
 

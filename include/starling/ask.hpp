@@ -48,7 +48,7 @@ struct AskOptions {
     std::string parent{};
     std::string require{};  // as in TaskOffer
     Value prefer{};         // as in TaskOffer
-    // An idempotency key: for a day, no agent runs this ask twice. The tasks of such an ask
+    // An idempotency key: for a day, no agent answers this ask twice. The tasks of such an ask
     // continue until the end of its budget if the caller disconnects.
     std::string id{};
     std::string agent{};  // who asks
@@ -58,7 +58,7 @@ struct AskOptions {
 struct AskResult {
     Value value{};
     AnswerSource source{};
-    std::optional<std::chrono::nanoseconds> age{};  // zero if live; empty for a fallback
+    std::optional<std::chrono::nanoseconds> age{};  // since this node got it; none for a fallback
     std::string agent{};                            // who answered; empty for a fallback
     std::string reason{};                           // why the value is not live
     bool behind = false;                            // as in TaskInfo

@@ -21,7 +21,7 @@ from .tracing import parent_task
 from .wire import given, milliseconds
 from .work import Prefer
 
-FALLBACK_AFTER = 1.0  # seconds past the budget at which the client stops waiting for its node
+FALLBACK_AFTER = 1.0  # seconds past the budget at which the client stops waiting for a slow node
 
 Source: TypeAlias = Literal["live", "cached", "fallback"]
 Merge: TypeAlias = Literal["first", "majority", "median", "best", "union", "weighted"]
@@ -97,7 +97,7 @@ class Asking(Session):
             fallback: The value if there is neither a live nor a cached answer.
             returns: A class such as a dataclass, into which the answer is decoded.
             require, prefer: As for offer().
-            id: An idempotency key. For a day, no agent runs this ask twice.
+            id: An idempotency key. For a day, no agent answers this ask twice.
 
         Returns:
             The value with its `source`, its `age`, and the `reason` why it is not live.
@@ -199,13 +199,20 @@ class Asking(Session):
         if within <= 0:
             raise AskMalformed(f"invalid within={within!r}", "use a budget above 0")
         self._signed(None, fields).pop("reason", None)
-        fields |= given(parent=parent_task(node))
+        fields |= given(parent=parent_task(node.path))
         until = clock() + within
         patience = FALLBACK_AFTER if hurries else node.timeout
         if run := current_run.get():
             run.waits += 1  # its slot may serve the ask meanwhile
+        limit = asyncio.timeout_at(until + patience)
+
+        def end_if_down() -> None:
+            if node.is_down and not limit.expired():
+                limit.reschedule(until)
+
+        check = asyncio.get_running_loop().call_at(until, end_if_down)
         try:
-            async with asyncio.timeout_at(until + patience):
+            async with limit:
                 while True:
                     fields["within_ms"] = max(1, budget_ms)
                     try:
@@ -224,6 +231,7 @@ class Asking(Session):
                 changed="unknown",
             ) from None
         finally:
+            check.cancel()
             if run:
                 run.waits -= 1
 

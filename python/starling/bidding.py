@@ -100,7 +100,8 @@ class Bidding:
             task, request, _ = self._jobs.pop(late)
             task.cancel()
             log.warning(
-                "skill %s: the bid function took over %g s; raise bid_within= of the offer",
+                "skill %s: the bid function took over %g s; make it faster, or raise bid_within= "
+                "of the offer (an ask allows a quarter of its budget, and at most 1 s)",
                 *(request.skill, request.within),
             )
         first = min((job.deadline for job in self._jobs.values()), default=math.inf)

@@ -53,6 +53,7 @@ class LocalNode:
         """`parent` is the object that a forked child inherited. The child needs no loop yet."""
         self.path = path
         self.timeout = timeout
+        self.is_down = False  # the last attempt to connect failed
         self._generation = forks.count
         self._parent = parent  # kept, so that the child never finalizes the parent's transports
         self._bind(parent._loop if parent else asyncio.get_running_loop())
@@ -242,7 +243,9 @@ class LocalNode:
                 sock=forks.connect(self.path),
             )
         except OSError as cause:
+            self.is_down = True
             raise unreachable(self.path, cause) from None
+        self.is_down = False
         self._connections.add(connection)
         return connection
 

@@ -65,8 +65,8 @@ def _trace_of_environment() -> Trace | None:
     return Trace(id=parent[1]) if parent else None
 
 
-# The task whose handler runs here, and its node.
-handled: ContextVar[tuple[str, object] | None] = ContextVar("starling_task", default=None)
+# The task whose handler runs here, and the socket path of its node.
+handled: ContextVar[tuple[str, str] | None] = ContextVar("starling_task", default=None)
 _current: ContextVar[Trace | None] = ContextVar("starling_trace", default=None)
 _of_program = _trace_of_environment()
 
@@ -76,17 +76,17 @@ def current_trace() -> Trace | None:
     return _current.get() or _of_program
 
 
-def parent_task(node: object) -> str | None:
+def parent_task(node_path: str) -> str | None:
     """The id of the task that this context works on: a handler's, or that of `starling run`."""
     outer = handled.get()
     if outer is None:
         return os.environ.get("STARLING_TASK_ID") or None
-    return outer[0] if outer[1] is node else None
+    return outer[0] if outer[1] == node_path else None
 
 
-def handle(task: str, node: object, trace: str) -> None:
+def handle(task: str, node_path: str, trace: str) -> None:
     """From here on this context belongs to a task and its trace."""
-    handled.set((task, node))
+    handled.set((task, node_path))
     follow(trace)
 
 

@@ -204,7 +204,7 @@ class Work(Session):
         """Offers the task and waits for its end."""
         node = self._node
         # The slot of a handler that waits here can do the task that it offers.
-        if parent := parent_task(node):
+        if parent := parent_task(node.path):
             fields = {**fields, "within": parent}
         waits = math.inf if within is None else within + node.timeout
         until = asyncio.get_running_loop().time() + waits

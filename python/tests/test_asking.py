@@ -186,10 +186,70 @@ async def test_a_repeated_id_runs_no_handler_again(dev: PrivateMesh) -> None:
     async with experts("once", a=count, b=count, c=count) as mesh:
         first = await mesh.ask_all("once", 1, n=2, id="once")
         assert (await mesh.ask_all("once", 1, n=2, id="once")).answers == first.answers
-        assert await mesh.ask("once", 1, id="one") == await mesh.ask("once", 1, id="one")
+        one = await mesh.ask("once", 1, id="one")
+        await asyncio.sleep(0.01)
+        again = await mesh.ask("once", 1, id="one")
+        assert (again.value, again.agent, one.age) == (one.value, one.agent, 0)
+        assert again.age
         with pytest.raises(starling.KeyDiffers, match="'one'"):
             await mesh.ask("once", 2, id="one")
         assert runs == [1, 1, 1]
+
+
+async def test_an_id_that_ran_out_of_time_can_be_asked_again(dev: PrivateMesh) -> None:
+    may_answer, answered = asyncio.Event(), []
+
+    async def slow(data: int) -> int:
+        await may_answer.wait()
+        answered.append(data)
+        return data
+
+    async with experts("retried", a=slow) as mesh:
+        options: Any = {"agents": ["a"], "id": "retried"}
+        assert (await mesh.ask_all("retried", 1, within=0.2, **options)).partial
+        while "cancelled" not in [
+            task.state for task in await mesh.tasks() if task.skill == "retried"
+        ]:
+            await asyncio.sleep(0.01)
+        may_answer.set()
+        assert (await mesh.ask_all("retried", 1, within=LONG, **options)).answers == {"a": 1}
+        count = len(answered)
+        assert (await mesh.ask_all("retried", 1, within=LONG, **options)).answers == {"a": 1}
+        assert len(answered) == count
+
+
+async def test_an_ask_that_all_workers_decline_ends_with_their_reason(dev: PrivateMesh) -> None:
+    def decline(data: Any) -> starling.Bid:
+        raise starling.Decline("not mine")
+
+    async with starling.connect("picky") as mesh, asyncio.timeout(LONG):
+        mesh.skill("declined", bid=decline)(fails)
+        await mesh.ready()
+        result = await mesh.ask_all("declined", agents=["picky"], within=3600)
+        assert result.missing == {"picky": "it declined: not mine"}
+        for _ in range(2):
+            with pytest.raises(starling.NoAnswer, match="picky: it declined: not mine"):
+                await mesh.ask("declined", within=3600, id="declined")
+
+
+async def test_a_second_connection_to_the_node_passes_the_budget_on(dev: PrivateMesh) -> None:
+    async with starling.connect("outer") as mesh, starling.connect("second") as second:
+
+        @mesh.skill("inner-budget")
+        async def inner(data: Any, task: starling.Task) -> int:
+            return int(task.document["deadline_ms"])
+
+        @mesh.skill("async-outer")
+        async def in_loop(data: Any) -> Any:
+            return (await second.ask("inner-budget", within=3600)).value
+
+        @mesh.skill("sync-outer")
+        def in_thread(data: Any) -> Any:
+            with starling.connect_sync("third") as third:
+                return third.ask("inner-budget", within=3600).value
+
+        for skill in ("async-outer", "sync-outer"):
+            assert (await mesh.ask(skill, within=LONG)).value < 1000 * LONG
 
 
 async def test_a_handler_passes_on_less_time_than_it_has(dev: PrivateMesh) -> None:
@@ -232,6 +292,7 @@ async def test_invalid_options_are_refused_and_create_no_task(dev: PrivateMesh) 
             {"merge": "median", "weights": {"a": 1}},
             {"merge": "weighted", "weights": {"a": -1}},
             {"merge": "weighted", "weights": {"a": math.nan}},
+            {"merge": "weighted", "weights": {"bbo": 2}, "agents": ["ann", "bob"], "within": 0.1},
             {"require": "gpu"},
             {"require": ".gpu ==", "agents": ["a", "b"]},
         ):
@@ -260,9 +321,14 @@ async def test_the_command_exits_with_4_when_an_answer_is_missing(dev: PrivateMe
         assert (code, out) == (0, "99\n")
         assert "fallback" in err
         assert (await ask("--answers", "2", "--max-age", "1m"))[0] == 2
+        code, out, _ = await ask("--agents", "absent", "--within", "1h", "--timeout", "300ms")
+        assert (code, out) == (4, "")
 
 
-async def test_an_ask_survives_a_restart_of_its_node_or_falls_back() -> None:
+async def test_an_ask_survives_a_restart_of_its_node_or_falls_back(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("starling.asking.FALLBACK_AFTER", 3600)  # only a slow node gets this time
     sleeper = Sleeper()
 
     async def slow_at_first(data: Any) -> int:
@@ -276,7 +342,8 @@ async def test_an_ask_survives_a_restart_of_its_node_or_falls_back() -> None:
             asked = asyncio.create_task(mesh.ask("restarted", within=LONG))
             await sleeper.began.wait()
             await asyncio.to_thread(own.kill, 1)
-            down = await mesh.ask("restarted", within=0.01, fallback=0)
+            down = await mesh.ask("restarted", within=0.1, fallback=0)
+            assert "within the budget" in down.reason
             assert (down.value, down.source) == (0, "fallback")
             await asyncio.to_thread(own.restart, 1)
             assert (await asked).value == 7

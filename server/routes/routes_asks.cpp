@@ -89,7 +89,7 @@ std::vector<Field> ask_fields_and(std::initializer_list<Field> own) {
         {"parent", "the task whose handler asks; the ask gets less than that task has left"},
         require_field,
         prefer_field,
-        {"id", "idempotency key: no agent runs the same ask twice"},
+        {"id", "idempotency key: no agent answers the same ask twice"},
         {"agent", "the agent name to act as"},
         {"trace", "W3C trace id"}};
     fields.insert(fields.begin() + 3, own);

@@ -1,8 +1,32 @@
 #include "node/services/asking/ask_reasons.hpp"
 
+#include "auction/bid_values.hpp"
+#include "auction/bids.hpp"
+
 #include <algorithm>
+#include <vector>
 
 namespace starling::node {
+namespace {
+
+// Why the workers in the task's latest round of bids did not take it.
+std::string bid_refusals(const auction::TaskView& task, bool is_named) {
+    const auction::QuoteTable table = auction::table_from(task.bids);
+    std::vector<MissingAnswer> refusals;
+    for (const auction::Quote& row : table.rows) {
+        const BidEntry bid = auction::public_entry(row);
+        if (bid.outcome == "unmatched" || bid.reason.empty()) continue;
+        refusals.push_back({is_named ? "" : bid.agent, unwilling_reason(bid)});
+    }
+    return refusals.empty() ? "no worker made a valid bid" : missing_summary(refusals);
+}
+
+}  // namespace
+
+bool is_declined(const auction::TaskView& task) {
+    return task.reason == auction::WaitReason::all_declined && task.attempts.empty() &&
+           !task.bids.empty();
+}
 
 bool is_stranded(const auction::TaskView& task) {
     using auction::WaitReason;
@@ -30,10 +54,10 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
             return is_named ? "it has no matching worker for the skill"
                             : "no agent has a matching worker for the skill";
         case WaitReason::no_worker:
-            return late + ", because no worker was free";
+            return late + ", because all workers were busy or had stopped";
         case WaitReason::all_declined:
         case WaitReason::no_bid:
-            return "no worker made a valid bid";
+            return bid_refusals(*task, is_named);
         case WaitReason::no_majority:
             return "too few task replicas responded";
         case WaitReason::none:

@@ -16,6 +16,9 @@ namespace starling::node {
 // Whether no worker is able or willing to take the task at present.
 [[nodiscard]] bool is_stranded(const auction::TaskView& task);
 
+// Whether the bid functions of all its workers have declined the task.
+[[nodiscard]] bool is_declined(const auction::TaskView& task);
+
 // Of a task that has not ended; `task` is empty if another node runs it. `is_named`: only one agent
 // may take it.
 [[nodiscard]] std::string unanswered_reason(const std::optional<auction::TaskView>& task,

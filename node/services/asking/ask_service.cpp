@@ -16,6 +16,8 @@ namespace {
 constexpr Duration first_search_pause = std::chrono::milliseconds{25};
 constexpr Duration longest_search_pause = std::chrono::seconds{1};
 constexpr const char* ask_unneeded = "its answer is no longer needed";
+constexpr const char* ask_declined = "all workers declined it";
+constexpr std::uint32_t part_renewals_max = 32;
 
 Error malformed_ask(std::string message, std::string hint) {
     return {ErrorCode::invalid, "ask_malformed", std::move(message), std::move(hint), Changed::no};
@@ -72,11 +74,19 @@ TaskOffer offer_for(const AllAnswersAsk& ask, Duration left) {
             .bid_within = std::clamp<Duration>(left / 4, Duration{1}, limits::bid_within_default)};
 }
 
-std::string part_key(const AllAnswersAsk& ask, const std::optional<std::string>& agent) {
+std::string part_key(const AllAnswersAsk& ask, const std::optional<std::string>& agent,
+                     std::uint32_t renewals) {
     Hasher hash("starling/v1/ask-part");
     hash.add(ask.skill).add(ask.options.id);
     if (agent) hash.add(*agent);
-    return "ask-" + hash.finish().hex().substr(0, 32);
+    const std::string suffix = renewals == 0 ? "" : "-" + std::to_string(renewals);
+    return "ask-" + hash.finish().hex().substr(0, 32) + suffix;
+}
+
+// Whether the task ended because an ask stopped waiting for it, and not by its handler.
+bool was_given_up(const TaskInfo& task) {
+    return task.state == TaskState::cancelled &&
+           (task.why.starts_with("deadline") || task.why == ask_declined);
 }
 
 // A handler sees who asks, so two agents may get different answers to one question.
@@ -176,6 +186,7 @@ void AskService::advance(Asking& asking, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     const BootTime until = asking.until;
     const bool takes_any = asking.ask.options.n != 0;
+    if (now >= asking.look_at && now < until) end_declined_parts(asking, now);
     const bool has_open =
         std::ranges::any_of(asking.parts, [](const Part& part) { return part.offer.has_value(); });
     const bool has_asked_enough = asking.width != 0 && asking.parts.size() >= asking.width;
@@ -184,13 +195,28 @@ void AskService::advance(Asking& asking, const Turn& turn) {
         return finish(asking, turn);
     }
     const bool may_search = !asking.search && (takes_any || asking.width == 0);
-    if (may_search && (asking.must_search || now >= asking.look_at)) {
+    if ((may_search && asking.must_search) || (!asking.search && now >= asking.look_at)) {
         asking.look_at = now + asking.pause;
         asking.pause = std::min(2 * asking.pause, longest_search_pause);
-        if (asking.width == 0 || shortage(asking, now) > 0) search(asking, now);
+        if (may_search && (asking.width == 0 || shortage(asking, now) > 0)) search(asking, now);
     }
-    timers_.set(asking.call,
-                may_search && !asking.search ? std::min(asking.look_at, until) : until);
+    timers_.set(asking.call, asking.search ? until : std::min(asking.look_at, until));
+}
+
+void AskService::end_declined_parts(Asking& asking, BootTime now) {
+    for (Part& part : asking.parts) {
+        if (!part.offer) continue;
+        const CallId offer = *part.offer;
+        const auto task = view_of(part, now);
+        if (!task || !is_declined(*task)) continue;
+        asking.result.missing.push_back(
+            {part.agent.value_or(""),
+             unanswered_reason(task, part.agent.has_value(), asking.budget)});
+        asking.must_search = asking.must_search || part.agent.has_value();
+        part.offer.reset();
+        calls_.ask(TaskCancelAsk{task->id.hex(), ask_declined});
+        calls_.end(offer);
+    }
 }
 
 std::optional<auction::TaskView> AskService::view_of(const Part& part, BootTime now) const {
@@ -261,14 +287,20 @@ void AskService::ask_everybody(Asking& asking, const BidTable& table, BootTime n
 }
 
 void AskService::add_part(Asking& asking, std::optional<std::string> agent, BootTime now) {
+    asking.parts.push_back({std::move(agent)});
+    offer_part(asking, asking.parts.size() - 1, now);
+}
+
+void AskService::offer_part(Asking& asking, std::size_t place, BootTime now) {
+    Part& part = asking.parts.at(place);
     TaskOffer task = offer_for(asking.ask, asking.until - now);
-    if (agent) task.require = require_agent(task.require, *agent);
-    if (!asking.ask.options.id.empty()) task.key = part_key(asking.ask, agent);
-    const PartId id{asking.call, asking.parts.size()};
-    const CallId offer = calls_.ask(
+    if (part.agent) task.require = require_agent(task.require, *part.agent);
+    if (!asking.ask.options.id.empty()) task.key = part_key(asking.ask, part.agent, part.renewals);
+    const PartId id{asking.call, place};
+    part.task.reset();
+    part.offer = calls_.ask(
         TaskOfferAsk{std::move(task), true, {}, true},
         [this, id](const Result<TaskInfo>& info, const Turn& turn) { on_part(id, info, turn); });
-    asking.parts.push_back({std::move(agent), offer});
 }
 
 void AskService::on_part(const PartId& id, const Result<TaskInfo>& task, const Turn& turn) {
@@ -286,6 +318,12 @@ void AskService::on_part(const PartId& id, const Result<TaskInfo>& task, const T
     if (!task && is_callers_fault(task.error())) {
         part.offer.reset();
         return refuse(asking, task.error(), turn);
+    }
+    const bool may_renew = !asking.ask.options.id.empty() && part.renewals < part_renewals_max &&
+                           turn.now.boot_time < asking.until;
+    if (may_renew && task && was_given_up(*task)) {
+        ++part.renewals;
+        return offer_part(asking, id.second, turn.now.boot_time);
     }
     end_part(asking, part, task);
     advance(asking, turn);
@@ -358,9 +396,9 @@ void AskService::answer_single(const Asking& asking, const Turn& turn) {
         const AgentAnswer& answer = result.answers.front();
         // The answer to a repeated id may be old.
         if (options.id.empty()) cache_.store(answer_key(asking.ask), answer, now);
-        return turn.out.answer(
-            asking.call, Ok{AskResult{answer.value, AnswerSource::live, Duration{}, answer.agent,
-                                      "", result.behind}});
+        const Duration age = age_of_repeat(asking.ask, answer.agent, now);
+        return turn.out.answer(asking.call, Ok{AskResult{answer.value, AnswerSource::live, age,
+                                                         answer.agent, "", result.behind}});
     }
     std::optional<AskResult> other;
     if (asking.max_age) other = cache_.find(answer_key(asking.ask), *asking.max_age, now);
@@ -374,6 +412,17 @@ void AskService::answer_single(const Asking& asking, const Turn& turn) {
                                  "the ask for '" + asking.ask.skill + "' failed: " + result.reason,
                                  "check starling agents, allow more time, or give a fallback",
                                  asking.parts.empty() ? Changed::no : Changed::unknown}});
+}
+
+Duration AskService::age_of_repeat(const AllAnswersAsk& ask, const std::string& agent,
+                                   BootTime now) {
+    if (ask.options.id.empty()) return {};
+    Hasher hash("starling/v1/ask-receipt");
+    const Hash256 key = hash.add(ask.skill).add(ask.options.id).add(agent).finish();
+    const auto first = receipts_.find(key, std::chrono::hours{24}, now);
+    if (first) return first->age.value_or(Duration{});
+    receipts_.store(key, AgentAnswer{agent}, now);
+    return {};
 }
 
 void AskService::refuse(Asking& asking, Error error, const Turn& turn) {

@@ -6,6 +6,8 @@
 //     └──────────────────────────────────────────────────────────┘
 //
 // Named agents need no search. Nor does the first part of a single ask, which any worker may take.
+// The parts of an ask with an id have keyed tasks. If an earlier ask gave up on such a task, the
+// part moves on to the next key of a fixed sequence, so all asks with that id find the same answer.
 //
 // Invariants:
 //   I1  Every ask is answered once, at the latest when its budget ends.
@@ -24,6 +26,7 @@
 #include "node/services/asking/answer_cache.hpp"
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -61,6 +64,7 @@ private:
         std::optional<std::string> agent;  // empty: any, until it is known who ran it
         std::optional<CallId> offer{};     // while the part is open
         std::optional<TaskId> task{};      // once it is stored
+        std::uint32_t renewals = 0;        // how many of its keys earlier asks have used up
     };
 
     struct Asking {
@@ -95,12 +99,16 @@ private:
     void ask_everybody(Asking& asking, const BidTable& table, BootTime now);
 
     void add_part(Asking& asking, std::optional<std::string> agent, BootTime now);
+    void offer_part(Asking& asking, std::size_t place, BootTime now);
+    void end_declined_parts(Asking& asking, BootTime now);
     void on_part(const PartId& id, const Result<TaskInfo>& task, const Turn& turn);
     static void end_part(Asking& asking, Part& part, const Result<TaskInfo>& task);
 
     void finish(Asking& asking, const Turn& turn);
     [[nodiscard]] static std::string shortfall_of(const Asking& asking);
     void answer_single(const Asking& asking, const Turn& turn);
+    // The time since this node first received the answer to an ask with an id.
+    Duration age_of_repeat(const AllAnswersAsk& ask, const std::string& agent, BootTime now);
     void refuse(Asking& asking, Error error, const Turn& turn);
     // Ends the calls of the ask, and destroys it. Without `cancels`, its tasks run to their end.
     void close(Asking& asking, bool cancels);
@@ -112,6 +120,7 @@ private:
     std::map<PartId, CallId> unneeded_;  // offers whose tasks are cancelled once they have an id
     auction::Timers<CallId> timers_;
     AnswerCache cache_;
+    AnswerCache receipts_;  // of answers to asks with an id, without their values
 };
 
 }  // namespace starling::node

@@ -210,6 +210,10 @@ std::optional<Error> fault_in_merge(const AskAllOptions& options) {
                                R"(pass weights such as {"ann": 2}, or omit them)");
     }
     for (const auto& [agent, weight] : *weights) {
+        if (!options.agents.empty() && std::ranges::count(options.agents, agent) == 0) {
+            return malformed_merge("'" + agent.substr(0, 64) + "' has a weight, but is not asked",
+                                   "give weights only to the agents that you name");
+        }
         if (valid_weight(weight)) continue;
         return malformed_merge("the weight of '" + agent + "' is not valid",
                                "use a number from 0 to 1e12");
