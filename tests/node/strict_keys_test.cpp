@@ -256,6 +256,17 @@ TEST_CASE("an agreed value reaches every node though the one that agreed died", 
     }
 }
 
+TEST_CASE("an accepted value is replicated after an outage that outlasts the voters' first read",
+          "[node][strict]") {
+    Mesh mesh;
+    mesh.lost = {Kind::accepted, Kind::read_ok};
+    REQUIRE_FALSE(mesh.write(2, WriteStep::set("stock/a", 6)));
+    mesh.run(15s);
+    mesh.lost.clear();
+    mesh.run(8s);
+    for (std::size_t i = 0; i < mesh.size; ++i) CHECK(mesh.value(i, "stock/a") == Value(6));
+}
+
 TEST_CASE("the history of a strict key has each change with its version", "[node][strict]") {
     Mesh mesh;
     std::vector<std::string> versions;

@@ -25,6 +25,7 @@ using quorum::Question;
 constexpr Duration copy_awaited = 100ms;  // it is on its way here
 constexpr Duration copy_missed = 500ms;   // from then on a voter sees to it
 constexpr Duration look_within = 4s;
+constexpr Duration look_again = 2s;  // after a read that found no quorum
 constexpr std::size_t looks_per_turn = 16;
 constexpr std::size_t act_id_max = 200;
 constexpr Duration empty_copy_kept = 10min;  // a late copy of the old value must not count
@@ -253,7 +254,7 @@ void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const
 void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const Turn& turn) {
     const auto reader = std::exchange(asked.program, std::nullopt);
     if (ended.outcome != Outcome::applied) {
-        if (!reader) return;
+        if (!reader) return accepted_.set(asked.key, turn.now.boot_time + look_again);
         return turn.out.answer(*reader, Failed{node::error_of(ended.reason, ended.outcome,
                                                               asked.key, quorum_.registers())});
     }
