@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 from .features import FEATURE_SLOTS, WITHIN, FeatureHandler, FeatureValue
 from .generics import UNTYPED, T, TypeOf
@@ -33,7 +34,7 @@ class SyncFeatures:
         limit: float | None = None,
     ) -> Callable[[FeatureHandler], FeatureHandler]:
         """Defines a feature and serves it. See Mesh.feature."""
-        decorator: Callable[[FeatureHandler], FeatureHandler] = self._mesh.feature(
+        decorator: Callable[[Any], Any] = self._mesh.feature(
             name, version=version, fingerprint=fingerprint, slots=slots, limit=limit
         )
         return self._registering(decorator)

@@ -8,7 +8,6 @@ A request that comes again while its handler runs, because the node restarted, d
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from contextlib import aclosing, suppress
 from dataclasses import dataclass
