@@ -159,6 +159,13 @@ Result<void> Draft::erase(Operation asked) {
 Result<void> Draft::clear(const Operation& asked) {
     if (asked.type != Type::any) return clear_type(asked.key, asked.type);
     const std::set<Type> types = types_of(asked.key);
+    if (types.contains(Type::counter) && types.size() > 1) {
+        return failure(
+            ErrorCode::invalid, "counter_not_deletable",
+            "'" + asked.key +
+                "' holds a counter and a value of another type, and a counter cannot be deleted",
+            "write the value that you want to a new key, and stop using this one");
+    }
     if (types.contains(Type::counter)) {
         return checked(Operation::clear(asked.key, Type::counter));
     }

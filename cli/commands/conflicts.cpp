@@ -114,6 +114,12 @@ std::string conflict_story(const Value& document) {
     for (const Value& each : list_at(document, "escalations")) {
         text += "\n" + escalation_story(each);
     }
+    const Value::List& escalations = list_at(document, "escalations");
+    if (list_at(document, "conflicts").empty() && !escalations.empty() &&
+        text_at(escalations.back(), "state") == "unresolved") {
+        text += "\nthe conflict ended later; starling history " +
+                shell_word(printable(text_at(document, "key"))) + " shows who wrote the key\n";
+    }
     return text;
 }
 

@@ -51,6 +51,13 @@ std::string consult_failure(const ProgramEnd& end) {
     return "the program was stopped";
 }
 
+// A program may print one of the records of a conflict, which stands for its value.
+Value chosen_answer(const Value& request, const Value& printed) {
+    const Value::List& records = list_at(at(request, "data"), "values");
+    const bool is_record = std::ranges::find(records, printed) != records.end();
+    return is_record ? at(printed, "value") : printed;
+}
+
 class ConsultRunner final : public Runner {
 public:
     struct Setup {
@@ -135,11 +142,12 @@ private:
     }
 
     // Returns what became of the request, for people.
-    [[nodiscard]] std::string report(const std::string& id, ProgramEnd end) const {
+    [[nodiscard]] std::string report(const Value& request, ProgramEnd end) const {
+        const std::string id = text_at(request, "id");
         const std::string target = "/v1/consultations/" + percent_encoded(id);
         std::string why = consult_failure(end);
         if (why.empty()) {
-            const Value answer = printed_value(std::move(end.output)).value;
+            const Value answer = chosen_answer(request, printed_value(std::move(end.output)).value);
             const auto accepted = client_.post(target, Value::Map{{"value", answer}});
             if (accepted) return "answered";
             why = "the node rejected the answer: " + accepted.error().message;
@@ -164,7 +172,7 @@ private:
         }
         const bool is_stopped = job.is_stopped;
         held.unlock();
-        const std::string outcome = is_stopped ? "withdrawn" : report(id, std::move(end));
+        const std::string outcome = is_stopped ? "withdrawn" : report(job.request, std::move(end));
         held.lock();
         terminal_.item({{"id", id}, {"end", outcome}},
                        [&] { return id + "  " + printable(outcome); });

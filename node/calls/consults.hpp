@@ -54,8 +54,9 @@ struct ConsultAsk {
     std::string trace{};
     bool waits_for_agent = true;  // false: `absent` as soon as no node has a handler
     bool behind = false;          // this node lacks state that the original requester had seen
+    std::string node{};           // in hexadecimal; its handler is preferred, if it has one
 
-    STARLING_FIELDS(agent, topic, data, within, trace, waits_for_agent, behind)
+    STARLING_FIELDS(agent, topic, data, within, trace, waits_for_agent, behind, node)
 };
 
 // A stream.

@@ -29,12 +29,16 @@ RULES: dict[str, dict[str, Any]] = {
     "owned/": {"owners": "ann", "conflicts": {"escalate": "eva"}},
     "shell/": {"conflicts": {"arbiter": "script"}},
     "moved/": {"conflicts": {"arbiter": "twin"}},
+    "record/": {"conflicts": {"arbiter": "picker"}},
+    "same/": {"conflicts": {"negotiate": "30s"}},
     "many/": {"conflicts": {"arbiter": "judge"}},
 }
 MANY = [f"many/{number}" for number in range(60)]
 KEYS = ["rule/a", "all/agreed", "all/judged", "all/asked", "all/overwritten", "all/raising"]
-KEYS += ["late/a", "absent/a", "owned/a", "shell/a", "moved/a", *MANY]
+KEYS += ["late/a", "absent/a", "owned/a", "shell/a", "moved/a", "record/a", "same/a", *MANY]
 SCRIPT = "import json, sys; print(sum(v['value'] for v in json.load(sys.stdin)['values']))"
+PICKER = """import json, sys
+print(json.dumps(min(json.load(sys.stdin)['values'], key=lambda each: each['value'])))"""
 
 
 class Ladder(NamedTuple):
@@ -102,17 +106,27 @@ def ladder() -> Iterator[Ladder]:
         made = Ladder(mesh, [ann, bob, judge], twins, [], [])
         ann.apply_policy({"records": RULES})
         register_handlers(made)
-        words = ["run", "--on-conflict", "--as", "script", "--node", mesh.address(3)]
-        script = stack.enter_context(
-            subprocess.Popen([mesh.program, *words, "--", sys.executable, "-c", SCRIPT])
-        )
-        stack.callback(script.terminate)
-        until(lambda: any(each.agent == "script" for each in judge.agents()))
+        for name, code in (("script", SCRIPT), ("picker", PICKER)):
+            words = ["run", "--on-conflict", "--as", name, "--node", mesh.address(3)]
+            script = stack.enter_context(
+                subprocess.Popen([mesh.program, *words, "--", sys.executable, "-c", code])
+            )
+            stack.callback(script.terminate)
+        until(lambda: {"script", "picker"} <= {each.agent for each in judge.agents()})
         owner = connect("ann", 2)
+        namesakes = [connect("cid", 1), connect("cid", 2)]
+        namesakes[0].on_conflict(lambda conflict: 1)
+        namesakes[1].on_conflict(lambda conflict: 2)
+        for each in namesakes:
+            each.ready()
+        writers = {"owned/a": [ann, owner], "same/a": namesakes}
         mesh.cut(2)
         for key in KEYS:
-            ann.set(key, 1)
-            (owner if key == "owned/a" else bob).set(key, 2)
+            first, second = writers.get(key, [ann, bob])
+            first.set(key, 1)
+            second.set(key, 2)
+        ann.add("types/a", 5)
+        bob.set("types/a", 7)
         mesh.heal()
         yield made
 
@@ -134,6 +148,10 @@ def question_of(ladder: Ladder, key: str) -> str:
     question = until(lambda: "".join(e.question for e in ladder.nodes[0].escalations(key=key)))
     until(lambda: ladder.mesh.run("inbox", "show", question).returncode == 0)
     return question
+
+
+def resolved_by_hand(node: starling.SyncMesh) -> int:
+    return int(re.findall(r'rung="manual"\} (\d+)', node.metrics())[0])
 
 
 def test_a_priority_rule_settles_without_an_escalation(ladder: Ladder) -> None:
@@ -191,7 +209,11 @@ def test_a_conflict_remains_if_every_rung_passes(ladder: Ladder) -> None:
         ann.resolve_conflict("absent/a", take="no.such.version")
     with pytest.raises(starling.Invalid):
         ann.resolve_conflict("absent/a")
+    before = resolved_by_hand(ann)
     ann.resolve_conflict("absent/a", 5)
+    assert resolved_by_hand(ann) == before + 1
+    shown = ladder.mesh.run("conflict", "show", "absent/a", "--node", ladder.mesh.address(1))
+    assert "starling history absent/a" in shown.stdout
     assert (ann.get("absent/a").value, ann.conflicts("absent/")) == (5, {})
 
 
@@ -206,6 +228,25 @@ def test_only_the_addressee_resolves_under_an_owned_prefix(ladder: Ladder) -> No
 
 def test_a_shell_program_arbitrates(ladder: Ladder) -> None:
     assert ended(ladder, "shell/a", 3).by == "script"
+
+
+def test_a_record_that_a_shell_program_prints_stands_for_its_value(ladder: Ladder) -> None:
+    assert ended(ladder, "record/a", 1).by == "picker"
+
+
+def test_an_agent_that_wrote_at_two_nodes_proposes_at_both(ladder: Ladder) -> None:
+    ann = ladder.nodes[0]
+    (end,) = until(lambda: [each for each in ann.escalations("same/") if each.state != "open"])
+    assert end.passed == ["negotiation: two programs named cid proposed different values"]
+
+
+def test_errors_name_a_key_with_two_types(ladder: Ladder) -> None:
+    ann = ladder.nodes[0]
+    until(lambda: ann.get("types/a").value == 7)
+    with pytest.raises(starling.NotFound, match="different types"):
+        ann.resolve_conflict("types/a", 1)
+    with pytest.raises(starling.CounterNotDeletable, match="new key"):
+        ann.delete("types/a")
 
 
 def test_another_session_is_asked_when_the_first_one_ends(ladder: Ladder) -> None:

@@ -82,7 +82,10 @@ const std::vector<Route> consult_route_table{
      "/v1/consultations/{consultation}",
      "answers an `asked` event; only the first answer is accepted",
      submit_consult_answer,
-     {{"value", "the answer, in the form that the topic requires", Field::value, Field::required}}},
+     {{"value",
+       "for a conflict, the key's new value, or null to pass; for a vote, an option or an object "
+       "with `option`",
+       Field::value, Field::required}}},
     {"POST",
      "/v1/consultations/{consultation}/fail",
      "reports that the agent has no answer to an `asked` event",

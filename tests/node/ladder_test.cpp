@@ -76,6 +76,18 @@ TEST_CASE("a request survives a restart, and is withdrawn from its handler", "[n
           "agent_elsewhere");
 }
 
+TEST_CASE("the time of a conflict begins when it gets a slot", "[node][consults]") {
+    Mesh mesh;
+    const CallId stream = mesh.call(2, ConsultServeAsk{{"judge", "conflict", "", 1}});
+    mesh.call(0, ConsultAsk{"judge", "conflict", {}, 10min});
+    const std::string first = mesh.item(stream, 1).id;
+    const CallId waiting = mesh.call(0, ConsultAsk{"judge", "conflict", {}, 500ms});
+    mesh.run(6s);
+    REQUIRE(mesh.ask<Done>(2, ConsultAnswerAsk{first, 1}));
+    CHECK(mesh.item(stream, 2).within > 400ms);
+    CHECK(mesh.answer<Consulted>(waiting)->end == ConsultEnd::late);
+}
+
 TEST_CASE("a handler is told if its node lacks the requester's state", "[node][consults]") {
     Mesh mesh;
     const bool is_starved = GENERATE(true, false);

@@ -2,6 +2,7 @@
 //
 //   HandlerSought ──>   <── HandlerFound, and again when a handler registers within 10 s
 //   ConsultOpened ──>   <── ConsultReplied: with the answer, or `working` to a repetition
+//                       <── ConsultReplied: `queued` if it must wait, `working` when it starts
 //   ConsultPolled ──>   <── ConsultReplied
 //   ConsultClosed ──>       after the answer, a timeout or a cancellation
 //
@@ -93,10 +94,11 @@ enum class ConsultState : std::uint8_t {
     failed,
     absent,   // the node has no such handler, or has lost it
     unknown,  // the node does not have the request: send it again
+    queued,   // a conflict waits for a free slot, and its time has not begun
 };
 
 constexpr ConsultState last_of(ConsultState) {
-    return ConsultState::unknown;
+    return ConsultState::queued;
 }
 
 struct ConsultReplied {

@@ -31,7 +31,7 @@ Consulted consult_absent() {
 }  // namespace
 
 ConsultService::ConsultService(const Cores& cores)
-    : rules_(cores.rules), position_(cores.store), finder_(cores) {
+    : gossip_(cores.gossip), rules_(cores.rules), position_(cores.store), finder_(cores) {
     Hasher run("starling/v1/consult-run");
     last_.run =
         run.add(cores.setup.random_seed).add(std::uint64_t{cores.setup.boot.value}).finish64();
@@ -47,9 +47,15 @@ void ConsultService::on(CallId call, const ConsultAsk& ask, const Turn& turn) {
     request.call = call;
     request.frame = {last_,     {ask.agent, ask.topic}, ask.data,  {},
                      ask.trace, position_.here(turn),   ask.behind};
-    request.until = now + std::clamp(ask.within, Duration{0}, consult_time_max);
+    request.within = std::clamp(ask.within, Duration{0}, consult_time_max);
+    request.until = now + request.within;
     request.waits_for_agent = ask.waits_for_agent;
     request.look_at = now;
+    const auto preferred = NodeId::from_hex(ask.node);
+    if (!preferred || !gossip_.may_answer(*preferred)) return;
+    request.node = preferred;
+    request.is_searching = false;
+    request.heard = now;
 }
 
 void ConsultService::on(const NodeId& from, const HandlerFound& found, const Turn& turn) {
@@ -77,13 +83,23 @@ void ConsultService::on(const NodeId& from, const ConsultReplied& reply, const T
     }
     request.heard = turn.now.boot_time;
     request.has_arrived = is_kept;
-    if (reply.state == ConsultState::working || !is_kept) return;
+    if (reply.state != ConsultState::answered && reply.state != ConsultState::failed) {
+        return move_deadline(request, reply.state, turn.now.boot_time);
+    }
     const bool has_failed = reply.state == ConsultState::failed;
     turn.out.answer(request.call,
                     Ok{Consulted{has_failed ? ConsultEnd::failed : ConsultEnd::answered,
                                  reply.value, reply.reason}});
     turn.out.send(from, ConsultClosed{reply.number});
     requests_.erase(found);
+}
+
+// A queued request must outlast the next poll, however short the handler's time is.
+void ConsultService::move_deadline(Request& request, ConsultState state, BootTime now) {
+    const bool is_queued = state == ConsultState::queued;
+    if (is_queued) request.until = now + request.within + consult_silence;
+    if (request.is_queued && state == ConsultState::working) request.until = now + request.within;
+    request.is_queued = is_queued;
 }
 
 void ConsultService::search_again(Request& request, BootTime now) {
@@ -139,7 +155,7 @@ std::optional<Consulted> ConsultService::advance(Request& request, const Turn& t
         request.heard = now;
     }
     const NodeId to = request.node.value_or(NodeId{});
-    request.frame.within = request.until - now;
+    request.frame.within = std::min<Duration>(request.until - now, request.within);
     if (request.has_arrived) {
         turn.out.send(to, ConsultPolled{request.frame.number});
     } else {

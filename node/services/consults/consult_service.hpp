@@ -5,7 +5,8 @@
 //       └─────────────────────────────────────────────┘
 //
 // Invariants:
-//   I1  A call gets one response, at its deadline at the latest, unless it is ended.
+//   I1  A call gets one response, at its deadline at the latest, unless it is ended. The deadline
+//       moves while the handler's node reports that the request is queued.
 //   I2  A request is open at one node at a time, as far as this node can reach the others.
 //   I3  An answer is accepted only from a node that may speak for the agent.
 //
@@ -53,12 +54,16 @@ private:
         bool has_arrived = false;  // the node said that it has the request
         BootTime heard{};          // from that node
         BootTime look_at{};
+        Duration within{};       // the handler's time
+        bool is_queued = false;  // according to the last reply
     };
 
     // Returns the end of a request that is over.
     [[nodiscard]] std::optional<Consulted> advance(Request& request, const Turn& turn);
+    static void move_deadline(Request& request, ConsultState state, BootTime now);
     void search_again(Request& request, BootTime now);
 
+    const gossip::Gossip& gossip_;
     const StandingRules& rules_;
     Position position_;
     HandlerFinder finder_;

@@ -137,8 +137,8 @@ void HandlerService::on(const NodeId& from, const ConsultPolled& polled, const T
     }
     Request& request = found->second;
     request.polled = turn.now.boot_time;
-    turn.out.send(from,
-                  request.reply.value_or(ConsultReplied{polled.number, ConsultState::working}));
+    const ConsultState state = request.is_queued ? ConsultState::queued : ConsultState::working;
+    turn.out.send(from, request.reply.value_or(ConsultReplied{polled.number, state}));
 }
 
 void HandlerService::on(const NodeId& from, const ConsultClosed& closed, const Turn& turn) {
@@ -191,13 +191,34 @@ bool HandlerService::dispatch(const std::string& id, Request& request, const Tur
         request.look_at.reset();
         frame.behind = frame.behind || sight == Sight::behind;
     }
-    if (handler->second.running == handler->second.options.slots) return true;
+    if (handler->second.running == handler->second.options.slots) {
+        pause_clock(request, turn);
+        return true;
+    }
+    start_clock(request, turn);
     ++handler->second.running;
     request.handler = handler->first;
     const Consultation asked{ConsultPhase::asked, id,          frame.data,
                              request.until - now, frame.trace, frame.behind};
     turn.out.stream(handler->first, Ok{asked}, Gate::open);
     return true;
+}
+
+void HandlerService::pause_clock(Request& request, const Turn& turn) {
+    if (request.is_queued || request.has_started) return;
+    if (request.frame.handler.topic != "conflict") return;
+    request.is_queued = true;
+    request.until = turn.now.boot_time + consult_time_max;
+    turn.out.send(request.from, ConsultReplied{request.frame.number, ConsultState::queued});
+}
+
+void HandlerService::start_clock(Request& request, const Turn& turn) {
+    request.has_started = true;
+    if (!request.is_queued) return;
+    request.is_queued = false;
+    request.until =
+        turn.now.boot_time + std::clamp(request.frame.within, Duration{0}, consult_time_max);
+    turn.out.send(request.from, ConsultReplied{request.frame.number, ConsultState::working});
 }
 
 void HandlerService::free_slot(Request& request) {

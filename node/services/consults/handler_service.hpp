@@ -7,6 +7,8 @@
 // A request is dropped when its node closes it, dies or restarts, stops polling for 15 s, or when
 // its deadline passes. A handler that runs it then gets `withdrawn`.
 //
+// A vote has one deadline for all electors. The time of a conflict begins when it gets a slot.
+//
 // Invariants:
 //   I1  A request runs in one handler at a time, and a handler runs at most `slots` requests.
 //   I2  The first answer is the only one.
@@ -70,6 +72,8 @@ private:
         std::optional<BootTime> look_at{};  // while it is early
         std::optional<CallId> handler{};
         std::optional<ConsultReplied> reply{};
+        bool is_queued = false;  // its time has not begun
+        bool has_started = false;
     };
 
     using Handlers = std::map<CallId, Handler>;
@@ -79,6 +83,8 @@ private:
     [[nodiscard]] Handlers::iterator best_handler(const HandlerName& name);
     // Returns false if the request cannot be served here.
     [[nodiscard]] bool dispatch(const std::string& id, Request& request, const Turn& turn);
+    static void pause_clock(Request& request, const Turn& turn);
+    static void start_clock(Request& request, const Turn& turn);
     void free_slot(Request& request);
     Requests::iterator drop(Requests::iterator request, const Turn& turn);
 

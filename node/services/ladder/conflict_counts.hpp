@@ -21,6 +21,10 @@ public:
 
     void on_change(const crdt::Change& change, const NodeId& self, const Policy& policy);
     void on_ended(const Escalation& escalation);
+
+    // A conflict without an open escalation was resolved by hand.
+    void on_resolved_by_write() { ++ends_["manual"]; }
+
     void measure(Metrics& metrics) const;
 
 private:

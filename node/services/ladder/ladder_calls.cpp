@@ -47,6 +47,13 @@ Result<std::pair<Contest, Value>> chosen_value(const ConflictResolveAsk& ask,
         const auto taken = std::ranges::find(contest.values, ask.choice.take, &Rival::version);
         if (taken != contest.values.end()) return std::pair(contest, taken->value);
     }
+    if (views.size() > 1 && std::ranges::none_of(views, &crdt::View::conflicted)) {
+        return failure(
+            ErrorCode::not_found, "not_found",
+            "'" + ask.key +
+                "' holds values of different types, which are separate values and not a conflict",
+            "delete the key and write it again; if it holds a counter, use a new key");
+    }
     return failure(ErrorCode::not_found, "not_found",
                    "'" + ask.key + "' has no concurrent value" +
                        (ask.choice.value ? "s" : " with this version"),
@@ -120,6 +127,7 @@ void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask,
     resolving_.insert(call);
     calls_.ask(WriteAsk{{std::move(step)}, std::move(options)},
                [this, call](const Result<Written>& written, const Turn& later) {
+                   if (written) counts_.on_resolved_by_write();
                    if (resolving_.erase(call) == 0) return;
                    if (written) return later.out.answer(call, Ok{*written});
                    later.out.answer(call, Failed{written.error()});

@@ -26,6 +26,23 @@ Value conflict_request(const Escalation& escalation, const Contest& contest) {
                       {"passed", Value::List(escalation.passed.begin(), escalation.passed.end())}};
 }
 
+// The nodes at which the agent is asked: each at which it wrote, if there are several. Otherwise
+// one empty name, which stands for any node.
+std::set<std::string> proposing_nodes(const std::string& agent, const Contest& contest) {
+    std::set<std::string> nodes;
+    for (const Rival& each : contest.values) {
+        if (each.agent == agent) nodes.insert(each.node);
+    }
+    if (nodes.size() > 1) return nodes;
+    return {std::string()};
+}
+
+std::string proposers_text(const std::set<std::string>& agents) {
+    std::string text;
+    for (const std::string& agent : agents) text.append(text.empty() ? "" : ", ").append(agent);
+    return text;
+}
+
 }  // namespace
 
 Result<RungVerdict> choosing_verdict(RungVerdict verdict, const Value& value,
@@ -63,10 +80,9 @@ std::optional<RungVerdict> RungRunner::start(const LadderRecord& record, Contest
         return passing("the policy no longer has this rung");
     }
     if (agents.contains("")) return passing("a value was written without an agent name");
-    runs_[shown.id] = {shown.rung, std::move(contest), {}, agents.size()};
-    for (const std::string& agent : agents) {
-        consult(shown, agent, negotiates ? rule.negotiate : rule.arbiter_within);
-    }
+    runs_[shown.id] = {shown.rung, std::move(contest)};
+    if (shown.rung == ConflictRung::arbiter) consult(shown, rule.arbiter, {}, rule.arbiter_within);
+    if (negotiates) negotiate(shown, agents, rule.negotiate);
     if (shown.rung == ConflictRung::human) ask_human(record);
     return std::nullopt;
 }
@@ -77,10 +93,23 @@ void RungRunner::stop(const std::string& name) {
     for (const CallId call : run.mapped().calls) calls_.end(call);
 }
 
-void RungRunner::consult(const Escalation& escalation, const std::string& agent, Duration within) {
+void RungRunner::negotiate(const Escalation& escalation, const std::set<std::string>& agents,
+                           Duration within) {
+    const Contest& contest = runs_.at(escalation.id).contest;
+    for (const std::string& agent : agents) {
+        for (const std::string& node : proposing_nodes(agent, contest)) {
+            consult(escalation, agent, node, within);
+        }
+    }
+}
+
+void RungRunner::consult(const Escalation& escalation, const std::string& agent,
+                         const std::string& node, Duration within) {
     Run& run = runs_.at(escalation.id);
+    ++run.awaited;
     ConsultAsk ask{agent, "conflict", conflict_request(escalation, run.contest), within};
     ask.waits_for_agent = false;
+    ask.node = node;
     const auto then = [this, name = escalation.id, agent](const Result<Consulted>& proposal,
                                                           const Turn& turn) {
         const Consulted failed{ConsultEnd::failed, {}, "its answer cannot be read"};
@@ -97,11 +126,14 @@ void RungRunner::on_proposal(const std::string& name, const std::string& agent,
     }
     if (proposal.value.is_null()) return pass(name, agent + " chose no value", turn);
     if (!run.by.empty() && value_bytes(run.proposal) != value_bytes(proposal.value)) {
-        return pass(name, run.by + " and " + agent + " proposed different values", turn);
+        const std::string who = run.by.contains(agent) ? "two programs named " + agent
+                                                       : proposers_text(run.by) + " and " + agent;
+        return pass(name, who + " proposed different values", turn);
     }
     run.proposal = proposal.value;
-    run.by += (run.by.empty() ? "" : ", ") + agent;
-    if (--run.awaited == 0) choose(name, proposal.value, {.rung = run.rung, .by = run.by}, turn);
+    run.by.insert(agent);
+    if (--run.awaited != 0) return;
+    choose(name, proposal.value, {.rung = run.rung, .by = proposers_text(run.by)}, turn);
 }
 
 void RungRunner::ask_human(const LadderRecord& record) {

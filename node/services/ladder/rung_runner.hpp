@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -50,12 +51,15 @@ private:
         ConflictRung rung{};
         Contest contest;
         std::vector<CallId> calls{};
-        std::size_t awaited = 0;  // proposals
-        Value proposal{};         // the first one
-        std::string by{};         // the agents that made it
+        std::size_t awaited = 0;     // proposals
+        Value proposal{};            // the first one
+        std::set<std::string> by{};  // the agents that made it
     };
 
-    void consult(const Escalation& escalation, const std::string& agent, Duration within);
+    void negotiate(const Escalation& escalation, const std::set<std::string>& agents,
+                   Duration within);
+    void consult(const Escalation& escalation, const std::string& agent, const std::string& node,
+                 Duration within);
     void on_proposal(const std::string& name, const std::string& agent, const Consulted& proposal,
                      const Turn& turn);
     void ask_human(const LadderRecord& record);
