@@ -1,6 +1,8 @@
-// Reserves from a limit in a program that embeds a node, with several requests in flight.
+// Reserves from a limit with several requests in flight, and prints the reservations per second.
 //
-//     limits DIRECTORY IN_FLIGHT RESERVATIONS ids|plain        prints the reservations per second
+//     limits DIRECTORY IN_FLIGHT RESERVATIONS ids|plain        embeds a node
+//     limits unix:PATH IN_FLIGHT RESERVATIONS ids|plain        connects to a running node
+#include <starling/connect.hpp>
 #include <starling/starling.hpp>
 
 #include <chrono>
@@ -43,7 +45,9 @@ struct Buyer {
 
 int main(int count, char** words) {
     if (count != 5) return 2;
-    auto node = starling::Node::open({.data_dir = words[1]});
+    const std::string place = words[1];
+    auto node = place.starts_with("unix:") ? starling::connect({.node = place})
+                                           : starling::Node::open({.data_dir = place});
     if (!node) {
         std::cerr << node.error().message << '\n';
         return 1;
