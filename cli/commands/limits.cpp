@@ -12,6 +12,13 @@
 namespace starling::cli {
 namespace {
 
+constexpr std::size_t holds_listed_per_node = 20;
+
+// An empty variable in a script must not turn a repeated request into a new one.
+tl::unexpected<Error> empty_limit_id() {
+    return failure(ErrorCode::invalid, "invalid", "--id is empty", "pass an id, or omit --id");
+}
+
 std::string limit_target(const std::string& limit, std::string_view what = {}) {
     return "/v1/limits/" + percent_encoded(limit) + std::string(what);
 }
@@ -60,6 +67,9 @@ std::string limit_page_text(const Value& limit, NodeNames& names) {
     std::string text = limit_line(limit) + "\n";
     if (shares.size() > 1) text += "\n" + table_text(shares);
     if (holders.size() > 1) text += "\n" + table_text(holders);
+    if (holders.size() > holds_listed_per_node) {
+        text += "There may be more: a node lists at most 20 open and 20 unsettled holds.\n";
+    }
     return text;
 }
 
@@ -127,6 +137,7 @@ Result<Exit> remove_mesh_limit(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> reserve_of_limit(const Invocation& call, Terminal& terminal) {
+    if (call.has("id") && call.text("id").empty()) return empty_limit_id();
     const auto term = duration_of(call, "for");
     if (!term) return tl::unexpected(term.error());
     const Value::Map body{{"amount", call.words[1]},   {"id", call.text("id")},
@@ -147,6 +158,7 @@ Result<Exit> settle_reservation(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> return_to_limit(const Invocation& call, Terminal& terminal) {
+    if (call.has("id") && call.text("id").empty()) return empty_limit_id();
     const Value::Map body{
         {"amount", call.words[1]}, {"id", call.text("id")}, {"limit", call.text("limit")}};
     return post_about_limit(call, terminal, reservation_target(call.words[0], "/return"), body,
@@ -220,7 +232,7 @@ const std::vector<Command> limit_table{
      .options = {limit_of_id_option},
      .examples = {"starling limit settle order-17 380"},
      .notes = "Settle with 0 to cancel. An amount above the reservation is taken from what is "
-              "free, and the rest is recorded as over.",
+              "free, and the rest is recorded as over. AMOUNT is rounded up to 6 decimal places.",
      .run = settle_reservation},
     {.name = "limit return",
      .group = "agreement",

@@ -43,6 +43,9 @@ struct STARLING_EXPORT LimitAmount {
     // Accepts "600", "0.25" and "2e6". Error: amount_invalid; nothing is rounded.
     [[nodiscard]] static Result<LimitAmount> parse(std::string_view text);
 
+    // The same for a computed cost: more than six decimal places are rounded up.
+    [[nodiscard]] static Result<LimitAmount> parse_cost(std::string_view text);
+
     // Without trailing zeros: "0.25".
     [[nodiscard]] std::string text() const;
 
@@ -164,7 +167,8 @@ namespace calls {
     const std::string& name, const std::string& node, LimitAmount spent,
     const ReconcileOptions& options = {});
 
-// Errors: limit_reached, share_used, limit_missing, limit_differs, id_differs, amount_invalid.
+// Errors: limit_reached, share_used, limit_missing, limit_differs, amount_invalid, id_differs (the
+// id has reserved another amount, or its reservation was cancelled).
 [[nodiscard]] STARLING_EXPORT Request<Reservation> reserve(const std::string& limit,
                                                            LimitAmount amount,
                                                            const ReserveOptions& options = {});

@@ -34,9 +34,7 @@ std::optional<std::int64_t> decimal_exponent(std::string_view text) {
     return is_negative ? -std::int64_t{exponent} : std::int64_t{exponent};
 }
 
-}  // namespace
-
-Result<LimitAmount> LimitAmount::parse(std::string_view text) {
+Result<LimitAmount> parsed_amount(std::string_view text, bool rounds_up) {
     const bool is_negative = text.starts_with('-');
     const std::string_view number = text.substr(is_negative ? 1 : 0);
     const std::size_t mark = number.find_first_of("eE");
@@ -51,14 +49,31 @@ Result<LimitAmount> LimitAmount::parse(std::string_view text) {
     if (digits.empty()) return LimitAmount{};
     if (is_negative) return invalid_amount(text, "it is negative");
     for (; digits.back() == '0'; ++zeros) digits.pop_back();
-    if (zeros < 0) return invalid_amount(text, "it has more than 6 decimal places");
-    std::int64_t value = max + 1;
+    const std::int64_t carry = zeros < 0 ? 1 : 0;
+    if (zeros < 0) {
+        if (!rounds_up) return invalid_amount(text, "it has more than 6 decimal places");
+        const std::int64_t kept = static_cast<std::int64_t>(digits.size()) + zeros;
+        if (kept <= 0) return LimitAmount{1};
+        digits.resize(static_cast<std::size_t>(kept));
+        zeros = 0;
+    }
+    std::int64_t value = LimitAmount::max + 1;
     if (static_cast<std::int64_t>(digits.size()) + zeros <= amount_digits_max) {
         digits.append(static_cast<std::size_t>(zeros), '0');
         std::from_chars(digits.data(), digits.data() + digits.size(), value);
     }
-    if (value > max) return invalid_amount(text, "it is larger than 10^12");
-    return LimitAmount{value};
+    if (value > LimitAmount::max - carry) return invalid_amount(text, "it is larger than 10^12");
+    return LimitAmount{value + carry};
+}
+
+}  // namespace
+
+Result<LimitAmount> LimitAmount::parse(std::string_view text) {
+    return parsed_amount(text, false);
+}
+
+Result<LimitAmount> LimitAmount::parse_cost(std::string_view text) {
+    return parsed_amount(text, true);
 }
 
 std::string LimitAmount::text() const {

@@ -136,7 +136,7 @@ class ReservationMissing(NotFound):
 
 
 class ReservationAmbiguous(Invalid):
-    """Several limits have a reservation with this id. Pass `limit=`."""
+    """Several limits have this reservation id (pass `limit=`), or two nodes have granted it."""
 
 
 class ReservationUnreachable(NoQuorum):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from decimal import Decimal, InvalidOperation
+from decimal import ROUND_CEILING, Context, Decimal, InvalidOperation
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -12,6 +12,7 @@ from .errors import Error, Invalid
 from .limit_records import AmountInvalid, LimitInfo, Reservation
 from .local_node import log
 from .loop_thread import LoopThread
+from .named_errors import IdDiffers
 from .session import Session
 from .tracing import fresh_id
 from .wire import given, milliseconds, path_of
@@ -21,6 +22,24 @@ Amount: TypeAlias = Decimal | int | float | str
 _AMOUNT_MAX = 10**12
 _DECIMALS = 6
 _cancellations: set[asyncio.Task[None]] = set()  # the loop keeps only weak references
+
+
+def _cost(amount: Amount) -> Decimal:
+    """Rounds up as the node does. A float keeps 15 digits, so that 0.1 + 0.2 is 0.3."""
+    try:
+        return _exact(amount)
+    except AmountInvalid:
+        with suppress(InvalidOperation):
+            number = Decimal(f"{amount:.15g}" if isinstance(amount, float) else amount)
+            if 0 < number <= _AMOUNT_MAX:
+                return number.quantize(Decimal(f"1e-{_DECIMALS}"), ROUND_CEILING, Context(prec=28))
+        raise
+
+
+def _key(id: str | None) -> str:
+    if id == "":
+        raise Invalid("id is empty", "pass an id, or omit it")
+    return id or fresh_id()
 
 
 def _exact(amount: Amount) -> Decimal:
@@ -65,8 +84,8 @@ class Hold:
         self, mesh: Limits, limit: str, amount: Amount, id: str | None, fields: dict[str, Any]
     ) -> None:
         self.limit = limit
-        self.amount = _exact(amount)
-        self.id = id or fresh_id()
+        self.amount = _cost(amount)
+        self.id = _key(id)
         self.repeated = False
         self._mesh = mesh
         self._fields = {**fields, "amount": str(self.amount), "id": self.id, "unique": not id}
@@ -82,15 +101,23 @@ class Hold:
 
         Args:
             spent: 0 cancels the reservation. An amount above the hold is taken from what is free,
-                and the rest is recorded as over.
+                and the rest is recorded as over. It is rounded up to 6 decimal places.
 
         Raises:
-            AmountInvalid: The amount is negative, not finite, too large or too precise.
+            AmountInvalid: The amount is negative, not finite or too large.
+            IdDiffers: An earlier call in this block has settled another amount above 0.
             Invalid: The block has ended; use `mesh.settle`.
         """
         if not self._is_open:
             raise Invalid(f"{self!r} is not open", f"use mesh.settle({self.id!r}, amount)")
-        self._spent = _exact(spent)
+        cost = _cost(spent)
+        if self._spent and self._spent != cost:
+            raise IdDiffers(
+                f"{self!r} has already settled {self._spent}, not {cost}",
+                "add up the costs, and settle once",
+                code="E323",
+            )
+        self._spent = cost
 
     async def begin(self) -> None:
         """Makes the reservation."""
@@ -98,24 +125,30 @@ class Hold:
             raise Invalid(f"{self!r} was already used", "call mesh.reserve() for each block")
         self._was_used = True
         path = path_of("limits", self.limit, "reserve")
+        if self._fields["unique"]:
+            document = await self._reserve_or_cancel(path)
+        else:
+            # A cancelled call disconnects, which ends its wait. An earlier grant stays for a retry.
+            document = await self._mesh._post(path, self._fields)
+        self.reservation = Reservation.of(document)
+        self.repeated = document["repeated"] and not self._fields["unique"]
+        self._is_open = True
+
+    async def _reserve_or_cancel(self, path: str) -> Any:
         request = asyncio.ensure_future(self._mesh._post(path, self._fields))
         try:
-            document = await asyncio.shield(request)
+            return await asyncio.shield(request)
         except asyncio.CancelledError:
             cancellation = asyncio.create_task(self._cancel(request))
             _cancellations.add(cancellation)
             cancellation.add_done_callback(_cancellations.discard)
             raise
-        self.reservation = Reservation.of(document)
-        self.repeated = document["repeated"] and not self._fields["unique"]
-        self._is_open = True
 
     async def _cancel(self, request: asyncio.Future[Any]) -> None:
-        """Frees a grant whose block never ran. One with an id is left for the retry."""
+        """Frees a grant whose block never ran."""
         with suppress(Error):
             await request
-            if self._fields["unique"]:
-                await self._mesh.settle(self.id, 0, limit=self.limit)
+            await self._mesh.settle(self.id, 0, limit=self.limit)
 
     async def conclude(self, error: BaseException | None) -> None:
         """Sends the settlement, or ends the hold without one."""
@@ -209,7 +242,7 @@ class Limits(Session):
 
         Args:
             limit: The name of the limit.
-            amount: The most that the block may spend.
+            amount: The most that the block may spend. It is rounded up to 6 decimal places.
             id: An idempotency key. A repeated call, at any node, gets the same reservation.
             term: After this many seconds the hold is listed as unsettled. It still counts.
             unit: Refuse the reservation unless the limit has this unit.
@@ -221,8 +254,8 @@ class Limits(Session):
             LimitReached: Too little is free; see `.free`, `.holders` and `.resets`.
             ShareUsed: This node has used its share and cannot reach the others.
             LimitMissing: There is no such limit.
-            IdDiffers: The id has reserved another amount.
-            AmountInvalid: The amount is 0, negative, not finite, too large or too precise.
+            IdDiffers: The id has reserved another amount, or its reservation was cancelled.
+            AmountInvalid: The amount is 0, negative, not finite or too large.
         """
         fields = {"agent": self.agent, "term_ms": milliseconds("term", term), **given(unit=unit)}
         return Hold(self, limit, amount, id, fields | self._quorum_wait())
@@ -232,15 +265,15 @@ class Limits(Session):
 
         Args:
             id: The id of the reservation, which any node may have granted.
-            spent: What was spent; 0 cancels the reservation.
+            spent: What was spent, rounded up to 6 decimal places; 0 cancels the reservation.
             limit: The limit, if several have a reservation with this id.
 
         Raises:
             ReservationMissing: No node has the reservation.
             ReservationUnreachable: The node that may have it does not respond.
-            IdDiffers: It was settled with another amount.
+            IdDiffers: It was settled with another amount above 0.
         """
-        fields = given(amount=str(_exact(spent)), limit=limit)
+        fields = given(amount=str(_cost(spent)), limit=limit)
         return Reservation.of(await self._post(path_of("reservations", id, "settle"), fields))
 
     async def return_amount(
@@ -258,7 +291,7 @@ class Limits(Session):
             AmountInvalid: The amount is more than the reservation counts.
             ReservationMissing: No node has the reservation.
         """
-        fields = given(amount=str(_exact(amount)), id=id or fresh_id(), limit=limit)
+        fields = given(amount=str(_exact(amount)), id=_key(id), limit=limit)
         path = path_of("reservations", reservation, "return")
         return Reservation.of(await self._post(path, fields))
 

@@ -6,6 +6,7 @@ import asyncio
 import json
 import subprocess
 import sys
+from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -104,6 +105,84 @@ async def test_an_id_that_two_nodes_grant_counts_once(dev: PrivateMesh) -> None:
             await two.settle("nobody's", 1)
 
 
+async def test_a_cancelled_id_reserves_nothing_but_records_a_cost(dev: PrivateMesh) -> None:
+    async with dev.connect() as mesh:
+        await mesh.set_limit("cancelled", 10)
+        async with mesh.reserve("cancelled", 10, id="shared") as held:
+            await mesh.settle("shared", 0)
+            with pytest.raises(starling.IdDiffers, match="cancelled"):
+                await mesh.reserve("cancelled", 10, id="shared").begin()
+            held.settle(9)
+        assert (await mesh.limit("cancelled")).spent == 9
+
+
+async def test_a_cost_is_rounded_up_and_settled_once(dev: PrivateMesh) -> None:
+    async with dev.connect() as mesh:
+        await mesh.set_limit("priced", 1, per=86400)
+        async with mesh.reserve("priced", 0.1 + 0.2) as held:
+            held.settle(1234 * Decimal("0.00000015"))
+            with pytest.raises(starling.IdDiffers, match="already settled"):
+                held.settle(0.1)
+        assert (held.amount, held.reservation.counted) == (Decimal("0.3"), Decimal("0.000186"))
+        for bad in (-1e-9, float("nan"), "ten", "1e30"):
+            with pytest.raises(starling.AmountInvalid):
+                mesh.reserve("priced", bad)
+        with pytest.raises(starling.Invalid, match="id is empty"):
+            mesh.reserve("priced", 1, id="")
+        for amount, counted in (0.1 + 0.2, 0.3), ("0.0001851", 0.000186):
+            granted = await mesh.request("POST", "/v1/limits/priced/reserve", {"amount": amount})
+            assert granted["counted"] == counted
+        with pytest.raises(starling.LimitReached) as full:
+            await mesh.reserve("priced", 2).begin()
+        assert "more than the whole limit" in full.value.hint
+
+
+@pytest.fixture(scope="module")
+def own() -> Iterator[PrivateMesh]:
+    """A mesh whose links the tests may disturb."""
+    with PrivateMesh() as mesh:
+        yield mesh
+
+
+async def test_ids_that_both_sides_of_a_partition_grant(own: PrivateMesh) -> None:
+    async with own.connect() as one, own.connect(node=2) as two, own.connect(node=3) as three:
+        await one.set_limit("split", 1000)
+        for mesh in (one, three):
+            assert await spend(mesh, "split", 10)
+        own.cut(3)
+        try:
+            for id, here, there in ("job", 10, 10), ("sizes", 10, 12):
+                await one.reserve("split", here, id=id).begin()
+                await three.reserve("split", there, id=id).begin()
+            await three.settle("job", 0)
+        finally:
+            own.heal()
+        while sum(each.conflicted for each in (await two.limit("split")).holders) < 2:
+            await asyncio.sleep(0.02)
+        assert (await two.limit("split")).held == 32
+        assert (await two.settle("job", 9)).counted == 9
+        with pytest.raises(starling.ReservationAmbiguous, match="both granted"):
+            await two.settle("sizes", 5)
+        for mesh, cost in (one, 5), (three, 6):
+            await mesh.settle("sizes", cost)
+        for mesh in (one, three):
+            assert (await mesh.return_amount("sizes", 2, id="refund")).counted == 4
+        assert (await two.limit("split")).spent == 38
+
+
+async def test_a_cancelled_wait_reserves_nothing(own: PrivateMesh) -> None:
+    async with own.connect() as one, own.connect(node=2) as two:
+        await one.set_limit("abandoned", 100)
+        own.slow(1, 2, 0.3)
+        own.slow(2, 3, 0.3)
+        try:
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(two.reserve("abandoned", 60, id="gone").begin(), 0.1)
+        finally:
+            own.heal()
+        assert await spend(two, "abandoned", 100)
+
+
 @pytest.mark.parametrize(
     ("amount", "why"),
     [
@@ -138,6 +217,7 @@ def test_commands_and_the_blocking_client_share_a_limit(dev: PrivateMesh) -> Non
             mesh.reconcile_limit("shell", "dev-2", 0, stopped=True)
     assert dev.run("limit", "reserve", "shell", "0.76").returncode == 5
     assert dev.run("limit", "reserve", "shell", "0").returncode == 2
+    assert dev.run("limit", "reserve", "shell", "0.1", "--id", "").returncode == 2
     assert dev.run("limit", "return", "s-1", "0.05").stdout == "s-1  settled 0.2 of shell\n"
     assert json.loads(dev.run("limit", "ls", "shell", "--json").stdout)["items"][0]["free"] == 0.8
     assert dev.run("limit", "rm", "shell").returncode == 0

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <memory>
+#include <optional>
 #include <utility>
 
 namespace starling::cli {
@@ -29,10 +31,20 @@ Result<LimitAmount> amount_in(const Value& value) {
     return LimitAmount::parse(json_text(value));
 }
 
+// Rounds up. A double keeps 15 digits, so that 0.1 + 0.2 is 0.3.
+Result<LimitAmount> cost_in(const Value& value) {
+    if (auto exact = amount_in(value)) return exact;
+    if (const auto* text = value.as<std::string>()) return LimitAmount::parse_cost(*text);
+    const auto* real = value.as<double>();
+    return LimitAmount::parse_cost(real == nullptr ? json_text(value)
+                                                   : fmt::format("{:.15g}", *real));
+}
+
 // Fails the exchange if a field or the amount is invalid.
 std::optional<LimitAmount> last_amount_in(Fields& in, std::string_view key,
-                                          const Exchange& exchange) {
-    const auto amount = amount_in(in.required_value(key));
+                                          const Exchange& exchange,
+                                          Result<LimitAmount> (*read)(const Value&) = amount_in) {
+    const auto amount = read(in.required_value(key));
     const auto error = in.error();
     if (!error && amount) return *amount;
     exchange.fail(error ? *error : amount.error());
@@ -143,21 +155,27 @@ void post_reservation(Node& node, const HttpRequest& request, const Exchange& ex
     const ReserveOptions options{
         in.text("id"),   in.text("agent"),  in.duration("term_ms", std::chrono::minutes{10}),
         in.text("unit"), in.flag("unique"), in.duration("timeout_ms", limit_timeout)};
-    const auto amount = last_amount_in(in, "amount", exchange);
+    const auto amount = last_amount_in(in, "amount", exchange, cost_in);
     if (!amount) return;
-    node.ask(calls::try_reserve(path_rest(request, limits_path, "/reserve"), *amount, options))
-        .then([exchange](const Result<ReserveOutcome>& outcome) {
-            if (!outcome) return exchange.fail(outcome.error());
-            const std::optional<Error>& refusal = outcome->refusal;
-            if (refusal) return refuse(exchange, *refusal, limit_document(outcome->limit));
-            exchange.reply(Value(reservation_document(outcome->reservation)));
-        });
+    const auto respond = [exchange](const Result<ReserveOutcome>& outcome) {
+        if (!outcome) return exchange.fail(outcome.error());
+        const std::optional<Error>& refusal = outcome->refusal;
+        if (refusal) return refuse(exchange, *refusal, limit_document(outcome->limit));
+        exchange.reply(Value(reservation_document(outcome->reservation)));
+    };
+    // As a stream, the call ends when its client disconnects, so nothing is granted to nobody.
+    auto ask = calls::try_reserve(path_rest(request, limits_path, "/reserve"), *amount, options);
+    auto watch = node.follow(
+        calls::Stream<ReserveOutcome>{std::move(ask.call), std::move(ask.read)}, respond);
+    if (!watch) return exchange.fail(watch.error());
+    const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
+    exchange.when_abandoned([kept] { kept->reset(); });
 }
 
 void post_settlement(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const SettleOptions options{in.text("limit")};
-    const auto spent = last_amount_in(in, "amount", exchange);
+    const auto spent = last_amount_in(in, "amount", exchange, cost_in);
     if (!spent) return;
     const std::string id = path_rest(request, reservations_path, "/settle");
     answer_with(node.ask(calls::settle(id, *spent, options)), exchange, reservation_document);
@@ -184,6 +202,9 @@ void post_return(Node& node, const HttpRequest& request, const Exchange& exchang
 
 constexpr Field limit_amount_field{
     "amount", "a number or a decimal string, from 0 to 10^12 with at most 6 decimal places",
+    Field::value, Field::required};
+constexpr Field limit_cost_field{
+    "amount", "a number or a decimal string up to 10^12, which is rounded up to 6 decimal places",
     Field::value, Field::required};
 constexpr Field limit_timeout_field{"timeout_ms", "how long to wait for a quorum", Field::duration};
 constexpr Field limit_of_id_field{"limit", "the limit, if several have a reservation with this id"};
@@ -230,7 +251,7 @@ const std::vector<Route> limit_route_table{
      "/v1/limits/{limit}/reserve",
      "reserves an amount, which counts in full until it is settled",
      post_reservation,
-     {limit_amount_field,
+     {limit_cost_field,
       {"id", "an idempotency key, which also names the reservation"},
       {"agent", "the agent that holds the reservation"},
       {"term_ms", "after this time the hold is listed as unsettled", Field::duration},
@@ -242,7 +263,7 @@ const std::vector<Route> limit_route_table{
      "/v1/reservations/{reservation}/settle",
      "records what was spent, and frees the rest of the reservation",
      post_settlement,
-     {limit_amount_field, limit_of_id_field},
+     {limit_cost_field, limit_of_id_field},
      Answer::late},
     {"POST",
      "/v1/reservations/{reservation}/end",

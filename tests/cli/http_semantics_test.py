@@ -115,7 +115,10 @@ class MediaTypeTest(StateTest):
 class IdempotencyKeyTest(StateTest):
     def test_a_repeated_request_has_no_second_effect(self):
         key = {"Idempotency-Key": '"k-1"'}
+        self.ask("POST", "/v1/limits/credit", {"amount": 1})
         for path, body, same in (
+                ("/v1/limits/credit/reserve", {"amount": 1}, "id"),
+                ("/v1/reservations/k-1/return", {"amount": 0.25}, "counted"),
                 ("/v1/state", {"steps": [{"action": "add", "key": "n", "amount": 1}]}, "version"),
                 ("/v1/events", {"type": "paid"}, "version"),
                 ("/v1/mail", {"to": "bob", "agent": "ann", "data": 1}, "id"),

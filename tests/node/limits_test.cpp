@@ -62,6 +62,29 @@ TEST_CASE("amounts are parsed exactly or refused", "[node][limits]") {
     }
 }
 
+TEST_CASE("a cost is rounded up to six decimal places", "[node][limits]") {
+    const auto cost = [](std::string_view text) {
+        const auto amount = LimitAmount::parse_cost(text);
+        return amount ? amount->text() : amount.error().name;
+    };
+    CHECK(cost("0.00018510") == "0.000186");
+    CHECK(cost("1.9999999") == "2");
+    CHECK(cost("1e-99999999999") == "0.000001");
+    CHECK(cost("0.25") == "0.25");
+    CHECK(cost("1000000000000.0000001") == "amount_invalid");
+}
+
+TEST_CASE("an excess is charged to a period in which nobody has reserved", "[node][limits]") {
+    Village village(3);
+    set_limit(village, 100, 1h);
+    REQUIRE(village.ask<ReserveOutcome>(2, ReserveAsk{"credit", {10 * unit}, {.id = "late"}}));
+    village.skip(1h);
+    village.run(3s);
+    REQUIRE(village.ask<Reservation>(2, SettleAsk{{SettlementKind::settle, "late", {70 * unit}}}));
+    CHECK(shown(village).spent == LimitAmount::whole(60));
+    CHECK(reserve(village, 0, 41) == "limit_reached");
+}
+
 TEST_CASE("a late release does not undo a later draw", "[node][limits]") {
     LimitRecord record{1, 100};
     LocalShare share = drawn_share(record, 1, 40);

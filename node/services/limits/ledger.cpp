@@ -35,7 +35,8 @@ bool counts_in(const Booking& booking, const LocalShare& share) {
 
 Result<Booking> settled_booking(Booking booking, const Settlement& settlement) {
     const Millionths spent = settlement.amount.millionths;
-    if (booking.state != ReservationState::settled) {
+    // One of two callers with this id may have cancelled it, while the other did the work.
+    if (booking.state != ReservationState::settled || booking.spent == 0) {
         booking.state = ReservationState::settled;
         booking.spent = spent;
         booking.returned = 0;
@@ -235,6 +236,16 @@ Reservation LimitLedger::shown(const LimitAccount& account, std::uint64_t serial
     return reservation;
 }
 
+bool LimitLedger::is_excess(const std::string& limit, const Settlement& settlement) const {
+    const auto account = accounts_.find(limit);
+    if (account == accounts_.end() || settlement.kind != SettlementKind::settle) return false;
+    const auto serial =
+        bookings_.find(booking_key(account->second.share.stored().generation, settlement.id));
+    if (!serial) return false;
+    const Booking& booking = bookings_.at(*serial).booking;
+    return settlement.amount.millionths > std::min(booking.amount, booking.counted());
+}
+
 std::optional<Reservation> LimitLedger::lookup(const LimitAccount& account,
                                                const std::string& id) const {
     const auto serial = bookings_.find(booking_key(account.share.stored().generation, id));
@@ -341,6 +352,7 @@ std::optional<GrantedId> LimitLedger::meet(const NodeId& node, const GrantedId& 
     LimitAccount* account = account_of(booking);
     if (account == nullptr || booking.is_merged) return std::nullopt;
     const GrantedId own = booking.granted_id();
+    if (own.spent == 0 || other.spent == 0) return std::nullopt;  // a cancelled one replaces none
     if (grants_conflict(own, other)) {
         if (booking.is_conflicted) return std::nullopt;
         booking.is_conflicted = true;

@@ -85,6 +85,8 @@ public:
                                                  const std::string& id) const;
     [[nodiscard]] std::vector<Reservation> holders(const LimitAccount& account) const;
 
+    // Whether the settlement spends more than its reservation holds.
+    [[nodiscard]] bool is_excess(const std::string& limit, const Settlement& settlement) const;
     // Errors: reservation_missing, id_differs, amount_invalid.
     [[nodiscard]] Result<Reservation> settle(const std::string& limit, const Settlement& settlement,
                                              const Turn& turn);

@@ -121,12 +121,14 @@ Error limit_missing(const std::string& name) {
 }
 
 Error limit_reached(const LimitState& limit, LimitAmount asked) {
+    const char* hint = limit.period == Duration{}
+                           ? "reserve less, wait for a settlement, or raise the limit"
+                           : "reserve less, or wait for the next period";
+    if (asked > limit.amount) hint = "this is more than the whole limit; reserve less, or raise it";
     return {ErrorCode::conflict, "limit_reached",
             "cannot reserve " + with_unit(asked, limit) + " of '" + limit.name + "': " +
                 limit.free.text() + " of " + limit.amount.text() + " is free" + holders_text(limit),
-            limit.period == Duration{} ? "reserve less, wait for a settlement, or raise the limit"
-                                       : "reserve less, or wait for the next period",
-            Changed::no};
+            hint, Changed::no};
 }
 
 Error share_used(const LimitState& limit, LimitAmount asked, LimitAmount left,
@@ -142,6 +144,17 @@ Error share_used(const LimitState& limit, LimitAmount asked, LimitAmount left,
 Error reservation_missing(const std::string& id) {
     return {ErrorCode::not_found, "reservation_missing", "no node has a reservation '" + id + "'",
             "check the id; a node keeps a reservation for a day after its hold ends", Changed::no};
+}
+
+bool is_cancelled(const Reservation& reservation) {
+    return reservation.state == ReservationState::settled && reservation.counted.millionths == 0;
+}
+
+Error reservation_cancelled(const std::string& id) {
+    return {
+        ErrorCode::conflict, "id_differs",
+        "the reservation '" + id + "' was cancelled or returned in full, so it reserves nothing",
+        "use a new id for another attempt", Changed::no};
 }
 
 Error reservation_differs(const std::string& id, std::string_view done, Millionths first,

@@ -3,8 +3,10 @@
 #include "node/policy/standing_rules.hpp"
 #include "node/services/limits/limit_errors.hpp"
 
+#include <algorithm>
 #include <array>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 namespace {
@@ -21,6 +23,34 @@ Error reservation_unreached(const std::string& id, const std::string& nodes, Cha
             "reservation_unreachable",
             "the reservation '" + id + "' may be at a node that did not respond: " + nodes,
             "retry when that node is back; until then the reservation counts in full", changed};
+}
+
+using FoundGrant = std::pair<NodeId, Reservation>;
+
+// The grant that a settlement is for. REQUIRES: `found` is not empty, and is ordered by node.
+Result<FoundGrant> grant_to_settle(const std::vector<FoundGrant>& found, SettlementKind kind) {
+    const Reservation& first = found.front().second;
+    bool is_conflicted = false;
+    for (const auto& [node, other] : found) {
+        if (other.limit != first.limit) return tl::unexpected(reservation_ambiguous(first, other));
+        is_conflicted = is_conflicted || other.conflicted;
+    }
+    if (found.size() == 1 || !is_conflicted) {
+        // If two nodes have the id and have not merged it yet, the settled one stays.
+        return *std::ranges::max_element(found, {}, [](const FoundGrant& each) {
+            return std::pair(!is_cancelled(each.second), each.second.state);
+        });
+    }
+    if (kind != SettlementKind::give_back) {
+        return failure(ErrorCode::invalid, "reservation_ambiguous",
+                       "the nodes " + found.front().first.brief() + " and " +
+                           found.back().first.brief() + " have both granted '" + first.id +
+                           "', with different amounts",
+                       "settle each grant at its own node, as with --node");
+    }
+    // Every node chooses the same grant, so that a repeated return counts once.
+    return *std::ranges::max_element(found, {},
+                                     [](const FoundGrant& each) { return each.second.amount; });
 }
 
 void answer_settlement(CallId call, const Result<Reservation>& result, const Turn& turn) {
@@ -86,6 +116,9 @@ void LimitService::on(CallId call, const SettleAsk& ask, const Turn& turn) {
     if (found.size() > 1) {
         return turn.out.answer(call, Failed{reservation_ambiguous(found[0], found[1])});
     }
+    if (found[0].conflicted && ask.settlement.kind == SettlementKind::give_back) {
+        return locate(call, {ask.settlement, {found[0].limit}}, turn);
+    }
     const auto then = [call](const Result<Reservation>& result, const Turn& at) {
         answer_settlement(call, result, at);
     };
@@ -95,14 +128,26 @@ void LimitService::on(CallId call, const SettleAsk& ask, const Turn& turn) {
 void LimitService::settle_here(const std::string& limit, const Settlement& settlement,
                                const Settled& then, const Turn& turn) {
     ledger_.check_journal(turn.out);
-    const auto result = ledger_.settle(limit, settlement, turn);
-    if (result && settlement.kind == SettlementKind::settle && result->counted > result->amount) {
-        // The other nodes must not grant the excess once the client has its answer.
-        return keeper_.after_settlement(
-            limit, [then, result](const Turn& at) { then(result, at); }, turn);
+    if (ledger_.is_excess(limit, settlement)) {
+        // A period begins only on demand, and an excess is charged to the current one.
+        const auto charge = [this, limit, settlement, then](const Turn& at) {
+            settle_excess(limit, settlement, then, at);
+        };
+        return keeper_.in_current_period(limit, charge, turn);
     }
+    const auto result = ledger_.settle(limit, settlement, turn);
     keeper_.after_settlement(limit, {}, turn);
     then(result, turn);
+}
+
+void LimitService::settle_excess(const std::string& limit, const Settlement& settlement,
+                                 const Settled& then, const Turn& turn) {
+    ledger_.check_journal(turn.out);
+    const auto result = ledger_.settle(limit, settlement, turn);
+    if (!result) return then(result, turn);
+    // The other nodes must not grant the excess once the client has its answer.
+    keeper_.after_settlement(
+        limit, [then, result](const Turn& at) { then(result, at); }, turn);
 }
 
 void LimitService::locate(CallId call, const SettleAsk& ask, const Turn& turn) {
@@ -113,6 +158,7 @@ void LimitService::locate(CallId call, const SettleAsk& ask, const Turn& turn) {
         nodes.insert(holders.begin(), holders.end());
     }
     nodes.erase(gossip_.id());
+    if (!ledger_.owned(ask.options.limit, ask.settlement.id).empty()) nodes.insert(gossip_.id());
     const auto then = [this, call, ask](const LimitRound& round, const Turn& at) {
         forward(call, ask, round, at);
     };
@@ -123,23 +169,21 @@ void LimitService::locate(CallId call, const SettleAsk& ask, const Turn& turn) {
 void LimitService::forward(CallId call, const SettleAsk& ask, const LimitRound& round,
                            const Turn& turn) {
     const std::string& id = ask.settlement.id;
-    std::vector<std::pair<NodeId, Reservation>> found;
+    std::vector<FoundGrant> found;
     for (const auto& [node, report] : round.reports) {
         for (const Reservation& each : report.found) found.emplace_back(node, each);
     }
-    if (found.empty()) {
+    // The silent node may have the other grant, which the request could be meant for.
+    const bool lacks_other =
+        found.size() == 1 && found[0].second.conflicted && !round.silent.empty();
+    if (found.empty() || lacks_other) {
         const std::string silent = inquiries_.names_of(round.silent);
         return turn.out.answer(
             call, Failed{silent.empty() ? reservation_missing(id)
                                         : reservation_unreached(id, silent, Changed::no)});
     }
-    // If two nodes have the id and have not merged it yet, the settled one is the one that stays.
-    const auto& best =
-        *std::ranges::max_element(found, {}, [](const auto& each) { return each.second.state; });
-    for (const auto& [node, other] : found) {
-        if (other.limit == best.second.limit) continue;
-        return turn.out.answer(call, Failed{reservation_ambiguous(best.second, other)});
-    }
+    const auto best = grant_to_settle(found, ask.settlement.kind);
+    if (!best) return turn.out.answer(call, Failed{best.error()});
     Settlement settlement = ask.settlement;
     if (settlement.return_id.empty()) settlement.return_id = fresh_id();  // the frame is repeated
     const auto then = [this, call, id](const LimitRound& sent, const Turn& at) {
@@ -150,8 +194,8 @@ void LimitService::forward(CallId call, const SettleAsk& ask, const LimitRound& 
         const std::string silent = inquiries_.names_of(sent.silent);
         at.out.answer(call, Failed{reservation_unreached(id, silent, Changed::unknown)});
     };
-    inquiries_.start({.limit = best.second.limit, .settlement = std::move(settlement)},
-                     {best.first}, then, turn);
+    inquiries_.start({.limit = best->second.limit, .settlement = std::move(settlement)},
+                     {best->first}, then, turn);
 }
 
 // ---- frames

@@ -79,6 +79,8 @@ private:
     void follow(const StrictRecord& replica);
     void settle_here(const std::string& limit, const Settlement& settlement, const Settled& then,
                      const Turn& turn);
+    void settle_excess(const std::string& limit, const Settlement& settlement, const Settled& then,
+                       const Turn& turn);
     void locate(CallId call, const SettleAsk& ask, const Turn& turn);
     void forward(CallId call, const SettleAsk& ask, const LimitRound& round, const Turn& turn);
     [[nodiscard]] std::string fresh_id();

@@ -3,6 +3,7 @@
 #include "node/services/limits/share_keeper.hpp"
 
 #include <chrono>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -29,7 +30,12 @@ bool ShareKeeper::needs_lookup(const Waiter& waiter, const LimitRecord& record) 
 
 void ShareKeeper::start(const std::string& limit, Job& job, const Turn& turn) {
     const bool has_work = !job.waiters.empty() || !job.covered.empty() || job.wants_change;
-    if (has_work || job.wants_spare) {
+    if (!job.undated.empty()) {
+        job.is_working = true;
+        for (Covered& each : std::exchange(job.undated, {})) job.covered.push_back(std::move(each));
+        const LimitRecord record = replica(limit, turn).value_or(LimitRecord{});
+        inquire({.limit = limit}, inquiries_.nodes_of(record), turn);
+    } else if (has_work || job.wants_spare) {
         job.is_working = true;
         change(limit, nullptr, turn);
     } else if (job.wants_release) {
@@ -194,7 +200,7 @@ void ShareKeeper::refuse_short(const LimitAccount& account, const LimitRecord& r
 void ShareKeeper::go_on(const std::string& limit, const LimitRecord& record, const Turn& turn) {
     Job& job = jobs_.at(limit);
     const LimitAccount* account = ledger_.find(limit);
-    if (job.waiters.empty() || account == nullptr) return;
+    if (job.waiters.empty() || !job.undated.empty() || account == nullptr) return;
     LimitInquiry inquiry{.limit = limit,
                          .releases = std::ranges::any_of(job.waiters, &Waiter::is_short)};  // I3
     for (Waiter& waiter : job.waiters) {

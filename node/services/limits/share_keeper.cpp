@@ -94,6 +94,7 @@ void ShareKeeper::grant(LimitAccount& account, CallId call, const ReserveAsk& as
 }
 
 void ShareKeeper::repeat(CallId call, const ReserveAsk& ask, Reservation first, const Turn& turn) {
+    if (is_cancelled(first)) return turn.out.answer(call, Failed{reservation_cancelled(first.id)});
     if (first.amount != ask.amount) {
         return turn.out.answer(
             call, Failed{reservation_differs(first.id, "reserved", first.amount.millionths,
@@ -135,6 +136,17 @@ void ShareKeeper::refuse_unreached(const Waiter& waiter, const Turn& turn) {
                                              : inquiries_.names_of(silent) + " did not respond";
     Error error = share_used(state, waiter.ask.amount, left, cause);
     refuse(waiter, std::move(error), std::move(state), turn);
+}
+
+void ShareKeeper::in_current_period(const std::string& limit, Covered then, const Turn& turn) {
+    const LimitAccount* account = ledger_.find(limit);
+    if (account == nullptr || account->share.is_in_period(turn.now.boot_time)) return then(turn);
+    const auto record = replica(limit, turn);
+    const quorum::Registers& voters = quorum_.registers();
+    if (!record || record->period_ms == 0 || voters.reachable() < voters.needed()) {
+        return then(turn);
+    }
+    jobs_[limit].undated.push_back(std::move(then));
 }
 
 void ShareKeeper::after_settlement(const std::string& limit, Covered then, const Turn& turn) {
@@ -251,7 +263,8 @@ void ShareKeeper::on_tick(const Turn& turn) {
     }
     if (!marks_.is_vouched_for()) return;
     std::erase_if(jobs_, [now](const auto& each) {
-        return !each.second.is_working && now >= each.second.paused_until;
+        const Job& job = each.second;
+        return !job.is_working && now >= job.paused_until && job.covered.empty();
     });
 }
 

@@ -42,6 +42,8 @@ public:
 
     // REQUIRES: the request is valid and has an id.
     void reserve(CallId call, ReserveAsk ask, const Turn& turn);
+    // Runs `then` once the share belongs to the current period, or no quorum can tell that period.
+    void in_current_period(const std::string& limit, Covered then, const Turn& turn);
     // Runs `then` once the record covers what this node has used, or cannot be changed.
     void after_settlement(const std::string& limit, Covered then, const Turn& turn);
 
@@ -78,6 +80,7 @@ private:
     struct Job {
         std::vector<Waiter> waiters;
         std::vector<Covered> covered;
+        std::vector<Covered> undated;  // they wait for the clocks of the voters
         std::vector<std::pair<NodeId, LimitInquiry>> deferred;  // until the change has ended
         bool is_working = false;
         bool is_changing = false;
