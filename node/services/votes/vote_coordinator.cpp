@@ -7,6 +7,7 @@
 #include "node/services/votes/vote_input.hpp"
 #include "node/services/votes/vote_rules.hpp"
 #include "node/services/votes/vote_views.hpp"
+#include "quorum/quorum.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -15,6 +16,7 @@
 namespace starling::node {
 namespace {
 
+constexpr Duration draft_written_after = std::chrono::milliseconds{5};
 constexpr Duration answers_written_after = std::chrono::milliseconds{50};
 // Once the outcome is certain, the other electors get this long, so that the record is complete.
 constexpr Duration late_electors_awaited = std::chrono::milliseconds{100};
@@ -32,19 +34,53 @@ bool is_final_refusal(const Error& error) {
 
 VoteCoordinator::VoteCoordinator(const Cores& cores, StrictRecords& records)
     : gossip_(cores.gossip),
+      quorum_(cores.quorum),
       rules_(cores.rules),
       calls_(cores.calls),
       records_(records),
       position_(cores.store),
       takeovers_(cores.gossip) {}
 
+void VoteCoordinator::begin(const std::string& id, VoteRecord record, Store store,
+                            const Turn& turn) {
+    // No elector is asked in advance for a vote that probably exists, or cannot be stored.
+    const bool has_quorum = quorum_.registers().reachable() >= quorum_.registers().needed();
+    if (!has_quorum || !records_.is_loaded() || open_.contains(id) || records_.is_changing(id)) {
+        store_draft(id, turn);
+        return store(std::move(record), turn);
+    }
+    OpenVote vote{record.epoch, record.coordinator, turn.now.boot_time};
+    vote.draft = std::move(record);
+    vote.store = std::move(store);
+    schedule(id, open_.emplace(id, std::move(vote)).first->second);
+}
+
+void VoteCoordinator::store_draft(const std::string& id, const Turn& turn) {
+    const auto found = open_.find(id);
+    if (found == open_.end() || !found->second.store) return;
+    write(
+        id, [](VoteRecord& /*record*/, std::uint64_t /*now_ms*/) {}, turn);
+}
+
+void VoteCoordinator::drop_draft(const std::string& id) {
+    const auto found = open_.find(id);
+    if (found != open_.end() && found->second.draft && !found->second.store) forget(id);
+}
+
 void VoteCoordinator::follow(const std::string& id, const VoteRecord& record, BootTime now) {
     bool was_replaced = false;
     if (const auto known = open_.find(id); known != open_.end()) {
-        const OpenVote& before = known->second;
-        if (before.epoch == record.epoch) return;
-        was_replaced =
-            before.was_replaced || (before.has_started && record.coordinator != gossip_.id());
+        OpenVote& before = known->second;
+        const bool is_same_epoch = before.epoch == record.epoch;
+        if (!before.draft) {
+            if (is_same_epoch) return;
+            was_replaced =
+                before.was_replaced || (before.has_started && record.coordinator != gossip_.id());
+        } else if (is_same_epoch && before.draft->question_id == record.question_id) {  // I3
+            before.draft.reset();
+            before.is_writing = false;
+            return steps_.set(id, now);
+        }
         forget(id);
     }
     const Duration grace =
@@ -102,7 +138,7 @@ void VoteCoordinator::step(const std::string& id, const Turn& turn) {
     if (vote.is_writing) return;
     // A node that has just started may hold the old replica of a vote that has closed.
     if (!records_.is_loaded()) return steps_.set(id, turn.now.boot_time + answers_written_after);
-    auto record = vote_record_in(records_.read(id, turn).value);
+    auto record = vote.draft ? vote.draft : vote_record_in(records_.read(id, turn).value);
     if (!record || record->epoch != vote.epoch) return;  // follow() or forget() comes next
     const bool starts = !std::exchange(vote.has_started, true);
     if (record->phase == VotePhase::voting) {
@@ -157,6 +193,7 @@ void VoteCoordinator::count(const std::string& id, VoteRecord record, const Turn
     } else if (!vote.close_at) {
         vote.close_at = now + late_electors_awaited;
     }
+    if (vote.draft) vote.write_at = vote.since + draft_written_after;
     const auto due = earlier(vote.write_at, vote.close_at);
     if (!due || *due > now) return steps_.set(id, due);
     const bool may_close = vote.close_at.value_or(BootTime::max()) <= now;
@@ -200,6 +237,11 @@ void VoteCoordinator::on_question(const std::string& id, const Result<HumanQuest
 void VoteCoordinator::write(const std::string& id, Edit edit, const Turn& turn) {
     OpenVote& vote = open_.at(id);
     vote.is_writing = true;
+    if (vote.draft) {
+        VoteRecord record = *vote.draft;
+        edit(record, wall_ms(turn.now.wall));
+        return std::exchange(vote.store, nullptr)(std::move(record), turn);
+    }
     const std::uint64_t epoch = vote.epoch;
     const auto change = [epoch, edit = std::move(edit)](const Value& current,
                                                         const Turn& at) -> Result<Value> {

@@ -5,14 +5,17 @@
 //   other nodes:  the coordinator is dead, or overdue ──> write themselves in as the coordinator
 //
 // Answers are written together with the end of the round, or 50 ms after the first of them arrived.
-// A vote of quick electors therefore takes two writes, and a successor asks only the electors whose
-// answers are not stored. It gives them a whole round, measured by its own monotonic clock.
+// A successor asks only the electors whose answers are not stored. It gives them a whole round,
+// measured by its own monotonic clock. A new vote is a draft in memory for its first 5 ms, so a
+// vote of quick electors takes a single write.
 //
 // Invariants:
 //   I1  A change applies only in the epoch for which it was made, so it is idempotent, and a
 //       replaced coordinator changes nothing.
 //   I2  A node that was replaced takes a vote back only when its successor is overdue. Two nodes
 //       that consider each other dead therefore do not take turns forever.
+//   I3  A draft is handed to its `Store` exactly once. Its answers count only in its own record,
+//       never in one that another request has created under the same id.
 //
 // Not thread safe.
 #pragma once
@@ -36,8 +39,18 @@ namespace starling::node {
 
 class VoteCoordinator {
 public:
+    // Creates the record of a vote, unless its id has one.
+    using Store = std::function<void(VoteRecord record, const Turn& turn)>;
+
     // `records` outlives this object.
     VoteCoordinator(const Cores& cores, StrictRecords& records);
+
+    // Starts a vote that has no replica at this node.
+    void begin(const std::string& id, VoteRecord record, Store store, const Turn& turn);
+    // Stores the draft of this vote now, if there is one.
+    void store_draft(const std::string& id, const Turn& turn);
+    // The draft's record could not be created.
+    void drop_draft(const std::string& id);
 
     // The replica of an open vote has changed.
     void follow(const std::string& id, const VoteRecord& record, BootTime now);
@@ -67,6 +80,9 @@ private:
         std::optional<BootTime> write_at{};               // the answers that are not stored yet
         std::optional<BootTime> close_at{};               // without the pending electors
         std::optional<Result<HumanQuestion>> question{};  // as it ended
+
+        std::optional<VoteRecord> draft{};  // until the replica arrives
+        Store store{};                      // until the draft is written
     };
 
     using Edit = std::function<void(VoteRecord& record, std::uint64_t now_ms)>;
@@ -81,6 +97,7 @@ private:
     void write(const std::string& id, Edit edit, const Turn& turn);
 
     const gossip::Gossip& gossip_;
+    const quorum::Quorum& quorum_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
     StrictRecords& records_;

@@ -86,7 +86,11 @@ void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
         return answer(call, tl::unexpected(too_many_votes(index_.is_full())), turn);
     }
     metrics_.begin(call, DecisionKind::vote, motion.agent, turn.now.boot_time);
-    open(call, id, new_record(call, motion, std::move(*terms), turn), motion.timeout, turn);
+    const auto store = [this, call, id, timeout = motion.timeout](VoteRecord record,
+                                                                  const Turn& at) {
+        open(call, id, std::move(record), timeout, at);
+    };
+    coordinator_.begin(id, new_record(call, motion, std::move(*terms), turn), store, turn);
 }
 
 VoteRecord VoteService::new_record(CallId call, const Motion& motion, VoteTerms terms,
@@ -110,7 +114,8 @@ void VoteService::open(CallId call, const std::string& id, VoteRecord record, Du
         if (has_vote_terms(current, record.terms)) return current;
         return tl::unexpected(vote_id_differs(id));
     };
-    const auto then = [this, call](const Result<Value>& stored, const Turn& at) {
+    const auto then = [this, call, id](const Result<Value>& stored, const Turn& at) {
+        if (!stored) coordinator_.drop_draft(id);
         if (!callers_.contains(call)) return;
         if (!stored) return answer(call, tl::unexpected(stored.error()), at);
         wait(call, std::nullopt, at);
@@ -134,6 +139,7 @@ void VoteService::on_record(const StrictRecord& stored, const Turn& turn) {
     const std::string& id = stored.name;
     const auto record = vote_record_in(stored.value);
     const auto* bytes = stored.value.as<Value::Bytes>();
+    coordinator_.store_draft(id, turn);  // another request was first: the draft's caller joins it
     if (!record || bytes == nullptr) {
         index_.erase(id);
     } else if (record->phase == VotePhase::closed) {
@@ -193,6 +199,7 @@ void VoteService::show_vote(CallId call, bool waits, BootTime deadline, Error mi
         if (stored->is_null()) return answer(call, tl::unexpected(missing), at);
         wait(call, waits ? deadline : at.now.boot_time, at);
     };
+    coordinator_.store_draft(id, turn);
     records_.latest(id, then, turn, deadline - turn.now.boot_time);
 }
 
