@@ -27,7 +27,9 @@ std::string choice_of_person(const std::string& person) {
 }
 
 std::string simulated_end_text(const HumanQuestion& question) {
-    return std::string(name_of(question.state)) + " " + question.by + " " + question.answer.json();
+    const auto* answer = question.answer.as<std::string>();  // every simulated answer is an option
+    return std::string(name_of(question.state)) + " " + question.by + " " +
+           (answer == nullptr ? "without an answer" : *answer);
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
 #include "sim/report/text.hpp"
 
+#include "base/characters.hpp"
 #include "sim/plan/quantity.hpp"
 #include "sim/plan/region_fields.hpp"
-#include <starling/value.hpp>
 
 #include <fmt/format.h>
 
@@ -89,6 +89,15 @@ std::string asked_json(const Report& report) {
     return json;
 }
 
+std::string json_string(std::string_view text) {
+    std::string json = "\"";
+    for (const char each : printable(text)) {
+        if (each == '"' || each == '\\') json += '\\';
+        json += each;
+    }
+    return json + '"';
+}
+
 // The name of an invariant needs no escaping, but a violation may quote any value.
 std::string invariants_json(const Report& report) {
     std::string json = "{";
@@ -97,10 +106,9 @@ std::string invariants_json(const Report& report) {
         fmt::format_to(std::back_inserter(json), R"("{}":{{"checks":{},"violations":{})", name,
                        result.checks, result.violations);
         if (result.first) {
-            fmt::format_to(std::back_inserter(json),
-                           R"(,"first":{{"at_s":{},"node":{},"what":{}}})",
-                           seconds(result.first->at), result.first->host + 1,
-                           Value(result.first->what).json());
+            fmt::format_to(
+                std::back_inserter(json), R"(,"first":{{"at_s":{},"node":{},"what":{}}})",
+                seconds(result.first->at), result.first->host + 1, json_string(result.first->what));
         }
         json += '}';
     }

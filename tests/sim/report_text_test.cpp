@@ -1,7 +1,6 @@
 #include "sim/plan/quantity.hpp"
 #include "sim/plan/text.hpp"
 #include "sim/report/text.hpp"
-#include <starling/value.hpp>
 
 #include <catch2/catch.hpp>
 
@@ -81,9 +80,8 @@ TEST_CASE("a violation that quotes a value leaves the JSON report readable", "[s
     const std::string what = R"(the answer is "yes")";
     Report report;
     report.invariants["some"] = {1, 1, Violation{1s, 0, what}};
-    const auto document = Value::from_json(json_of(report, 1s));
-    REQUIRE(document);
-    CHECK((*document)["invariants"]["some"]["first"]["what"] == Value(what));
+    const std::string escaped = R"("what":"the answer is \"yes\""})";
+    CHECK_THAT(json_of(report, 1s), Catch::Contains(escaped));
 }
 
 TEST_CASE("the usual rates are those of a load that nobody chose", "[sim][report_text]") {

@@ -36,7 +36,11 @@ std::optional<Error> fault_in_question_size(std::string_view what, std::size_t b
 // The beginning of a value, for a message.
 std::string quoted_answer(const Value& value) {
     constexpr std::size_t shown_bytes = 200;
-    const std::string text = value.json();
+    if (const auto* number = value.as<std::int64_t>()) return std::to_string(*number);
+    if (const auto* truth = value.as<bool>()) return *truth ? "true" : "false";
+    const auto* words = value.as<std::string>();
+    if (words == nullptr) return "(see starling inbox show)";
+    const std::string text = '"' + *words + '"';
     if (text.size() <= shown_bytes) return printable(text);
     const std::string start = text.substr(0, shown_bytes);
     return printable(start.substr(0, first_broken(start))) + "...";
