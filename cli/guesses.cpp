@@ -20,7 +20,7 @@ std::span<const Guess> guesses() {
         {{"retry", "requeue", "task retry", "dead retry", "dlq requeue"}, "dead requeue"},
         {{"worker", "work", "consume", "exec"}, "run"},
         {{"mail send", "message", "msg"}, "send"},
-        {{"inbox", "messages", "mailbox"}, "mail ls"},
+        {{"messages", "mailbox"}, "mail ls"},
         {{"lock", "mutex", "flock"}, "lease run"},
         {{"unlock"}, "lease release"},
         {{"locks", "leases"}, "lease ls"},

@@ -54,7 +54,7 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<Unit> answer_consultation(const std::string& id,
                                                                 const Value& answer);
 
-// Reports that the handler has no answer. The errors are those of answer_consultation.
+// Reports that the handler has no answer. It fails in the same ways as an answer.
 [[nodiscard]] STARLING_EXPORT Request<Unit> fail_consultation(const std::string& id,
                                                               const std::string& reason);
 

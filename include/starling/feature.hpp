@@ -117,7 +117,7 @@ namespace calls {
 // also end it later: feature_outdated (there is a higher version), feature_missing (removed).
 [[nodiscard]] STARLING_EXPORT Stream<FeatureWork> serve_feature(const FeatureServer& server);
 
-// A value has at most 60 KiB. Error value_too_long: call fail_computation instead.
+// A value has at most 60 KiB. Error: value_too_long. Call fail_computation then.
 [[nodiscard]] STARLING_EXPORT Request<FeatureReport> finish_computation(const std::string& id,
                                                                         const Value& value);
 
