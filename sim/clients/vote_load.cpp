@@ -121,7 +121,7 @@ void VoteLoad::work(Duration now, Clients& clients) {
     if (attach_at_ && *attach_at_ <= now) attach_electors(now, clients);
     while (is_due(now)) begin(pace_.take(), now, clients);
     while (!steps_.empty() && steps_.begin()->first <= now) {
-        carry_out(steps_.extract(steps_.begin()).mapped(), now, clients);
+        carry_out(steps_.extract(steps_.begin()).mapped(), clients);
     }
 }
 
@@ -151,7 +151,7 @@ void VoteLoad::begin(std::uint64_t number, Duration now, Clients& clients) {
                        .agent = "asker"}});
     const auto any_host = [&] { return static_cast<std::uint32_t>(choice.below(clients.hosts())); };
     const std::uint32_t host = any_host();
-    carry_out({Deed::ask, host, poll}, now, clients);
+    carry_out({Deed::ask, host, poll}, clients);
     const auto plan = [&](Deed deed, std::uint32_t at, Duration most) {
         steps_.emplace(now + choice.between(0ms, most), Step{deed, at, poll});
     };
@@ -159,14 +159,14 @@ void VoteLoad::begin(std::uint64_t number, Duration now, Clients& clients) {
     plan(Deed::ask, any_host(), 3 * poll_round);
 }
 
-void VoteLoad::survey(Duration now, Clients& clients) {
+void VoteLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::size_t poll = 0; poll < polls_.size(); ++poll) {
         const auto host = static_cast<std::uint32_t>(poll % clients.hosts());
-        carry_out({Deed::last_look, host, poll}, now, clients);
+        carry_out({Deed::last_look, host, poll}, clients);
     }
 }
 
-void VoteLoad::carry_out(const Step& step, Duration now, Clients& clients) {
+void VoteLoad::carry_out(const Step& step, Clients& clients) {
     if (step.deed == Deed::answer) {
         clients.call(step.host, node::request_bytes(step.answer));
         return;

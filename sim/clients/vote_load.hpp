@@ -56,7 +56,7 @@ private:
 
     void attach_electors(Duration now, Clients& clients);
     void begin(std::uint64_t number, Duration now, Clients& clients);
-    void carry_out(const Step& step, Duration now, Clients& clients);
+    void carry_out(const Step& step, Clients& clients);
     void on_request(std::uint32_t host, std::uint32_t elector, const Consultation& request,
                     Duration now);
     void check(const Step& step, const Decision& shown, Duration now);
