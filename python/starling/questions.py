@@ -37,7 +37,7 @@ class HumanQuestion(Generic[T]):
     by: str  # who answered or withdrew it
     reason: str
     default: Any
-    to: str  # the only person who may answer; "": anybody
+    to: str  # the only person who may answer; "": any person
     agent: str  # who asked
     until: datetime | None
     evidence: Document
@@ -111,7 +111,7 @@ class Questions(Session):
         Args:
             question: The text that the person reads.
             options: The possible answers. Without them, any value except None is an answer.
-            default: The answer that applies if nobody answers in time.
+            default: The answer that applies if no person answers in time.
             within: How many seconds people have to answer; at most 366 days.
             to: The only person who may answer.
             id: An idempotency key. Asking again, as after a restart, returns the same question.

@@ -133,6 +133,24 @@ TEST_CASE("a resolution does not replace a write that came after the conflict", 
     for (std::size_t node = 0; node < 3; ++node) CHECK(mesh.entry(node, "a/1").value() == Value(4));
 }
 
+TEST_CASE("of two resolutions at once, one is refused and names the other", "[node][ladder]") {
+    Mesh mesh;
+    const CallId stream = mesh.serve(2);
+    mesh.collide("a/1");
+    mesh.item(stream, 1);
+    mesh.run(300ms);
+    const CallId eva = mesh.call(0, ConflictResolveAsk{"a/1", {.value = 3, .agent = "eva"}});
+    const CallId max = mesh.call(1, ConflictResolveAsk{"a/1", {.value = 4, .agent = "max"}});
+    const auto by_eva = mesh.answer<Written>(eva);
+    const auto by_max = mesh.answer<Written>(max);
+    REQUIRE(by_eva.has_value() != by_max.has_value());
+    const Error& refusal = by_eva ? by_max.error() : by_eva.error();
+    CHECK(refusal.name == "conflict_ended");
+    CHECK(refusal.agent == (by_eva ? "eva" : "max"));
+    mesh.run(300ms);
+    CHECK(mesh.entry(2, "a/1").value() == Value(by_eva ? 3 : 4));
+}
+
 TEST_CASE("a node has at most 16 conflicts at one arbiter", "[node][ladder]") {
     Mesh mesh;
     const CallId stream = mesh.call(2, ConsultServeAsk{{"judge", "conflict", "", 256}});

@@ -184,6 +184,22 @@ TEST_CASE("the share of a dead node is freed only when it is declared stopped", 
     CHECK(reserve(village, 2, 1) == "limit_reached");
 }
 
+TEST_CASE("a reservation at a dead node is settled once that node is back", "[node][limits]") {
+    Village village(3);
+    set_limit(village, 100);
+    REQUIRE(village.ask<ReserveOutcome>(2, ReserveAsk{"credit", {10 * unit}, {.id = "order"}}));
+    village.run(300ms);
+    village.kill(2);
+    const SettleAsk settle{{SettlementKind::settle, "order", {unit}}};
+    const auto early = village.ask<Reservation>(0, settle);
+    REQUIRE_FALSE(early);
+    CHECK(early.error().name == "reservation_unreachable");
+    village.start(2);
+    village.run(2s);
+    REQUIRE(village.ask<Reservation>(0, settle));
+    CHECK(shown(village).spent == LimitAmount::whole(1));
+}
+
 TEST_CASE("a node without a quorum grants from its share until the period ends", "[node][limits]") {
     Village village(3);
     set_limit(village, 100, 1h);

@@ -102,6 +102,21 @@ TEST_CASE("of many answers at all nodes at once, exactly one is accepted", "[que
     CHECK(winners.size() == 1);
 }
 
+TEST_CASE("an answer without a quorum is saved as a draft", "[questions]") {
+    Inbox mesh;
+    REQUIRE(mesh.ask<HumanQuestion>(0, QuestionOpenAsk{asked("a").request}));
+    mesh.run(300ms);
+    mesh.kill(1);
+    mesh.kill(2);
+    const auto answered = mesh.ask<HumanQuestion>(0, QuestionAnswerAsk{"a", {"yes", "eva"}});
+    REQUIRE_FALSE(answered);
+    CHECK(answered.error().name == "answer_undecided");
+    const auto found = mesh.ask<HumanQuestion>(0, QuestionFindAsk{"a"});
+    REQUIRE(found);
+    CHECK(found->state == QuestionState::open);
+    CHECK(found->draft.value_or(QuestionReply{}).answer == Value("yes"));
+}
+
 // If this fails, a struct of the record has changed: keep reading the stored form.
 TEST_CASE("the stored form of a question does not change", "[questions]") {
     QuestionRecord record = asked("a");

@@ -38,6 +38,9 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     TaskInfo task;
     task.result.emplace();
     task.offer.emplace();
+    Decision asked;
+    asked.rules.emplace();
+    const Vote weighed{"risk", "yes", "risk", "", 0.5};
     const std::pair<const char*, Names> documents[]{
         {"MemberPage", names_of(MemberPage{})},
         {"EntryPage", names_of(EntryPage{})},
@@ -55,8 +58,8 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"ConcurrentValue", names_of(Rival{})},
         {"StateEvent", names_of(change)},
         {"Change", names_of(act)},
-        {"Decision", names_of(Decision{})},
-        {"Vote", names_of(Vote{})},
+        {"Decision", names_of(Decision{}, asked)},
+        {"Vote", names_of(Vote{}, weighed)},
         {"Task", names_of(task)},
         {"Offer", names_of(TaskOffer{})},
         {"Attempt", names_of(TaskAttempt{})},
