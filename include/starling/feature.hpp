@@ -5,7 +5,7 @@
 //       if (work && work->phase == FeaturePhase::compute)
 //           node.ask(calls::finish_computation(work->id, clv_of(work->subject)));
 //   });
-//   auto clv = node.ask(calls::get_feature({"clv", "acme", 60s})).wait();
+//   node.ask(calls::get_feature({"clv", "acme", 60s})).then(use_value);
 //
 // Invariants:
 //   I1  A version of a feature has one fingerprint. A server with another one never computes.
