@@ -26,6 +26,10 @@ constexpr std::uint64_t event_choice_stream = 0x65766e01ULL << 32U;
 constexpr std::uint64_t work_stream = 0x65766e02ULL << 32U;
 constexpr std::uint64_t reset_stream = 0x65766e03ULL << 32U;
 constexpr std::uint32_t members_most = 3;
+// A delivery waits for the node's next disk sync. On a slow disk, four slots handle about 60 events
+// per second, which is too few to replay a busy plan in time after a late reset.
+constexpr std::uint32_t busy_event_rate = 10 * (rate_unit / 1s);
+constexpr std::uint32_t busy_consumer_slots = 16;
 constexpr Duration member_missed = 200ms;      // between two looks
 constexpr std::uint64_t resets_most = 4;       // of one request: who made it may try again
 constexpr std::uint64_t events_per_round = 8;  // consecutive events of one shared subject
@@ -124,7 +128,9 @@ void GroupLoad::survey(Duration /*now*/, Clients& clients) {
 }
 
 void GroupLoad::join(std::uint32_t host, Clients& clients) {
-    const auto call = clients.call(host, node::request_bytes(node::GroupServeAsk{group_options()}));
+    GroupOptions options = group_options();
+    if (setup_.rate > busy_event_rate) options.slots = busy_consumer_slots;
+    const auto call = clients.call(host, node::request_bytes(node::GroupServeAsk{options}));
     if (call) members_[host] = *call;
 }
 
