@@ -5,14 +5,18 @@ target_sources(starling_auction PRIVATE
   announcer_ledger.cpp
   announcer_quotes.cpp
   announcer_rounds.cpp
+  announcer_seats.cpp
   auctions.cpp
   auctions_answers.cpp
   auctions_bids.cpp
+  auctions_seats.cpp
   bid_archive.cpp
   bid_values.cpp
   bids.cpp
+  copying.cpp
   custodian.cpp
   custodian_contents.cpp
+  custodian_copies.cpp
   custodian_upkeep.cpp
   digest_messages.cpp
   digests.cpp
@@ -34,8 +38,10 @@ target_sources(starling_auction PRIVATE
   retry.cpp
   roster.cpp
   round.cpp
+  seat_messages.cpp
   task.cpp
   timing.cpp
+  tombstones.cpp
   track_record.cpp
   turned_away.cpp
   view.cpp)

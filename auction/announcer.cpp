@@ -17,11 +17,6 @@ std::int64_t order_of(const TaskSpec& spec, BootTime now) {
     return (now.time_since_epoch() - priority_step * spec.priority).count();
 }
 
-bool talks_to_ledger(Stage stage) {
-    return stage == Stage::recording || stage == Stage::joining || stage == Stage::granting ||
-           stage == Stage::storing;
-}
-
 bool has_callers_to_expire(const Work& work) {
     return talks_to_ledger(work.stage) && (!work.offers.empty() || !work.cancels.empty());
 }
@@ -108,8 +103,7 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
     ++offered_;
     const HomeTag home{1, self, boot, terms_ + 1, life_after(task)};
     Record record{task, spec, self, wall_ms(now.wall), home, {}, {}};
-    record.custodians = spec.key.empty() ? shared_.members.custodians(task, limits::custodians)
-                                         : shared_.members.custodians_of_key(task);
+    if (spec.key.empty()) record.custodians = shared_.members.custodians(task, limits::custodians);
     Work& work = begin(record, now);
     work.epoch = record.first_epoch();
     work.offers.push_back(call);
@@ -126,10 +120,9 @@ Work& Announcer::begin(const Record& record, Moment now) {
         erase_concluded(record.id);
     }
     Work& work = works_[record.id];
-    work.record = record;
+    take_record(work, record, now.boot_time);
     work.term = ++terms_;
     work.order = order_of(record.spec, now.boot_time);
-    judge_majority(work, now.boot_time);
     return work;
 }
 
@@ -214,6 +207,7 @@ void Announcer::enter(Work& work, Stage stage, BootTime now) {
 void Announcer::forget_answers(Work& work) {
     work.acks.clear();
     work.refusals.clear();
+    work.strangers.clear();
     work.rivals.clear();
     work.rival_at.reset();
 }
@@ -347,7 +341,7 @@ void Announcer::erase_concluded(const TaskId& task) {
 // -------------------------------------------------------------------------------- members and time
 
 void Announcer::judge_majority(Work& work, BootTime now) const {
-    work.lacks_majority = shared_.members.lacks_majority(work.record.custodians, now);
+    work.lacks_majority = shared_.members.lacks_majority(work.record, now);
     // The custodians of a key are who they are: elsewhere it could be done again.
     if (!work.lacks_majority || !work.record.spec.key.empty()) {
         work.homeless_since.reset();
@@ -383,8 +377,12 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
     for (const auto& [task, work] : works_) tasks.push_back(task);
     for (const TaskId& task : tasks) {
         Work& work = works_.at(task);
+        const bool was_cut_off = work.lacks_majority && !work.record.spec.key.empty();
         judge_majority(work, now.boot_time);
-        if (talks_to_ledger(work.stage) && work.record.rank_of(node) && !work.acks.contains(node)) {
+        if (was_cut_off && (work.stage == Stage::open || work.stage == Stage::collecting)) {
+            ask(work, work.intent, now, out);  // the others may have finished it meanwhile
+        } else if (talks_to_ledger(work.stage) && work.record.rank_of(node) &&
+                   !work.acks.contains(node)) {
             send_one(work, node, now.boot_time, out);
         }
         arm(work);

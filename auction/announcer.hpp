@@ -15,6 +15,7 @@
 //   I7  Until its custodians have been told that a task has ended, this node shows how.
 //   I8  A result of which a majority of the custodians finds no pieces is given up, and the task
 //       done again, unless one of them shows the result under the next epoch.
+//   I9  The votes of a majority on a task with a key are all of one electorate.
 //
 // Not thread safe.
 #pragma once
@@ -98,6 +99,9 @@ public:
 
     void on_member_gone(const NodeId& node, AttemptEnd end, Moment now, Effects& out);
     void on_member_alive(const NodeId& node, Boot boot, Moment now, Effects& out);
+
+    // The electorate has changed.
+    void on_seats(Moment now, Effects& out);
 
     void on_capacity() { look_everywhere_ = true; }
 
@@ -191,6 +195,14 @@ private:
     void bury(Work& work, std::string reason, Moment now, Effects& out);
     void rehome(Work& work, Moment now, Effects& out);
     void spread_accepted(const Work& work, const Held& held, Effects& out) const;
+
+    // announcer_seats.cpp
+    void take_record(Work& work, const Record& record, BootTime now) const;
+    [[nodiscard]] bool counts_vote(Work& work, const NodeId& from, std::uint64_t electorate,
+                                   Moment now, Effects& out);
+    void on_unknown(Work& work, const NodeId& from, BootTime now, Effects& out);
+    void on_forgotten(Work& work, const Epoch& ended, Moment now, Effects& out);
+    void begin_next_life(Work& work, const Epoch& ended, Moment now, Effects& out);
 
     // announcer_rounds.cpp
     void open(Work& work, Moment now, Effects& out);

@@ -79,7 +79,8 @@ std::vector<NodeId> Announcer::audience(const Work& work, BootTime now) const {
         const bool waits = node == self && asks_self_once_ && work.repetitions > 0;
         if (reachable && !waits && !work.acks.contains(node)) nodes.push_back(node);
     }
-    const std::size_t enough = std::max(work.record.majority(), limits::custodians);
+    const std::size_t enough =
+        std::max(shared_.members.majority_of(work.record), limits::custodians);
     if (STARLING_BUGGIFY(custodians_in_reverse)) std::ranges::reverse(nodes);
     const bool all = !is_thrifty(work) || STARLING_BUGGIFY(custodians_all_at_once);
     if (all || nodes.size() <= enough) return nodes;
@@ -128,10 +129,8 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
                               Effects& out) {
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
-    if (!work->record.rank_of(from)) return Verdict::not_invited;
-    const bool asked = work->stage == Stage::recording || work->stage == Stage::joining ||
-                       work->stage == Stage::granting || work->stage == Stage::storing;
-    if (!asked || message.epoch != work->epoch) return Verdict::stale;
+    if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
+    if (!talks_to_ledger(work->stage) || message.epoch != work->epoch) return Verdict::stale;
     merge(work->attempts, message.attempts);
     // A custodian that missed the last retry shows how the life before that ended.
     const bool is_late = message.held && message.held->epoch.life() < work->record.home.life;
@@ -163,10 +162,7 @@ void Announcer::on_ended(Work& work, const GrantAnswer& message, Moment now, Eff
         answer_offers(work, AckVerdict::other_work);
     } else if (outcome.ending == Ending::dead && !work.offers.empty() &&
                outcome.origin.life() < Epoch::last_life) {
-        work.record.home.life = outcome.origin.next_life();
-        work.epoch = work.record.first_epoch();
-        enter(work, Stage::recording, now.boot_time);
-        return send_ledger(work, now, out);
+        return begin_next_life(work, outcome.origin, now, out);
     }
     answer_calls(work, outcome);
     erase(message.task);
@@ -210,7 +206,10 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
             if (message.record) move(work, *message.record, now, out);
             break;
         case GrantVerdict::unknown:
-            send_record(work, from, now.boot_time, out);
+            on_unknown(work, from, now.boot_time, out);
+            break;
+        case GrantVerdict::forgotten:
+            on_forgotten(work, message.highest, now, out);
             break;
         case GrantVerdict::overloaded:
             widen(work, now, out);
@@ -221,7 +220,8 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
 }
 
 void Announcer::on_majority(Work& work, Moment now, Effects& out) {
-    if (work.acks.size() + STARLING_MUTANT(54, 0U, 1U) < work.record.majority()) return;
+    if (work.acks.size() + STARLING_MUTANT(54, 0U, 1U) < shared_.members.majority_of(work.record))
+        return;
     work.is_held = true;
     if (work.acknowledged) answer_offers(work);  // of a task that was adopted
     if (work.stage == Stage::storing) {
@@ -335,7 +335,7 @@ void Announcer::judge_rivals(Work& work, Moment now, Effects& out) {
     for (const auto& [node, record] : work.rivals) ++holders[record.home];
     const auto most = std::ranges::max_element(holders, {}, [](const auto& e) { return e.second; });
     const HomeTag last = holders.rbegin()->first;
-    const bool won = most->second >= work.record.majority();
+    const bool won = most->second >= shared_.members.majority_of(work.record);
     const bool waits = last < work.record.home;
     const BootTime until = *work.rival_at + shared_.timing.joint_within * (waits ? 2 : 1);
     const std::size_t answered = work.acks.size() + work.rivals.size() + work.refusals.size();
@@ -359,11 +359,10 @@ void Announcer::join(Work& work, const Record& record, Moment now, Effects& out)
     STARLING_PROBE(key_joined);
     withdraw(work, out);
     if (is_other_work(work.record.spec, record.spec)) answer_offers(work, AckVerdict::other_work);
-    work.record = Record(record);  // one of the rivals, which go away, or its own
+    take_record(work, record, now.boot_time);  // one of the rivals, which go away, or its own
     // What storing a record grants: anybody may pass it on.
     work.epoch = work.record.first_epoch();
     enter(work, Stage::joining, now.boot_time);
-    judge_majority(work, now.boot_time);
     send_ledger(work, now, out);
 }
 
@@ -376,15 +375,16 @@ void Announcer::move(Work& work, const Record& record, Moment now, Effects& out)
         hand_over(work);
         return;
     }
-    work.record = record;
-    judge_majority(work, now.boot_time);
+    take_record(work, record, now.boot_time);
     ask(work, work.intent, now, out);
 }
 
 void Announcer::count_refusal(Work& work, const NodeId& from, Effects& out) {
     work.refusals.insert(from);
     const std::size_t left = work.record.custodians.size() - work.refusals.size();
-    if (left >= work.record.majority() || work.acknowledged || !work.rivals.empty()) return;
+    if (left >= shared_.members.majority_of(work.record) || work.acknowledged ||
+        !work.rivals.empty())
+        return;
     for (const CallId call : work.offers) {
         acknowledged_.push_back({call, work.record.id, AckVerdict::overloaded});
     }
@@ -407,7 +407,7 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
                              Effects& out) {
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
-    if (!work->record.rank_of(from)) return Verdict::not_invited;
+    if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
     if (work->stage != Stage::storing || message.epoch != work->epoch) return Verdict::stale;
     switch (message.verdict) {
         case StoreVerdict::stored:
@@ -427,7 +427,7 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
             }
             break;
         case StoreVerdict::unknown:
-            send_record(*work, from, now.boot_time, out);
+            on_unknown(*work, from, now.boot_time, out);
             break;
         case StoreVerdict::superseded:
             ask(*work, work->intent, now, out);
@@ -440,7 +440,7 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
 void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects& out) {
     work.refusals.insert(from);
     const std::size_t left = work.record.custodians.size() - work.refusals.size();
-    if (STARLING_MUTANT(163, left >= work.record.majority(), true)) return;
+    if (STARLING_MUTANT(163, left >= shared_.members.majority_of(work.record), true)) return;
     const Outcome& lost = *work.outcome;
     out.trace(Event::task_reassigned, work.record.id.prefix(), lost.origin.round,
               static_cast<unsigned>(AttemptEnd::left));

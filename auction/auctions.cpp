@@ -24,10 +24,11 @@ Auctions::Auctions(Setup setup, const RecordSource& records, Moment now)
     : near_(setup.timing),
       timing_(setup.timing),
       members_(setup.self, setup.boot, now.boot_time + setup.timing.settle, setup.numbers,
-               setup.voters),
+               setup.seats),
       digests_(members_, timing_),
       long_results_(members_, timing_, counters_),
       custodian_(members_, timing_, counters_, long_results_, setup.random_seed),
+      copying_(members_, timing_, custodian_, long_results_, setup.random_seed),
       announcer_({members_, timing_, counters_, digests_}, setup.random_seed),
       participant_({members_, timing_, counters_, digests_}, long_results_, setup.random_seed),
       ledger_(members_, timing_, setup.random_seed),
@@ -35,6 +36,7 @@ Auctions::Auctions(Setup setup, const RecordSource& records, Moment now)
     if (setup.may_have_forgotten) custodian_.forgot();
     long_results_.load(records);
     custodian_.load(records, now);
+    copying_.load(records, setup.may_have_forgotten);
     participant_.load(records, now);
 }
 
@@ -60,7 +62,11 @@ void Auctions::route(Moment now, Effects& out) {
 
 Verdict Auctions::on_record(const NodeId& from, const RecordTask& message, Moment now,
                             Effects& out) {
-    return step(now, out, [&] { return custodian_.on_record(from, message, now, out); });
+    return step(now, out, [&] {
+        if (custodian_.must_copy(message))
+            return copying_.request(from, message, now.boot_time, out);
+        return custodian_.on_record(from, message, now, out);
+    });
 }
 
 Verdict Auctions::on_recorded(const NodeId& from, const Recorded& message, Moment now,
@@ -253,6 +259,8 @@ void Auctions::ask_again(const TaskId& task, const Waiting& asked, Moment now, E
             on_inform(asked.from, question, now, out);
         else if constexpr (std::same_as<Question, Query>)
             on_query(asked.from, question, now, out);
+        else if constexpr (std::same_as<Question, TasksWanted>)
+            on_tasks_wanted(asked.from, question, now, out);
         else
             step(now, out, [&] { custodian_.tell_moved(task, asked.from, out); });
     };
@@ -401,6 +409,7 @@ void Auctions::on_tick(Moment now, Effects& out) {
         announcer_.on_tick(now, out);
         digests_.on_tick(now.boot_time, out);
         long_results_.on_tick(now.boot_time, out);
+        copying_.on_tick(now.boot_time, out);
     });
     use_collected(now, out);
 }
@@ -409,6 +418,7 @@ std::optional<BootTime> Auctions::next_deadline() const {
     auto next = earlier(custodian_.next_deadline(), announcer_.next_deadline());
     next = earlier(next, participant_.next_deadline());
     next = earlier(next, ledger_.next_deadline());
+    next = earlier(next, copying_.next_deadline());
     next = earlier(next, long_results_.next_deadline());
     return earlier(next, digests_.next_deadline());
 }

@@ -10,8 +10,8 @@
 //   I2  No result is accepted under an epoch that is not the highest granted: a late winner is
 //       refused.
 //   I3  A second result can be accepted only after a majority of the custodians was away for 30 s
-//       and the task moved; it is counted when it is found.  A task with a key never moves, and
-//       has the same custodians wherever it is offered: the mesh's voters.
+//       and the task moved; it is counted when it is found.  A task with a key never moves: its
+//       custodians are the mesh's voters, and a new voter copies it before it votes.
 //   I4  Bids are asked only of nodes that advertise the skill.
 //   I5  Messages to this node itself are sent like others and come back through the driver.
 //
@@ -20,6 +20,7 @@
 
 #include "auction/announcer.hpp"
 #include "auction/bid_archive.hpp"
+#include "auction/copying.hpp"
 #include "auction/counters.hpp"
 #include "auction/custodian.hpp"
 #include "auction/digests.hpp"
@@ -37,6 +38,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -50,7 +52,7 @@ struct Setup {
     Timing timing;
     std::shared_ptr<NodeInterner> numbers = {};  // see Members
     bool may_have_forgotten = false;             // see Custodian: its disk is another one
-    std::span<const NodeId> voters = {};         // of the mesh, copied; empty: this node alone
+    Seats seats = {};
 };
 
 enum class Leaving : std::uint8_t { dead, left };
@@ -105,6 +107,12 @@ public:
                             Effects& out);
     Verdict on_quotes(const NodeId& from, const Quotes& message, Moment now, Effects& out);
     Verdict on_digest(const NodeId& from, const DigestNews& message, Moment now, Effects& out);
+    Verdict on_tasks_wanted(const NodeId& from, const TasksWanted& message, Moment now,
+                            Effects& out);
+    Verdict on_tasks_given(const NodeId& from, const TasksGiven& message, Moment now, Effects& out);
+    Verdict on_tasks_ended(const NodeId& from, const TasksEnded& message, Moment now, Effects& out);
+    Verdict on_ends_confirmed(const NodeId& from, const EndsConfirmed& message, Moment now,
+                              Effects& out);
 
     // Records of the journal that this folder asked for.  False: the tag is none of its own.
     bool on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now, Effects& out);
@@ -117,6 +125,21 @@ public:
     void on_link_up(const NodeId& node, Moment now, Effects& out);
     void on_link_down(const NodeId& node);
 
+    // In the turn in which this node stores another electorate, or takes another journal.
+    void on_seats(Seats seats, Moment now, Effects& out);
+
+    [[nodiscard]] const Seats& seats() const { return members_.seats(); }
+
+    // Whether this node votes on tasks with a key, and in which electorate it last copied them.
+    [[nodiscard]] bool votes() const { return members_.votes(); }
+
+    [[nodiscard]] std::uint64_t copied_in() const { return copying_.copied_in(); }
+
+    [[nodiscard]] std::size_t tombstones() const { return custodian_.tombstones().size(); }
+
+    // Nodes that may know another electorate than this one.
+    [[nodiscard]] std::set<NodeId> take_disagreeing() { return members_.take_disagreeing(); }
+
     // How long the farthest of those that this node pings takes to answer: answers are waited for
     // accordingly from now on.
     void on_round_trip(Duration farthest);
@@ -128,6 +151,7 @@ public:
     void refuse_custody(bool refuse) {
         custodian_.refuse_new(refuse);
         long_results_.pause(refuse);
+        copying_.pause(refuse);
     }
 
     // This node does not keep up, or is about to stop.
@@ -225,6 +249,7 @@ private:
     Digests digests_;
     LongResults long_results_;
     Custodian custodian_;
+    Copying copying_;
     Announcer announcer_;
     Participant participant_;
     Ledger ledger_;

@@ -40,6 +40,7 @@ Verdict verdict_of(GrantVerdict verdict) {
         case GrantVerdict::exists:
             return Verdict::repeated;
         case GrantVerdict::superseded:
+        case GrantVerdict::forgotten:
             return Verdict::stale;
         case GrantVerdict::unknown:
             return Verdict::unknown_task;
@@ -57,7 +58,8 @@ Custodian::Custodian(const Members& members, const Timing& timing, Counters& cou
       timing_(timing),
       counters_(counters),
       long_results_(long_results),
-      rng_(seed, 1) {}
+      rng_(seed, 1),
+      tombstones_(members, timing, seed) {}
 
 // ------------------------------------------------------------------------------------- the ballot
 
@@ -67,10 +69,21 @@ Verdict Custodian::on_record(const NodeId& from, const RecordTask& message, Mome
     // What the first record of a task grants is written in it: anybody may pass it on.
     const bool first = message.epoch == message.record.first_epoch();
     const bool jumps = known != entries_.end() && is_jump(known->second.highest, message.epoch);
-    const bool named = message.record.rank_of(members_.self()).has_value();
+    const bool has_key = !message.record.spec.key.empty();
+    const bool named = has_key || message.record.rank_of(members_.self()).has_value();
     if ((from != message.epoch.granter && !first) || jumps || !named) {
         ++counters_.malformed;
         return Verdict::malformed;
+    }
+    if (const auto life = forgotten_life(message)) {
+        Recorded answer;
+        answer.task = message.record.id;
+        answer.epoch = message.epoch;
+        answer.verdict = GrantVerdict::forgotten;
+        answer.highest.round = *life * Epoch::rounds_of_life;
+        answer.electorate = members_.vote_in();
+        out.send(from, answer);
+        return Verdict::stale;
     }
     if (known != entries_.end() && lacks_result(known->second)) {  // I8
         return await(known->second, from, message, out);
@@ -95,7 +108,7 @@ GrantVerdict Custodian::record(const NodeId& from, const RecordTask& message, Mo
         if (refuses_new_ || unfinished_.size() >= limits::tasks_in_custody) {
             return GrantVerdict::overloaded;
         }
-        if (forgot_ && may_have_known(message)) {  // I9
+        if (may_have_known(message)) {  // I9
             STARLING_PROBE(forgotten_record_refused);
             return GrantVerdict::overloaded;
         }
@@ -141,8 +154,11 @@ GrantVerdict Custodian::revive(const NodeId& from, const RecordTask& message, Mo
                                Effects& out) {
     Custody& entry = entries_.at(message.record.id);
     const bool other_end = entry.accepted && entry.held->outcome.ending != Ending::dead;
-    if (other_end) return GrantVerdict::granted;  // the answer shows how it ended
-    if (is_other_work(entry.record.spec, message.record.spec)) return GrantVerdict::exists;
+    // The answer shows how it ended.  A key also gets a later life when other voters dropped it.
+    if (other_end && entry.record.spec.key.empty()) return GrantVerdict::granted;
+    if (!other_end && is_other_work(entry.record.spec, message.record.spec)) {
+        return GrantVerdict::exists;
+    }
     if (message.epoch < entry.highest) return GrantVerdict::lower;
     const bool full = refuses_new_ || unfinished_.size() >= limits::tasks_in_custody;
     if (full && entry.accepted) return GrantVerdict::overloaded;
@@ -170,14 +186,17 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
 // founded by one, too.
 bool Custodian::may_have_known(const RecordTask& message) const {
     const Record& record = message.record;
+    if (!record.spec.key.empty()) return !members_.votes();
+    if (!forgot_) return false;
     if (record.majority() == record.custodians.size()) return false;  // who knows it has to agree
-    if (record.home.generation == 1) return !message.fresh || !record.spec.key.empty();
+    if (record.home.generation == 1) return !message.fresh;
     const bool was_named = std::ranges::find(record.before, members_.self()) != record.before.end();
     return was_named || message.epoch != record.first_epoch();
 }
 
 void Custodian::move_home(Custody& entry, const RecordTask& message, Moment now, Effects& out) {
     entry.record = message.record;
+    members_.update_custodians(entry.record);
     entry.taken = now.boot_time;
     entry.highest = std::max(entry.highest, message.epoch);
     // A long one is stored when its pieces are here (I10): its runner knows it.
@@ -235,6 +254,7 @@ GrantAnswer Custodian::answer_of(const TaskId& task, const Epoch& epoch) const {
     GrantAnswer answer;
     answer.task = task;
     answer.epoch = epoch;
+    answer.electorate = members_.vote_in();
     const Custody* entry = find(task);
     if (entry == nullptr) return answer;
     answer.highest = entry->highest;
@@ -250,6 +270,7 @@ Verdict Custodian::on_store(const NodeId& from, const StoreResult& message, Mome
     answer.task = message.task;
     answer.epoch = message.held.epoch;
     answer.verdict = StoreVerdict::unknown;
+    answer.electorate = members_.vote_in();
     const auto known = entries_.find(message.task);
     if (known == entries_.end()) {
         out.send(from, answer);

@@ -21,7 +21,7 @@
 //   I8  The long part of a task that ended, its result or a dead letter's payload, lies on the disk
 //       alone.  A question that needs it waits until it is read: however late, it is answered.
 //   I9  One that may have forgotten what it granted takes nothing on record that somebody may have
-//       put to it before: no key, nothing that is not fresh; unless all custodians have to agree.
+//       put to it before, unless all custodians have to agree.  For keys see copying.hpp.
 //  I10  A result in pieces is stored once all of them are here; one that a majority has accepted is
 //       final at once, and its pieces follow.
 //
@@ -33,8 +33,10 @@
 #include "auction/long_results.hpp"
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
+#include "auction/seat_messages.hpp"
 #include "auction/timers.hpp"
 #include "auction/timing.hpp"
+#include "auction/tombstones.hpp"
 #include "auction/verdict.hpp"
 #include "base/effects.hpp"
 #include "base/records.hpp"
@@ -103,6 +105,27 @@ public:
     // The task lives elsewhere now, as one of its new custodians said.
     void on_moved(const Record& record, BootTime now, Effects& out);
 
+    // ---- tasks with a key (custodian_copies.cpp)
+    // Whether the task must come from another voter before this record can be answered.
+    [[nodiscard]] bool must_copy(const RecordTask& message) const;
+    Verdict on_wanted(const NodeId& from, const TasksWanted& message, BootTime now, Effects& out);
+    Verdict on_ended(const NodeId& from, const TasksEnded& message, BootTime now, Effects& out);
+    // Merges a copy.  Returns false, and merges nothing, while pieces of its result are missing.
+    bool take_copy(const NodeId& from, const TaskCopy& copy, Moment now, Effects& out);
+    void take_tombstone(const Tombstone& tombstone, BootTime now, Effects& out);
+    // Returns how many it erased.
+    std::size_t erase_keyed(Effects& out);
+    void on_seats();
+
+    // While copies arrive, no finished task is dropped for their number.
+    void keep_all_finished(bool keeps) { keeps_all_ = keeps; }
+
+    void sort_finished();
+
+    [[nodiscard]] Tombstones& tombstones() { return tombstones_; }
+
+    [[nodiscard]] const Tombstones& tombstones() const { return tombstones_; }
+
     void refuse_new(bool refuse) { refuses_new_ = refuse; }
 
     // What it granted may have lain on another disk.
@@ -165,6 +188,13 @@ private:
 
     void tell_moved(const Custody& entry, const NodeId& node, Effects& out);
 
+    // custodian_copies.cpp
+    [[nodiscard]] std::optional<std::uint32_t> forgotten_life(const RecordTask& message) const;
+    void fill_page(TasksGiven& given, BootTime now) const;
+    void merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Effects& out);
+    bool erase_if_ended(const Tombstone& tombstone, BootTime now, Effects& out);
+    void retire(const TaskId& task, Effects& out);
+
     // custodian_contents.cpp
     void put_away(Custody& entry, Effects& out);
     void put_away_loaded(BootTime now, Effects& out);
@@ -187,6 +217,7 @@ private:
     void keep_record(const Custody& entry, Effects& out) const;
     void keep_state(const Custody& entry, BootTime now, Effects& out) const;
     void erase(const TaskId& task, Effects& out);
+    [[nodiscard]] bool has_too_many_finished() const;
     void prune(BootTime now, Effects& out);
 
     void index_loaded(BootTime now);
@@ -213,11 +244,13 @@ private:
     std::deque<TaskId> loaded_;  // ended tasks of an earlier release, with all they hold
     std::vector<std::pair<TaskId, Bytes>> incomplete_;  // accepted results; their lists
     LateAnswers late_;
+    Tombstones tombstones_;
     Timers<TaskId> timers_;
     std::map<NodeId, Progress> questions_;  // to runners, of this turn
     std::vector<Custody> adoptions_;
     bool refuses_new_ = false;
     bool forgot_ = false;
+    bool keeps_all_ = false;
 };
 
 }  // namespace starling::auction

@@ -197,9 +197,12 @@ void Custodian::on_missing(const Waiting& asked, Effects& out) const {
     const Custody* entry = store == nullptr ? nullptr : find(store->task);
     if (entry == nullptr) return;
     STARLING_PROBE(result_lost);
-    out.send(
-        asked.from,
-        StoredResult{store->task, store->held.epoch, StoreVerdict::lacking, entry->highest, {}});
+    out.send(asked.from, StoredResult{store->task,
+                                      store->held.epoch,
+                                      StoreVerdict::lacking,
+                                      entry->highest,
+                                      {},
+                                      members_.vote_in()});
 }
 
 void Custodian::load_pieces(const RecordSource& records) {

@@ -78,7 +78,7 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     if (!is_letter) drop_payload(entry.record.spec);
     if (!entry.accepted) {
         entry.accepted = true;
-        entry.finished_ms = wall_ms(now.wall);
+        if (entry.finished_ms == 0) entry.finished_ms = wall_ms(now.wall);  // a copy has it
         unfinished_.erase(task);
         orphans_.erase(task);
         timers_.clear(task);
@@ -101,18 +101,21 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     prune(now.boot_time, out);
 }
 
+bool Custodian::has_too_many_finished() const {
+    return !keeps_all_ && finished_.size() > STARLING_MUTANT(50, limits::tasks_finished_kept, 0U);
+}
+
 void Custodian::prune(BootTime now, Effects& out) {
-    while (!finished_.empty() &&
-           (finished_.size() > STARLING_MUTANT(50, limits::tasks_finished_kept, 0U) ||
-            finished_.front().at + limits::tasks_finished_for <= now)) {
+    for (std::size_t pruned = 0; !finished_.empty() && pruned < tasks_per_page; ++pruned) {
+        if (!has_too_many_finished() && now < finished_.front().at + timing_.finished_for) break;
         const TaskId task = finished_.front().task;
         finished_.pop_front();
-        erase(task, out);
+        retire(task, out);
     }
-    while (dead_.size() > limits::dead_letters_kept) {
+    while (!keeps_all_ && dead_.size() > limits::dead_letters_kept) {
         const TaskId task = dead_.front();
         dead_.pop_front();
-        erase(task, out);
+        retire(task, out);
     }
     prune_results(now, out);
 }
@@ -135,6 +138,7 @@ void Custodian::erase(const TaskId& task, Effects& out) {
 
 void Custodian::forget(Effects& out) {
     while (!entries_.empty()) erase(TaskId{entries_.begin()->first}, out);
+    tombstones_.erase_all(out);
     finished_.clear();
     dead_.clear();
     results_.clear();
@@ -179,6 +183,8 @@ void Custodian::load(const RecordSource& records, Moment now) {
     // Both records of a task are written in one batch: one without the other is not ours.
     counters_.malformed += std::erase_if(
         entries_, [](const auto& entry) { return entry.second.highest.granter.is_zero(); });
+    on_seats();
+    tombstones_.load(records, now.boot_time);
     index_loaded(now.boot_time);
     load_pieces(records);
 }
@@ -300,12 +306,13 @@ void Custodian::on_moved(const Record& record, BootTime now, Effects& out) {
     if (known == entries_.end()) return;
     Custody& entry = known->second;
     if (entry.accepted || !record.home.replaces(entry.record.home)) return;
-    if (!record.rank_of(members_.self())) {
+    if (record.spec.key.empty() && !record.rank_of(members_.self())) {
         erase(record.id, out);
         return;
     }
     if (record.home.revives(entry.record.home)) begin_life(entry, out);
     entry.record = record;
+    members_.update_custodians(entry.record);
     keep_record(entry, out);
     keep_state(entry, now, out);
 }
@@ -317,6 +324,7 @@ void Custodian::on_tick(Moment now, Effects& out) {
     }
     for (const auto& [runner, question] : std::exchange(questions_, {})) out.send(runner, question);
     prune(now.boot_time, out);
+    tombstones_.on_tick(now.boot_time, out);
     put_away_loaded(now.boot_time, out);
     collect_loaded(now.boot_time, out);
 }
@@ -331,10 +339,10 @@ void Custodian::ask_runners_in_chunks(Effects& out) {
 }
 
 std::optional<BootTime> Custodian::next_deadline() const {
-    if (!loaded_.empty() || !incomplete_.empty()) return BootTime{};
-    auto next = timers_.next();
+    if (!loaded_.empty() || !incomplete_.empty() || has_too_many_finished()) return BootTime{};
+    auto next = earlier(timers_.next(), tombstones_.next_deadline());
     if (!finished_.empty()) {
-        next = earlier(next, finished_.front().at + limits::tasks_finished_for);
+        next = earlier(next, finished_.front().at + timing_.finished_for);
     }
     return next;
 }

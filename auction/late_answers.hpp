@@ -14,6 +14,7 @@
 #pragma once
 
 #include "auction/messages.hpp"
+#include "auction/seat_messages.hpp"
 #include "base/effects.hpp"
 
 #include <array>
@@ -31,7 +32,8 @@ namespace starling::auction {
 // A node is back that may have missed where the task went, and what came of it.
 struct Return {};
 
-using LateQuestion = std::variant<RecordTask, Grant, StoreResult, Query, Return, Inform>;
+using LateQuestion =
+    std::variant<RecordTask, Grant, StoreResult, Query, Return, Inform, TasksWanted>;
 
 struct Waiting {
     NodeId from;

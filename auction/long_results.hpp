@@ -79,6 +79,8 @@ public:
     // Whether it is a list, and not all of its pieces are here.
     [[nodiscard]] bool lacks(const TaskId& task, ByteView result) const;
 
+    [[nodiscard]] bool awaits(const ContentsKey& key) const { return collections_.contains(key); }
+
     // These do nothing for results that have no pieces here.
     void need(const ContentsKey& key, Need need);
     void need_all(const TaskId& task, Need need);

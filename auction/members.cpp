@@ -1,6 +1,7 @@
 #include "auction/members.hpp"
 
 #include "auction/task.hpp"
+#include "base/mutant.hpp"
 #include "base/rng.hpp"
 
 #include <algorithm>
@@ -15,17 +16,33 @@ constexpr std::int32_t is_far = std::numeric_limits<std::int32_t>::min();
 }  // namespace
 
 Members::Members(NodeId self, Boot boot, BootTime settled, std::shared_ptr<NodeInterner> numbers,
-                 std::span<const NodeId> voters)
+                 Seats seats)
     : self_(self),
       boot_(boot),
       settled_(settled),
-      numbers_(numbers != nullptr ? std::move(numbers) : std::make_shared<NodeInterner>()),
-      voters_(voters.begin(), voters.end()) {
+      numbers_(numbers != nullptr ? std::move(numbers) : std::make_shared<NodeInterner>()) {
     const std::uint32_t place = number(self_);
     alive_[place] = true;
     set_boot(place, boot_);
     ++alive_count_;
-    if (voters_.empty()) voters_.push_back(self_);
+    set_seats(std::move(seats));
+}
+
+void Members::set_seats(Seats seats) {
+    seats_ = std::move(seats);
+    if (!seats_.seated.empty()) return;
+    seats_.seated.push_back(self_);
+    seats_.size = 1;
+}
+
+bool Members::is_seated(const NodeId& node) const {
+    return std::ranges::find(seats_.seated, node) != seats_.seated.end();
+}
+
+bool Members::counts(const NodeId& from, std::uint64_t electorate) const {
+    const bool is_other = STARLING_MUTANT(345, electorate != seats_.number, electorate == no_vote);
+    if (is_other && from != self_) disagreeing_.insert(from);
+    return !is_other && is_seated(from);
 }
 
 Members::~Members() {
@@ -115,10 +132,11 @@ bool Members::is_away(const NodeId& node, BootTime now) const {
     return gone_.contains(node) || now >= settled_;
 }
 
-bool Members::lacks_majority(std::span<const NodeId> nodes, BootTime now) const {
+bool Members::lacks_majority(const Record& record, BootTime now) const {
+    const std::vector<NodeId>& nodes = record.custodians;
     const auto away = static_cast<std::size_t>(std::count_if(
         nodes.begin(), nodes.end(), [&](const NodeId& node) { return is_away(node, now); }));
-    return nodes.size() - away < nodes.size() / 2 + 1;
+    return nodes.size() - away < majority_of(record);
 }
 
 void Members::lag(const NodeId& node, bool behind) {
@@ -146,7 +164,17 @@ std::vector<NodeId> Members::custodians(const TaskId& task, std::size_t count) c
 }
 
 std::vector<NodeId> Members::custodians_of_key(const TaskId& task) const {
-    return best_of(voters_, task, voters_.size());
+    return best_of(seats_.seated, task, seats_.seated.size());
+}
+
+std::vector<NodeId> Members::custodians_of(const Record& record) const {
+    const bool has_changed = seats_.number != 0 && !record.spec.key.empty();
+    return has_changed ? custodians_of_key(record.id) : record.custodians;
+}
+
+void Members::update_custodians(Record& record) const {
+    if (seats_.number == 0 || record.spec.key.empty()) return;
+    record.custodians = custodians_of_key(record.id);
 }
 
 std::vector<NodeId> Members::nearest(const TaskId& task, std::size_t count) const {

@@ -4,13 +4,15 @@
 //
 //   I1  This node is always there, with its present boot.
 //   I2  Who is alive is a guess, and nothing rests on it but who is asked first.
-//   I3  Who keeps a key is the same for every node at all times: the mesh's voters.
+//   I3  Who keeps a key is the same for every node that knows the same electorate: its voters.
 //   I4  Who was ever met costs 4 bytes and two bits, by its number; numbers have no order and mean
 //       nothing outside.
 //
 // Not thread safe.
 #pragma once
 
+#include "auction/seats.hpp"
+#include "auction/task.hpp"
 #include "base/ids.hpp"
 #include "base/interner.hpp"
 #include "base/moment.hpp"
@@ -30,10 +32,9 @@ namespace starling::auction {
 class Members {
 public:
     // Until `settled` a member not yet heard of may still turn up.  `numbers` may be shared with
-    // others of this process; null: this one has its own.  `voters` are those of the mesh; empty:
-    // this node alone.
+    // others of this process; null: this one has its own.
     Members(NodeId self, Boot boot, BootTime settled,
-            std::shared_ptr<NodeInterner> numbers = nullptr, std::span<const NodeId> voters = {});
+            std::shared_ptr<NodeInterner> numbers = nullptr, Seats seats = {});
     ~Members();
     Members(const Members&) = delete;
     Members& operator=(const Members&) = delete;
@@ -63,11 +64,40 @@ public:
     // Whether the node cannot be reached, whatever its boot.
     [[nodiscard]] bool is_away(const NodeId& node, BootTime now) const;
 
-    // Whether too few of them can be reached for a majority.
-    [[nodiscard]] bool lacks_majority(std::span<const NodeId> nodes, BootTime now) const;
+    // Whether too few of its custodians can be reached for a majority.
+    [[nodiscard]] bool lacks_majority(const Record& record, BootTime now) const;
 
-    // Who keeps a task with a key, best first: all voters.
+    // For a task with a key, vacant seats count.
+    [[nodiscard]] std::size_t majority_of(const Record& record) const {
+        return record.spec.key.empty() ? record.majority() : seats_.majority();
+    }
+
+    // Who keeps a task with a key, best first: all seated voters.
     [[nodiscard]] std::vector<NodeId> custodians_of_key(const TaskId& task) const;
+
+    // The list in the record of a task with a key is outdated once the voters have changed.
+    [[nodiscard]] std::vector<NodeId> custodians_of(const Record& record) const;
+    void update_custodians(Record& record) const;
+
+    void set_seats(Seats seats);
+
+    [[nodiscard]] const Seats& seats() const { return seats_; }
+
+    [[nodiscard]] bool is_seated(const NodeId& node) const;
+
+    // Whether this node votes on tasks with a key (copying.hpp).
+    void set_votes(bool votes) { votes_ = votes; }
+
+    [[nodiscard]] bool votes() const { return votes_; }
+
+    // The electorate that this node's replies name.
+    [[nodiscard]] std::uint64_t vote_in() const { return votes_ ? seats_.number : no_vote; }
+
+    // Whether a message of this electorate is from one of the voters that this node knows.  If the
+    // electorates may differ, the sender is noted for take_disagreeing().
+    [[nodiscard]] bool counts(const NodeId& from, std::uint64_t electorate) const;
+
+    [[nodiscard]] std::set<NodeId> take_disagreeing() { return std::exchange(disagreeing_, {}); }
 
     // Members that should keep a task without a key.  Living ones come first, and of them those
     // that are not behind.  Dead ones are named only where fewer than `count` are left of a mesh of
@@ -100,7 +130,9 @@ private:
     std::set<NodeId> gone_;    // dead or left
     std::set<NodeId> left_;    // of these
     std::set<NodeId> behind_;  // alive, but slow
-    std::vector<NodeId> voters_;
+    Seats seats_;
+    bool votes_ = true;
+    mutable std::set<NodeId> disagreeing_;
 };
 
 }  // namespace starling::auction

@@ -53,7 +53,7 @@ bool Grant::decode(Reader& in, Grant& message) {
 }
 
 void GrantAnswer::encode(Writer& out) const {
-    out.list(8);
+    out.list(electorate == 0 ? 8 : 9);
     out.id(task);
     epoch.encode(out);
     put_enum(out, verdict);
@@ -62,17 +62,19 @@ void GrantAnswer::encode(Writer& out) const {
     out.boolean(accepted);
     put_optional(out, record);
     put_list(out, attempts);
+    if (electorate != 0) out.uint(electorate);
 }
 
 bool GrantAnswer::decode(Reader& in, GrantAnswer& message) {
     message.task = in.id<TaskId>();
     take(in, message.epoch);
-    message.verdict = take_enum<GrantVerdict>(in, 6);
+    message.verdict = take_enum<GrantVerdict>(in, 7);
     take(in, message.highest);
     take_optional(in, message.held);
     message.accepted = in.boolean();
     take_optional(in, message.record);
     take_list(in, message.attempts, limits::attempts_kept);
+    if (in.remaining() > 0) message.electorate = in.uint();
     return in.ok();
 }
 
@@ -95,12 +97,13 @@ bool StoreResult::decode(Reader& in, StoreResult& message) {
 }
 
 void StoredResult::encode(Writer& out) const {
-    out.list(5);
+    out.list(electorate == 0 ? 5 : 6);
     out.id(task);
     epoch.encode(out);
     put_enum(out, verdict);
     highest.encode(out);
     put_optional(out, accepted);
+    if (electorate != 0) out.uint(electorate);
 }
 
 bool StoredResult::decode(Reader& in, StoredResult& message) {
@@ -109,6 +112,7 @@ bool StoredResult::decode(Reader& in, StoredResult& message) {
     message.verdict = take_enum<StoreVerdict>(in, 5);
     take(in, message.highest);
     take_optional(in, message.accepted);
+    if (in.remaining() > 0) message.electorate = in.uint();
     return in.ok();
 }
 

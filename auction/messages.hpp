@@ -60,6 +60,7 @@ enum class GrantVerdict : std::uint8_t {
     superseded,  // the task moved to other custodians, see `record`
     unknown,     // no such record here
     overloaded,  // too many tasks, or too little disk
+    forgotten,   // a task with this key ended in the life of `highest`, and is no longer kept
 };
 
 // A custodian's answer to a record or a grant, with all it holds of the task.
@@ -72,6 +73,7 @@ struct GrantAnswer {
     bool accepted = false;  // `held` is known to be accepted
     std::optional<Record> record;
     Attempts attempts;
+    std::uint64_t electorate = 0;  // in which this is a vote on a task with a key (seats.hpp)
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, GrantAnswer& message);
@@ -115,6 +117,7 @@ struct StoredResult {
     StoreVerdict verdict{};
     Epoch highest;
     std::optional<Held> accepted;  // stale: the outcome that was accepted, where it is known
+    std::uint64_t electorate = 0;  // as in GrantAnswer
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, StoredResult& message);

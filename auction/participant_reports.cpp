@@ -182,7 +182,7 @@ NodeId Participant::next_target(const Job& job, BootTime now) const {
     if (!job.report->result) return job.runner;
     std::vector<NodeId> turns;
     const std::size_t sent = job.report->sent;
-    const auto& custodians = job.record.custodians;
+    const auto custodians = members_.custodians_of(job.record);
     if (sent % 2 == 0) turns.push_back(job.runner);
     for (std::size_t i = 0; i < custodians.size(); ++i) {
         turns.push_back(custodians[(sent / 2 + i) % custodians.size()]);
@@ -295,8 +295,10 @@ Verdict Participant::on_stop(const Cancel& message, Moment now, Effects& out) {
 void Participant::renew(Job& job, BootTime now, Effects& out) {
     const Renew renewal{job.record.id, job.epoch, job.permille, job.note};
     out.send(job.runner, renewal);
-    for (const NodeId& node : job.record.custodians) {
-        if (job.asks_custodians && node != job.runner) out.send(node, renewal);
+    if (job.asks_custodians) {
+        for (const NodeId& node : members_.custodians_of(job.record)) {
+            if (node != job.runner) out.send(node, renewal);
+        }
     }
     job.renewal_sent = now;
     job.renew_at = now + timing_.renew_every();

@@ -10,6 +10,7 @@
 // Values: thread safe to read.
 #pragma once
 
+#include "base/limits.hpp"
 #include "base/moment.hpp"
 
 #include <algorithm>
@@ -50,6 +51,7 @@ struct Timing {
     Duration pieces_within = ms{10'000};  // none came, whoever was asked: it is lost
     Duration watch_base = ms{250};        // a task run elsewhere is asked about, doubling
     Duration watch_cap = ms{2000};
+    Duration finished_for = limits::tasks_finished_for;  // a finished task is kept
 
     // The same where the farthest peer takes so long to answer: who is waited for gets two round
     // trips to answer over a link that is up, eight over one that is yet to be dialled, both ways.

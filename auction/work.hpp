@@ -38,6 +38,11 @@ enum class Stage : std::uint8_t {
     storing,
 };
 
+[[nodiscard]] inline bool talks_to_ledger(Stage stage) {
+    return stage == Stage::recording || stage == Stage::joining || stage == Stage::granting ||
+           stage == Stage::storing;
+}
+
 // What the epoch being granted is for.
 enum class Intent : std::uint8_t {
     award,
@@ -57,6 +62,7 @@ struct Work {
     // Custodians
     std::set<NodeId> acks;            // of this stage
     std::set<NodeId> refusals;        // overloaded
+    std::set<NodeId> strangers;       // they said that they do not know the task
     std::map<NodeId, Record> rivals;  // the same key, offered elsewhere, by who keeps it
     std::optional<Held> found;        // the latest outcome seen among grants
     std::optional<Outcome> outcome;   // to be stored, unless another was found

@@ -43,9 +43,10 @@ enum class BuggifySite : std::uint8_t {
     seat_vacated_early,
     result_in_pieces,
     catching_up_waits_early,
+    pages_short,
 };
 
-inline constexpr std::size_t buggify_sites = 23;
+inline constexpr std::size_t buggify_sites = 24;
 
 class Buggify {
 public:

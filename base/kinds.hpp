@@ -101,6 +101,15 @@ enum class Kind : std::uint8_t {
     events_wanted = 80,
     events_given = 81,
 
+    // changing the voters
+    electorate = 107,  // the latest one that the sender knows
+    compare = 108,     // which of these registers differ at your replica?
+    compared = 109,
+    tasks_wanted = 110,  // a copy of tasks that have a key
+    tasks_given = 111,
+    tasks_ended = 112,  // confirm that none of these is unfinished at your replica
+    ends_confirmed = 113,
+
     // consumer groups
     consumers_cut_off = 85,  // the sender cannot reach a quorum: take its partitions
 
@@ -132,8 +141,8 @@ enum class Kind : std::uint8_t {
         Kind::prepare, Kind::accept, Kind::read, Kind::conflict, Kind::lease_freed, Kind::purge,
         // what a majority keeps, or will
         Kind::edit_asked, Kind::edit_ended,
-        // a question
-        Kind::names_asked,
+        // questions, and an electorate that a quorum has chosen
+        Kind::names_asked, Kind::compare, Kind::electorate,
         // auction: bids, and what a runner says under an epoch that others granted
         Kind::cfp, Kind::propose, Kind::refuse, Kind::accept_proposal, Kind::reject_proposal,
         Kind::agree, Kind::failure, Kind::renew, Kind::renewed, Kind::query, Kind::digest,

@@ -153,10 +153,13 @@ inline constexpr Duration decision_name_held = 24h;   // after it closed; then t
 inline constexpr Duration decision_kept = 400 * 24h;  // after it closed; then it is deleted
 inline constexpr Duration ended_name_kept = 5s;  // what was removed or released, before it is free
 inline constexpr Duration seat_kept = 72h;       // of a voter that is away, before it is vacated
+inline constexpr Duration voter_replaced_after = 30s;  // by a spare, unless the policy differs
+inline constexpr Duration spare_after = 10s;           // as a live member
 
 // Auctions and tasks
 inline constexpr std::size_t tasks_finished_kept = 100'000;
 inline constexpr Duration tasks_finished_for = 24h;
+inline constexpr std::size_t task_tombstones = 1'000'000;  // then an offline voter loses its seat
 inline constexpr std::uint64_t results_kept_bytes = 1024ULL * 1024 * 1024;  // on the disk
 // Of an ended task: a longer result, or payload of a dead letter, lies on the disk alone.
 inline constexpr std::size_t contents_in_memory = 1024;

@@ -132,6 +132,9 @@
     STARLING_ROW(other_electorate, "quorum.other_electorate")                                     \
     STARLING_ROW(seat_vacated, "quorum.seat_vacated")                                             \
     STARLING_ROW(seats_settled, "quorum.seats_settled")                                           \
+    STARLING_ROW(seat_passed, "quorum.seat_passed")                                               \
+    STARLING_ROW(seats_added, "quorum.seats_added")                                               \
+    STARLING_ROW(seats_removed, "quorum.seats_removed")                                           \
     STARLING_ROW(seat_taken, "quorum.seat_taken")                                                 \
     STARLING_ROW(vote_repeated, "quorum.vote_repeated")                                           \
     STARLING_ROW(decision_split, "quorum.decision_split")                                         \
@@ -159,6 +162,7 @@
     STARLING_ROW(announcer_outbid, "auction.announcer_outbid")                                    \
     STARLING_ROW(key_met_rival, "auction.key_met_rival")                                          \
     STARLING_ROW(key_joined, "auction.key_joined")                                                \
+    STARLING_ROW(task_copied, "auction.task_copied")                                              \
     STARLING_ROW(task_rehomed, "auction.task_rehomed")                                            \
     STARLING_ROW(acceptance_spread, "auction.acceptance_spread")                                  \
     STARLING_ROW(bid_too_late, "auction.bid_too_late")                                            \

@@ -31,6 +31,7 @@ enum class Table : std::uint8_t {
     event_volumes = 26,  // volume -> with which number it begins
     event_gaps = 27,     // origin -> which of its events never came; who is being asked for them
     event_streams = 28,  // what a group gives out -> how far this node has it
+    tombstones = 30,     // task id, offer -> life of a task that ended and is no longer kept
     limit_shares = 32,   // limit -> this node's share of it
     reservations = 33,   // number, in the order of the grants -> reservation
 };

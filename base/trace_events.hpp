@@ -92,6 +92,8 @@
     STARLING_EVENT(snapshot_broke_off, "crdt.snapshot_broke_off", info, "from parts")             \
     STARLING_EVENT(origins_retired, "crdt.origins_retired", info, "node boot count")              \
     STARLING_EVENT(electorate_changed, "quorum.electorate_changed", warn, "epoch seated seats")   \
+    STARLING_EVENT(keys_dropped, "auction.keys_dropped", info, "epoch tasks")                     \
+    STARLING_EVENT(keys_copied, "auction.keys_copied", info, "epoch tasks")                       \
     STARLING_EVENT(result_collected, "auction.result_collected", debug, "task pieces bytes")      \
     STARLING_EVENT(result_missing, "auction.result_missing", warn, "task pieces have")            \
     STARLING_EVENT(events_dropped, "crdt.events_dropped", debug, "volume log_bytes")              \

@@ -47,15 +47,19 @@ std::string seen_text(const Value& member) {
     return flag_at(member, "self") ? "this node" : age_text(member, "last_heard_ms");
 }
 
+std::string vote_text(const Value& member) {
+    if (flag_at(member, "vacant")) return "vacant seat";
+    if (flag_at(member, "voter")) return "voter";
+    return flag_at(member, "spare") ? "spare" : "-";
+}
+
 std::vector<std::string> member_row(const Value& member) {
     return {shown_name(member),
             state_text(member),
             first_address(member),
             brief(text_at(member, "id")),
             std::to_string(number_at(member, "incarnation")),
-            flag_at(member, "vacant")  ? "vacant seat"
-            : flag_at(member, "voter") ? "voter"
-                                       : "-",
+            vote_text(member),
             seen_text(member)};
 }
 
@@ -67,6 +71,30 @@ std::string trouble_text(const Value& status) {
     return counted(number_at(status, "suspect"), "suspect") +
            counted(number_at(status, "dead"), "dead") + counted(number_at(status, "left"), "left") +
            counted(number_at(status, "absent"), "absent");
+}
+
+std::string margin_text(const Value& status) {
+    const auto needed = number_at(status, "voters_needed");
+    if (number_at(status, "voters_available") < needed) {
+        return fmt::format("no quorum ({} needed)", needed);
+    }
+    const auto margin = number_at(status, "failures_tolerated");
+    if (margin == 0) return "no more may fail";
+    return fmt::format("{} more may fail", margin);
+}
+
+std::string voters_text(const Value& status) {
+    return fmt::format("{} of {} available, {}{}{}", number_at(status, "voters_available"),
+                       number_at(status, "voters"), margin_text(status),
+                       counted(number_at(status, "vacant_seats"), "vacant"),
+                       counted(number_at(status, "spares"), "spare"));
+}
+
+// Whether there are enough spares for a mesh that survives more failures.
+bool could_have_more_voters(const Value& status) {
+    const auto voters = number_at(status, "voters");
+    return voters < 5 && number_at(status, "voters_available") == voters &&
+           number_at(status, "spares") >= 2;
 }
 
 std::string free_text(const Value& status) {
@@ -137,9 +165,8 @@ std::string status_text(const Value& status, const std::string& rules) {
         {"address", first_address(status) + "  (bound to " + text_at(status, "bound") + ")"},
         {"mode",
          text_at(status, "mode") + (flag_at(status, "voter") ? ", votes in registers" : "")},
-        {"members", fmt::format("{} alive{}{}", number_at(status, "alive"), trouble_text(status),
-                                counted(number_at(status, "vacant_seats"),
-                                        "voters offline for long, their seats are vacant"))},
+        {"members", fmt::format("{} alive{}", number_at(status, "alive"), trouble_text(status))},
+        {"voters", voters_text(status)},
         {"links", links_text(status)},
         {"state", replica_text(status)},
         {"rules", rules},
@@ -148,6 +175,10 @@ std::string status_text(const Value& status, const std::string& rules) {
          "oldest unsynced batch " + age_text(status, "oldest_batch_ms") + free_text(status)},
     };
     if (flag_at(status, "unreached")) rows.push_back({"advice", advice_text(status)});
+    if (could_have_more_voters(status)) {
+        rows.push_back({"advice", R"(to survive more failures, add "voters": {"count": "auto"} )"
+                                  "to the policy"});
+    }
     return table_text(rows);
 }
 
@@ -155,8 +186,10 @@ std::string members_text(const Value::List& members, const Value& status) {
     std::vector<std::vector<std::string>> rows{
         {"NODE", "STATE", "ADDR", "ID", "INC", "VOTES", "SEEN"}};
     for (const Value& member : members) rows.push_back(member_row(member));
-    return table_text(rows) + fmt::format("{} nodes · mesh {}{}\n", members.size(),
-                                          mesh_text(status), trouble_text(status));
+    return table_text(rows) +
+           fmt::format("{} nodes · mesh {}{}\n", members.size(), mesh_text(status),
+                       trouble_text(status)) +
+           "voters: " + voters_text(status) + '\n';
 }
 
 std::string agents_text(const Value::List& agents, const Value::List& members) {

@@ -52,6 +52,7 @@ Gossip::Gossip(Setup setup, const Verifier& verifier, const RecordSource& record
     terms.boot = setup.boot;
     terms.addresses = std::move(setup.addresses);
     terms.name = std::move(setup.name);
+    terms.attributes = std::move(setup.attributes);
     Claim claim = make_claim(terms, setup.certificate, key_);
     if (members_.judge(claim) == MergeVerdict::old) {
         STARLING_PROBE(own_boot_outdated);

@@ -65,6 +65,7 @@ struct Setup {
     std::vector<std::string> seeds;  // addresses to try for contacts not yet met
     std::uint64_t random_seed = 0;
     std::shared_ptr<Commons> commons;  // of this mesh; null: this node has its own
+    Bytes attributes{};                // of its claims
 };
 
 enum class Verdict : std::uint8_t {

@@ -45,6 +45,7 @@ target_sources(starling_node PRIVATE
   policy/policy.cpp
   policy/policy_warnings.cpp
   policy/standing_rules.cpp
+  policy/voter_rules.cpp
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
   services/agreement/watches.cpp
@@ -116,6 +117,7 @@ target_sources(starling_node PRIVATE
   services/questions/question_record.cpp
   services/questions/question_service.cpp
   services/questions/question_steps.cpp
+  services/voters/voter_service.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp

@@ -1,6 +1,7 @@
 target_sources(starling_quorum PRIVATE
   acceptor.cpp
   acceptor_names.cpp
+  acceptor_walk.cpp
   decision.cpp
   decision_calls.cpp
   electorate.cpp
@@ -21,6 +22,9 @@ target_sources(starling_quorum PRIVATE
   registers.cpp
   registers_names.cpp
   registers_seats.cpp
+  seat_messages.cpp
+  seat_steps.cpp
   seating.cpp
   state.cpp
-  state_codec.cpp)
+  state_codec.cpp
+  walk.cpp)

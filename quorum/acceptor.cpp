@@ -345,6 +345,21 @@ void Acceptor::raise_ceiling(std::uint64_t round, Effects& out) {
     out.persist(Table::meta, view_of(promise_ceiling_key), Ceiling{ceiling_});
 }
 
+// As a restart does (I2).
+void Acceptor::promise_all_up_to(std::uint64_t round, Effects& out) {
+    if (round == 0) return;
+    restart_floor_ = std::max(restart_floor_, Ballot::top_of(round));
+    if (round <= ceiling_) return;
+    ceiling_ = round;
+    out.persist(Table::meta, view_of(promise_ceiling_key), Ceiling{ceiling_});
+}
+
+void Acceptor::forget_results_up_to(std::uint64_t round, Effects& out) {
+    if (round <= results_.unknown_up_to()) return;
+    results_.begin_above(round);
+    out.persist(Table::meta, view_of(memory_key), Memory{self_.journal, round});
+}
+
 void Acceptor::promise(const std::string& name, const Ballot& ballot) {
     STARLING_ASSERT(ballot.round < ceiling_);  // I2
     const auto record = records_.find(name);
@@ -457,17 +472,6 @@ std::optional<BootTime> Acceptor::retained_until(const std::string& name) const 
     const auto found = records_.find(name);
     if (found == records_.end() || !name.starts_with(decision_name(""))) return std::nullopt;
     return found->second.kept + retention();
-}
-
-std::vector<std::string> Acceptor::names() const {
-    std::vector<std::string> all;
-    for (const auto& [name, record] : records_) all.push_back(name);
-    return all;
-}
-
-std::optional<std::string> Acceptor::name_after(const std::string& name) const {
-    const auto next = records_.upper_bound(name);
-    return next == records_.end() ? std::nullopt : std::optional(next->first);
 }
 
 Refusal Acceptor::refusal_of(const std::string& name) const {

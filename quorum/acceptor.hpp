@@ -33,6 +33,7 @@
 #include "base/records.hpp"
 #include "quorum/kept_results.hpp"
 #include "quorum/messages.hpp"
+#include "quorum/seat_messages.hpp"
 
 #include <cstdint>
 #include <map>
@@ -82,6 +83,8 @@ public:
     VoterVerdict on_names_asked(const NodeId& from, const NamesAsked& message, BootTime now,
                                 Effects& out) const;
 
+    VoterVerdict on_compare(const NodeId& from, const Compare& message, BootTime now, Effects& out);
+
     // Of the names that were dropped; of others nothing changes.
     std::size_t on_purge(const NodeId& from, const Purge& message, BootTime now, Effects& out);
 
@@ -92,13 +95,15 @@ public:
     [[nodiscard]] Duration retention() const;  // of closed decisions
     [[nodiscard]] std::vector<std::string> names() const;
 
-    // The first name behind this one.
-    [[nodiscard]] std::optional<std::string> name_after(const std::string& name) const;
+    // For the walk (walk.hpp): the name at this index, and up to `most` records after a name.
+    [[nodiscard]] std::string name_at(std::size_t index) const;
+    [[nodiscard]] std::vector<Compare::Name> names_after(const std::string& name,
+                                                         std::size_t most) const;
+    [[nodiscard]] std::uint64_t bytes_of(const std::string& name) const;
 
-    // Whether it still keeps results that left a window before that moment.
-    [[nodiscard]] bool keeps_results_from(BootTime moment, BootTime now) const {
-        return results_.has_from(moment, now);
-    }
+    [[nodiscard]] const KeptResults& results() const { return results_; }
+
+    [[nodiscard]] bool is_damaged() const { return damaged_ > 0; }
 
     [[nodiscard]] const Voter& self() const { return self_; }
 
@@ -123,6 +128,9 @@ public:
     [[nodiscard]] std::uint64_t version(const std::string& name) const;
 
     [[nodiscard]] std::uint64_t ceiling() const { return ceiling_; }
+
+    // Up to this round every name counts as promised.
+    [[nodiscard]] std::uint64_t promised_for_all() const { return restart_floor_.round; }
 
 private:
     struct Record {
@@ -152,6 +160,8 @@ private:
                                                          BootTime now) const;
     void load(ByteView key, ByteView value, Moment now);
     void raise_ceiling(std::uint64_t round, Effects& out);
+    void promise_all_up_to(std::uint64_t round, Effects& out);
+    void forget_results_up_to(std::uint64_t round, Effects& out);
     void promise(const std::string& name, const Ballot& ballot);
     void fold_promises();
     void store(const Accept& message, BootTime now, Effects& out);

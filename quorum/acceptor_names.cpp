@@ -22,6 +22,12 @@ bool is_state(const Contents& contents) {
 
 }  // namespace
 
+std::vector<std::string> Acceptor::names() const {
+    std::vector<std::string> all;
+    for (const auto& [name, record] : records_) all.push_back(name);
+    return all;
+}
+
 // Nothing: it is none of these names.
 std::optional<NamesTold::Name> Acceptor::told_of(const std::string& name, const Record& record,
                                                  const NamesAsked& asked, BootTime now) const {

@@ -15,10 +15,18 @@ JournalId memory_id(const JournalId& journal, std::uint64_t since) {
     return *JournalId::from_bytes(hash.view().first(JournalId::size));
 }
 
+bool Seat::is_of(const JournalId& journal) const {
+    return !is_vacant() && voter.journal == memory_id(journal, since);
+}
+
 Electorate::Electorate(std::vector<Voter> voters) {
     STARLING_ASSERT(!voters.empty() && voters.size() <= limits::voters);
-    std::ranges::sort(voters);
     for (const Voter& voter : voters) seats_.push_back({voter, 0});
+    sort();
+}
+
+void Electorate::sort() {
+    std::ranges::sort(seats_, {}, &Seat::voter);
     index();
     STARLING_ASSERT(std::ranges::adjacent_find(nodes_) == nodes_.end());
 }
@@ -47,13 +55,15 @@ const Seat* Electorate::seat_of(const NodeId& node) const {
                                  : &seats_[static_cast<std::size_t>(found - nodes_.begin())];
 }
 
-Electorate Electorate::without(const NodeId& node) const {
-    STARLING_ASSERT(may_vacate() && seat_of(node) != nullptr);
+Electorate Electorate::passed(const NodeId& node, const NodeId& successor) const {
+    const Seat* seat = seat_of(node);
+    STARLING_ASSERT(seat != nullptr && (seat->is_vacant() || may_vacate()));
+    STARLING_ASSERT(successor == node || seat_of(successor) == nullptr);
     Electorate next = *this;
-    next.vacated_ = ++next.epoch_;
-    next.seats_[static_cast<std::size_t>(seat_of(node) - seats_.data())] = {{node, {}},
-                                                                            next.epoch_};
-    next.index();
+    ++next.epoch_;
+    if (!seat->is_vacant()) next.vacated_ = next.epoch_;
+    next.seats_[static_cast<std::size_t>(seat - seats_.data())] = {{successor, {}}, next.epoch_};
+    next.sort();
     return next;
 }
 
@@ -67,8 +77,36 @@ Electorate Electorate::with(const NodeId& node, const JournalId& journal) const 
     return next;
 }
 
-bool Electorate::is_followed_by(const Electorate& other) const {
-    return other.epoch_ > epoch_ && other.nodes_ == nodes_;
+Electorate Electorate::grown(std::span<const Voter> newcomers) const {
+    STARLING_ASSERT(!has_vacant() && newcomers.size() == step());
+    STARLING_ASSERT(size() + step() <= limits::voters);
+    Electorate next = *this;
+    const std::uint64_t since = ++next.epoch_;
+    const Voter& first = newcomers.front();
+    next.seats_.push_back({{first.node, memory_id(first.journal, since)}, since});
+    if (newcomers.size() > 1) {
+        next.seats_.push_back({{newcomers.back().node, {}}, since});
+        next.vacated_ = since;
+    }
+    next.sort();
+    return next;
+}
+
+Electorate Electorate::shrunk(std::span<const NodeId> nodes) const {
+    Electorate next = *this;
+    ++next.epoch_;
+    std::erase_if(next.seats_, [&](const Seat& seat) {
+        return std::ranges::find(nodes, seat.voter.node) != nodes.end();
+    });
+    next.index();
+    STARLING_ASSERT(next.size() + step() == size() && next.seated_.size() + 1 >= seated_.size());
+    return next;
+}
+
+// Only growth seats a memory in an epoch that begins with a vacancy.  It raised the quorum by one.
+std::size_t Electorate::sources_for(const Seat& seat) const {
+    const bool has_grown = seat.since == epoch_ && vacated_ == epoch_;
+    return majority() - (has_grown ? 1 : 0);
 }
 
 void Electorate::encode(Writer& out) const {

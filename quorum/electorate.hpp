@@ -1,16 +1,18 @@
-// Who votes in registers: one seat for each voter of the genesis, for as long as the mesh lives.
+// The voters of the mesh: a list of seats, each of which belongs to one node.
 //
-//   seated ──away for long, or its disk is lost──> vacant ──back, every name is settled──> seated
-//   (node, memory)                                 (node)                     (node, new memory)
+//   seated ──its node is offline, or its disk is lost──> vacant ──every name is settled──> seated
+//   (node, memory)                              (this node or a spare)        (node, new memory)
 //
 // A vacant seat counts and does not vote: three seats need two votes, whoever is there.  What the
 // register `electorate_name` holds is the electorate; epochs number its values.  Before it was
-// written the genesis voters sit, in epoch 0.
+// written the genesis voters sit, in epoch 0.  docs/internals/design/voters.md argues why each
+// change is safe.
 //
 // Invariants:
 //   I1  A majority of all seats is seated.
 //   I2  A vote counts only from the memory that sits.  Who takes a seat begins a memory of its own,
 //       whose id no other memory had, on whatever disk.
+//   I3  Every quorum of an epoch intersects every quorum of the next one.
 //
 // Values: thread safe to read.
 #pragma once
@@ -31,7 +33,7 @@ namespace starling::quorum {
 // No program's name: those have other letters (names.hpp).
 inline constexpr std::string_view electorate_name = "s/electorate";
 
-// In Table::meta of a voter: the latest that it knows.
+// In Table::meta: the latest that this node knows.
 inline constexpr std::string_view electorate_key = "electorate";
 
 struct Seat {
@@ -41,6 +43,9 @@ struct Seat {
     friend bool operator==(const Seat&, const Seat&) = default;
 
     [[nodiscard]] bool is_vacant() const { return voter.journal.is_zero(); }
+
+    // Whether the memory in this seat belongs to that journal.
+    [[nodiscard]] bool is_of(const JournalId& journal) const;
 };
 
 // Of the memory that takes a seat in this epoch, from this journal.
@@ -81,12 +86,34 @@ public:
     // I1
     [[nodiscard]] bool may_vacate() const { return seated_.size() > majority(); }
 
-    // The next epoch.  REQUIRES: the node has a seat, and of the first may_vacate().
-    [[nodiscard]] Electorate without(const NodeId& node) const;
+    // The next five functions return the electorate of the next epoch.
+
+    // Vacates the node's seat.  REQUIRES: it has one, and may_vacate() unless that is vacant.
+    [[nodiscard]] Electorate without(const NodeId& node) const { return passed(node, node); }
+
+    // The same, and the vacant seat belongs to the successor, which has no other seat.
+    [[nodiscard]] Electorate passed(const NodeId& node, const NodeId& successor) const;
+
+    // Seats the node in its vacant seat, with a new memory in this journal.
     [[nodiscard]] Electorate with(const NodeId& node, const JournalId& journal) const;
 
-    // Whether it can follow this one: of the same nodes, and later.
-    [[nodiscard]] bool is_followed_by(const Electorate& other) const;
+    // Adds seats up to the next odd size.  The first newcomer sits at once, and a second one gets a
+    // vacant seat.  REQUIRES: no seat is vacant, and there are step() newcomers without a seat.
+    [[nodiscard]] Electorate grown(std::span<const Voter> newcomers) const;
+
+    // Removes the seats of step() nodes.  REQUIRES: at most one of them is seated.
+    [[nodiscard]] Electorate shrunk(std::span<const NodeId> nodes) const;
+
+    // The distance to the nearest other odd size.
+    [[nodiscard]] std::size_t step() const { return 1 + seats_.size() % 2; }
+
+    // From how many other voters the memory in this seat must learn before it votes: enough to
+    // intersect every quorum of the epoch before it took the seat.
+    [[nodiscard]] std::size_t sources_for(const Seat& seat) const;
+
+    [[nodiscard]] bool is_followed_by(const Electorate& other) const {
+        return other.epoch_ > epoch_;
+    }
 
     friend bool operator==(const Electorate&, const Electorate&) = default;
 
@@ -94,11 +121,12 @@ public:
     static bool decode(Reader& in, Electorate& electorate);
 
 private:
+    void sort();
     void index();
 
     std::uint64_t epoch_ = 0;
     std::uint64_t vacated_ = 0;
-    std::vector<Seat> seats_;  // in the order of the genesis
+    std::vector<Seat> seats_;  // ascending by node
     std::vector<NodeId> nodes_;
     std::vector<NodeId> seated_;
 };

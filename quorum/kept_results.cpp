@@ -13,29 +13,24 @@ namespace {
 // Nobody retries an operation after its lifetime; the rest is for clocks and for slow attempts.
 constexpr Duration kept_for = 2 * limits::operation_lifetime + std::chrono::seconds{1};
 
-struct KeptResult {
-    std::string name;
-    Entry entry;
-
-    void encode(Writer& out) const {
-        out.list(2);
-        out.bytes(view_of(name));
-        entry.encode(out);
-    }
-
-    static bool decode(Reader& in, KeptResult& kept) {
-        kept.name = text_of(in.bytes(register_name_bytes));
-        Reader entry = in.list();
-        return Entry::decode(entry, kept.entry);
-    }
-};
-
 std::string record_key_of(const std::string& name, const OpId& id) {
     const Hash256 hash = Hasher("starling/v1/result").add(name).add(id.stream).add(id.seq).finish();
     return std::string(kept_result_prefix) + std::string(text_of(hash.view().first(16)));
 }
 
 }  // namespace
+
+void KeptResult::encode(Writer& out) const {
+    out.list(2);
+    out.bytes(view_of(name));
+    entry.encode(out);
+}
+
+bool KeptResult::decode(Reader& in, KeptResult& kept) {
+    kept.name = text_of(in.bytes(register_name_bytes));
+    Reader entry = in.list();
+    return Entry::decode(entry, kept.entry);
+}
 
 bool KeptResults::load(ByteView value, BootTime now) {
     Decoder decoder;
@@ -46,12 +41,28 @@ bool KeptResults::load(ByteView value, BootTime now) {
 
 void KeptResults::note_restart(const std::string& name, const State& state) {
     if (state.aside != 0) by_name_[name].dropped = state.aside;
+    highest_dropped_ = std::max(highest_dropped_, state.aside);
 }
 
-bool KeptResults::has_from(BootTime moment, BootTime now) const {
-    const auto kept =
-        std::ranges::find_if(order_, [&](const Due& each) { return now - each.since < kept_for; });
-    return kept != order_.end() && kept->since <= moment;
+std::vector<KeptResult> KeptResults::between(std::uint64_t first, std::uint64_t end) const {
+    std::vector<KeptResult> results;
+    for (std::uint64_t number = std::max(first, first_); number < end; ++number) {
+        const Due& due = order_[number - first_];
+        const Shelf& shelf = by_name_.at(due.name);
+        results.push_back({due.name, shelf.entries.at(due.id)});
+    }
+    return results;
+}
+
+bool KeptResults::keep_all(const std::vector<KeptResult>& results, BootTime now, Effects& out) {
+    const auto is_new = [&](const KeptResult& each) {
+        const auto shelf = by_name_.find(each.name);
+        return shelf == by_name_.end() || !shelf->second.entries.contains(each.entry.id);
+    };
+    const auto added = static_cast<std::size_t>(std::ranges::count_if(results, is_new));
+    if (order_.size() + added > results_kept_max) return false;  // I2
+    for (const KeptResult& each : results) keep(each.name, {each.entry}, now, out);
+    return true;
 }
 
 bool KeptResults::has_room_for(const std::vector<Entry>& leaving) const {
@@ -112,10 +123,12 @@ void KeptResults::drop_old(BootTime now, Effects& out) {
         Shelf& shelf = by_name_[due.name];
         const auto entry = shelf.entries.find(due.id);
         shelf.dropped = std::max(shelf.dropped, entry->second.round);  // I3
+        highest_dropped_ = std::max(highest_dropped_, shelf.dropped);
         shelf.entries.erase(entry);
         if (shelf.freed && shelf.entries.empty()) by_name_.erase(due.name);
         out.erase(Table::registers, view_of(record_key_of(due.name, due.id)));
         order_.pop_front();
+        ++first_;
     }
 }
 

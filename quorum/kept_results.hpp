@@ -17,6 +17,7 @@
 #include "base/moment.hpp"
 #include "quorum/state.hpp"
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -31,6 +32,14 @@ inline constexpr std::string_view kept_result_prefix = "o/";
 
 inline constexpr std::size_t results_kept_max = 65'536;  // of all registers
 
+struct KeptResult {
+    std::string name;  // of its register
+    Entry entry;
+
+    void encode(Writer& out) const;
+    static bool decode(Reader& in, KeptResult& kept);
+};
+
 class KeptResults {
 public:
     // Reads a record back; false: it is damaged.
@@ -42,8 +51,21 @@ public:
     // What left a window up to this round others know, or nobody (I4).
     void begin_above(std::uint64_t round) { unknown_up_to_ = round; }
 
-    // Whether one that came until that moment is still to be kept.
-    [[nodiscard]] bool has_from(BootTime moment, BootTime now) const;
+    [[nodiscard]] std::uint64_t unknown_up_to() const { return unknown_up_to_; }
+
+    // The highest round of a result, of any register, that may be missing here.
+    [[nodiscard]] std::uint64_t dropped() const {
+        return std::max(highest_dropped_, unknown_up_to_);
+    }
+
+    // This process numbers results in the order of their arrival.  Returns the next number.
+    [[nodiscard]] std::uint64_t end() const { return first_ + order_.size(); }
+
+    // The results in this range of numbers that are still kept.  REQUIRES: end <= this->end().
+    [[nodiscard]] std::vector<KeptResult> between(std::uint64_t first, std::uint64_t end) const;
+
+    // Stores another voter's results.  Returns false, and stores none, if they do not fit.
+    [[nodiscard]] bool keep_all(const std::vector<KeptResult>& results, BootTime now, Effects& out);
 
     [[nodiscard]] bool has_room_for(const std::vector<Entry>& leaving) const;
     void keep(const std::string& name, const std::vector<Entry>& leaving, BootTime now,
@@ -75,8 +97,10 @@ private:
     [[nodiscard]] static const Entry* told_for(const Shelf& shelf, const OpId& id);
 
     std::map<std::string, Shelf, std::less<>> by_name_;
-    std::deque<Due> order_;  // the oldest first
+    std::deque<Due> order_;    // the oldest first
+    std::uint64_t first_ = 0;  // the number of the oldest
     std::uint64_t unknown_up_to_ = 0;
+    std::uint64_t highest_dropped_ = 0;
 };
 
 }  // namespace starling::quorum

@@ -301,40 +301,6 @@ bool Purge::decode(Reader& in, Purge& message) {
     return in.ok();
 }
 
-void Handover::encode(Writer& out) const {
-    out.list(5);
-    out.boolean(settled);
-    out.uint(floor.all);
-    out.uint(floor.named);
-    out.uint(ceiling);
-    out.uint(round);
-}
-
-bool Handover::decode(Reader& in, Handover& handover) {
-    handover.settled = in.boolean();
-    handover.floor.all = in.uint(limits::round_max);
-    handover.floor.named = in.uint(limits::round_max);
-    handover.ceiling = in.uint(limits::round_max + limits::promise_ceiling_step);
-    handover.round = in.uint(limits::round_max);
-    return in.ok();
-}
-
-void Seats::encode(Writer& out) const {
-    out.list(handover ? 3 : 2);
-    electorate.encode(out);
-    out.boolean(asks);
-    if (handover) handover->encode(out);
-}
-
-bool Seats::decode(Reader& in, Seats& message) {
-    Reader electorate = in.list();
-    if (!Electorate::decode(electorate, message.electorate)) return false;
-    message.asks = in.boolean();
-    if (in.remaining() == 0) return in.ok();
-    Reader handover = in.list();
-    return Handover::decode(handover, message.handover.emplace());
-}
-
 void DecisionOpened::encode(Writer& out) const {
     out.list(2);
     encode_name(out, name);

@@ -5,7 +5,6 @@
 //            ── read    ──>       ── read_ok ──>
 //            ── purge   ──>
 //   whoever ── names_asked ──> voter ── names_told ──> who asked
-//   whoever ── seats ──> who knows an older electorate
 //
 // Every vote names the memory it was cast from.  Every request names the electorate that it means,
 // by its epoch: a voter that knows another one does not answer it.  Values: thread safe to read.
@@ -171,27 +170,6 @@ struct Purge {
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Purge& message);
-};
-
-// What a voter knows that one must know who takes a seat with an empty memory.
-struct Handover {
-    bool settled = false;       // its registers stand on those who sit, without the vacant seats
-    Forgotten floor;            // up to where names came free
-    std::uint64_t ceiling = 0;  // below it are all rounds
-    std::uint64_t round = 0;    // the highest accepted
-
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Handover& handover);
-};
-
-struct Seats {
-    static constexpr Kind kind = Kind::seats;
-    Electorate electorate;               // the latest that the sender knows
-    bool asks = false;                   // it wants to be told, also if that is the latest
-    std::optional<Handover> handover{};  // of a voter that sits
-
-    void encode(Writer& out) const;
-    static bool decode(Reader& in, Seats& message);
 };
 
 // To electors: there is a decision to vote on, and to close when its time has passed.

@@ -239,6 +239,19 @@ Verdict Quorum::on_names_told(const NodeId& from, const NamesTold& message, Mome
     return after(verdict_of(registers_.on_names_told(from, message, now, out)), now, out);
 }
 
+Verdict Quorum::on_electorate(const NodeId& from, const ElectorateNews& message, Moment now,
+                              Effects& out) {
+    return after(verdict_of(registers_.on_electorate(from, message, now, out)), now, out);
+}
+
+Verdict Quorum::on_compare(const NodeId& from, const Compare& message, Moment now, Effects& out) {
+    return after(verdict_of(registers_.on_compare(from, message, now, out)), now, out);
+}
+
+Verdict Quorum::on_compared(const NodeId& from, const Compared& message, Moment now, Effects& out) {
+    return after(verdict_of(registers_.on_compared(from, message, now, out)), now, out);
+}
+
 Verdict Quorum::on_seats(const NodeId& from, const Seats& message, Moment now, Effects& out) {
     return after(verdict_of(registers_.on_seats(from, message, now, out)), now, out);
 }

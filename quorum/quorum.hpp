@@ -97,7 +97,16 @@ public:
 
     Verdict on_lease_freed(const NodeId& from, const LeaseFreed& message, Moment now, Effects& out);
 
+    Verdict on_electorate(const NodeId& from, const ElectorateNews& message, Moment now,
+                          Effects& out);
     Verdict on_seats(const NodeId& from, const Seats& message, Moment now, Effects& out);
+    Verdict on_compare(const NodeId& from, const Compare& message, Moment now, Effects& out);
+    Verdict on_compared(const NodeId& from, const Compared& message, Moment now, Effects& out);
+
+    // See Registers.
+    void wish(Wishes wishes) { registers_.wish(std::move(wishes)); }
+
+    void on_task_replica(const TaskReplica& replica) { registers_.on_task_replica(replica); }
 
     // This node cannot know how it voted.  It begins again with a memory of its new journal.
     void abstain(const JournalId& journal, Effects& out) { registers_.abstain(journal, out); }

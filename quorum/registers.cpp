@@ -32,7 +32,7 @@ Registers::Registers(Setup setup, const RecordSource& records, Moment now, Effec
             {},
             {}},
       register_bytes_(setup.register_bytes),
-      seating_(*this, setup.self, setup.seat_kept) {
+      seating_(*this, setup.self, setup.boot, setup.seat_kept) {
     if (const auto kept = records.read(Table::meta, view_of(electorate_key))) {
         Decoder decoder;
         const auto electorate = decoded<Electorate>(decoder, *kept);
@@ -234,6 +234,7 @@ VoteCounted Registers::with_proposer(const Message& message, Moment now, Handle 
 
 VoteCounted Registers::on_promise(const NodeId& from, const Promise& message, Moment now,
                                   Effects& out) {
+    without_memory_.erase(from);
     return with_proposer(message, now, [&](Proposer& proposer, Moment at) {
         return proposer.on_promise(from, message, at, out);
     });
@@ -269,6 +270,7 @@ void Registers::read(Ticket ticket, const std::string& name, BootTime deadline, 
 
 VoteCounted Registers::on_read_ok(const NodeId& from, const ReadOk& message, Moment now,
                                   Effects& out) {
+    without_memory_.erase(from);
     const auto found = readings_.find(message.sequence);
     const bool known = message.boot == desk_.boot && found != readings_.end() &&
                        found->second.name() == message.name;

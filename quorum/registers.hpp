@@ -32,6 +32,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -90,12 +91,25 @@ public:
     VoteCounted on_names_told(const NodeId& from, const NamesTold& message, Moment now,
                               Effects& out);
 
+    VoteCounted on_electorate(const NodeId& from, const ElectorateNews& message, Moment now,
+                              Effects& out);
     VoteCounted on_seats(const NodeId& from, const Seats& message, Moment now, Effects& out);
+    RequestVerdict on_compare(const NodeId& from, const Compare& message, Moment now, Effects& out);
+    VoteCounted on_compared(const NodeId& from, const Compared& message, Moment now, Effects& out);
+
+    // What this node, if it votes, changes the electorate for.
+    void wish(Wishes wishes) { seating_.wish(std::move(wishes)); }
+
+    void on_task_replica(const TaskReplica& replica) { seating_.on_task_replica(replica); }
+
+    // This node's seat, if the memory in it belongs to this node's journal.
+    [[nodiscard]] const Seat* own_memory() const { return seating_.own_memory(); }
 
     // This node cannot know how it voted: its memory is void, and it has another journal.
     void abstain(const JournalId& journal, Effects& out);
 
-    // The voters that the failure detector believes alive.
+    // The voters that the failure detector believes alive.  A node that gets a seat later counts
+    // as alive until the next call.
     void on_reachable(std::span<const NodeId> alive);
 
     // What the register of the electorate held.
@@ -140,6 +154,9 @@ public:
 
     [[nodiscard]] std::size_t reachable() const { return desk_.answering; }
 
+    // For people: the reachable voters, without those that are known to have lost their memory.
+    [[nodiscard]] std::size_t able() const;
+
     [[nodiscard]] const Acceptor* acceptor() const { return acceptor_ ? &*acceptor_ : nullptr; }
 
 private:
@@ -151,6 +168,7 @@ private:
     template <class Message, class Handle>
     VoteCounted with_proposer(const Message& message, Moment now, Handle handle);
     [[nodiscard]] RequestVerdict judge(const NodeId& from, std::uint64_t epoch, Effects& out);
+    void announce(const Electorate& before, Effects& out) const;
     void count_reachable();
     void restart_attempts(Moment now, Effects& out);
     void leave_seat(Effects& out);
@@ -168,7 +186,8 @@ private:
 
     Desk desk_;
     std::uint64_t register_bytes_;
-    std::optional<std::vector<NodeId>> alive_;  // nothing: nobody was told to be away
+    std::vector<NodeId> away_;
+    std::set<NodeId> without_memory_;  // as they said in this epoch
     Seating seating_;
     std::optional<Acceptor> acceptor_;
     std::optional<Freeing> freeing_;     // of a voter

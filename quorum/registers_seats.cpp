@@ -4,61 +4,99 @@
 #include "quorum/registers.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace starling::quorum {
 
+namespace {
+
+void count_change(const Electorate& before, const Electorate& after) {
+    if (after.seated().size() < before.seated().size()) STARLING_PROBE(seat_vacated);
+    if (after.size() > before.size()) {
+        STARLING_PROBE(seats_added);
+    } else if (after.size() < before.size()) {
+        STARLING_PROBE(seats_removed);
+    } else if (!std::ranges::equal(before.nodes(), after.nodes())) {
+        STARLING_PROBE(seat_passed);
+    }
+}
+
+}  // namespace
+
 // I6
 RequestVerdict Registers::judge(const NodeId& from, std::uint64_t epoch, Effects& out) {
     const Electorate& known = desk_.electorate;
-    if (known.seat_of(desk_.self) == nullptr) return RequestVerdict::not_a_voter;
     if (STARLING_MUTANT(140, epoch != known.epoch(), false)) {
         STARLING_PROBE(other_electorate);
-        if (epoch < known.epoch()) {
-            out.send(from, Seats{known});
-        } else {
-            seating_.look_soon();
-        }
+        out.send(from, ElectorateNews{known});
         return RequestVerdict::outdated;
     }
-    return acceptor_ ? RequestVerdict::handled : RequestVerdict::not_a_voter;
+    if (acceptor_) return RequestVerdict::handled;
+    const bool has_lost_memory = known.seat_of(desk_.self) != nullptr && own_memory() == nullptr;
+    if (has_lost_memory) out.send(from, seating_.report());
+    return RequestVerdict::not_a_voter;
+}
+
+RequestVerdict Registers::on_compare(const NodeId& from, const Compare& message, Moment now,
+                                     Effects& out) {
+    const RequestVerdict verdict = judge(from, message.epoch, out);
+    if (verdict != RequestVerdict::handled) return verdict;
+    acceptor_->on_compare(from, message, now.boot_time, out);
+    desk_.learn(acceptor_->promised_for_all());  // else this node's next ballot is refused once
+    return RequestVerdict::handled;
+}
+
+VoteCounted Registers::on_compared(const NodeId& from, const Compared& message, Moment now,
+                                   Effects&) {
+    return seating_.on_compared(from, message, now.boot_time);
+}
+
+VoteCounted Registers::on_electorate(const NodeId& from, const ElectorateNews& message, Moment now,
+                                     Effects& out) {
+    adopt(message.electorate, now, out);
+    if (message.electorate.epoch() == desk_.electorate.epoch()) return VoteCounted::counted;
+    out.send(from, ElectorateNews{desk_.electorate});
+    return VoteCounted::stale;
 }
 
 VoteCounted Registers::on_seats(const NodeId& from, const Seats& message, Moment now,
                                 Effects& out) {
-    const Electorate& known = desk_.electorate;
-    if (known.seat_of(from) == nullptr) return VoteCounted::unknown_voter;
     adopt(message.electorate, now, out);
-    const std::uint64_t epoch = message.electorate.epoch();
-    if (message.asks || epoch < known.epoch()) {
-        Seats answer{known};
-        if (acceptor_) {
-            answer.handover = acceptor_->handover();
-            answer.handover->settled = seating_.is_settled();
-        }
-        out.send(from, answer);
+    const bool is_current = message.electorate.epoch() == desk_.electorate.epoch();
+    if (message.asks || !is_current) out.send(from, seating_.report());
+    if (!is_current) return VoteCounted::stale;
+    const Seat* seat = desk_.electorate.seat_of(from);
+    if (seat != nullptr && message.journal && !seat->is_of(*message.journal)) {
+        without_memory_.insert(from);
     }
-    if (!message.handover) return VoteCounted::counted;
-    if (epoch != known.epoch()) return VoteCounted::stale;
-    seating_.on_handover(from, *message.handover, now.boot_time, out);
+    seating_.on_report(from, message, now.boot_time, out);
     return VoteCounted::counted;
 }
 
 void Registers::adopt(const Electorate& electorate, Moment now, Effects& out) {
     if (!desk_.electorate.is_followed_by(electorate)) return;
-    const std::size_t seated = desk_.electorate.seated().size();
-    if (electorate.seated().size() < seated) STARLING_PROBE(seat_vacated);
-    desk_.electorate = electorate;
-    if (electorate.seat_of(desk_.self) != nullptr) {  // which votes it refuses from now on
-        out.persist(Table::meta, view_of(electorate_key), electorate);
-    }
+    const Electorate before = std::exchange(desk_.electorate, electorate);
+    count_change(before, electorate);
+    out.persist(Table::meta, view_of(electorate_key), electorate);
     out.trace(Event::electorate_changed, electorate.epoch(), electorate.seated().size(),
               electorate.size());
+    if (before.seat_of(desk_.self) != nullptr) announce(before, out);
     if (acceptor_ && !electorate.index_of(acceptor_->self())) leave_seat(out);
+    without_memory_.clear();
     count_reachable();
     desk_.ended.clear();  // all must give up the name who sit now
     restart_attempts(now, out);
     seating_.on_electorate();
+}
+
+// Ahead of the requests of the new epoch, which a voter that has not heard of it must ignore.
+void Registers::announce(const Electorate& before, Effects& out) const {
+    std::vector<NodeId> nodes;
+    std::ranges::set_union(before.nodes(), voter_nodes(), std::back_inserter(nodes));
+    std::erase_if(nodes,
+                  [&](const NodeId& node) { return node == desk_.self || !is_reachable(node); });
+    out.send_all(nodes, ElectorateNews{desk_.electorate});
 }
 
 // What voters said under the last electorate says nothing under this one.
@@ -97,14 +135,26 @@ void Registers::take_seat(const Handover& handed, Effects& out) {
 }
 
 void Registers::on_reachable(std::span<const NodeId> alive) {
-    if (alive_ && std::ranges::equal(*alive_, alive)) return;
-    alive_.emplace(alive.begin(), alive.end());
+    std::vector<NodeId> away;
+    std::ranges::copy_if(voter_nodes(), std::back_inserter(away), [&](const NodeId& node) {
+        return std::ranges::find(alive, node) == alive.end();
+    });
+    if (away == away_) return;
+    away_ = std::move(away);
     count_reachable();
     seating_.on_reachable();
 }
 
 bool Registers::is_reachable(const NodeId& voter) const {
-    return !alive_ || std::ranges::find(*alive_, voter) != alive_->end();
+    return std::ranges::find(away_, voter) == away_.end();
+}
+
+std::size_t Registers::able() const {
+    const auto can_vote = [&](const NodeId& node) {
+        if (node == desk_.self) return acceptor_ && !acceptor_->is_damaged();
+        return is_reachable(node) && !without_memory_.contains(node);
+    };
+    return static_cast<std::size_t>(std::ranges::count_if(desk_.electorate.seated(), can_vote));
 }
 
 void Registers::count_reachable() {

@@ -17,21 +17,44 @@ using namespace std::chrono_literals;
 
 constexpr Duration seat_check_period = 500ms;
 constexpr Duration answered_within = 5s;
-constexpr Duration said_for = 10s;           // what was said of late is still so
-constexpr std::size_t settled_at_once = 16;  // I4
+constexpr Duration said_for = 10s;  // what was said of late is still so
 
 const std::string& name_of_electorate() {
     static const std::string name(electorate_name);
     return name;
 }
 
+// I1, I3
+bool supports(const Step& step, const NodeId& voter, const Handover& handover) {
+    if (!STARLING_MUTANT(342, handover.keeps_tasks, true)) return false;
+    switch (step.action) {
+        case Step::Action::vacate:
+        case Step::Action::pass:
+            return voter != step.nodes.front();
+        case Step::Action::sit:
+            return STARLING_MUTANT(141, handover.settled, true);
+        case Step::Action::shrink:
+            return STARLING_MUTANT(343, handover.may_shrink, true);
+        case Step::Action::grow:
+            break;
+    }
+    return true;
+}
+
 }  // namespace
 
+void Seating::wish(Wishes wishes) {
+    if (wishes == wishes_) return;
+    wishes_ = std::move(wishes);
+    is_outdated_ = true;
+}
+
 void Seating::on_electorate() {
-    said_.clear();
+    reports_.clear();
     handed_ = {};
-    is_behind_ = false;
-    knows_who_is_away_ = false;
+    next_ = {};
+    is_outdated_ = true;
+    walk_.on_electorate();
 }
 
 void Seating::on_journal(const JournalId& journal) {
@@ -41,120 +64,168 @@ void Seating::on_journal(const JournalId& journal) {
 
 void Seating::on_tick(Moment now, Effects& out) {
     take_finished(now, out);
-    note_away(now.boot_time);
-    walk(now, out);
-    if ((!is_busy() && to_vacate(now.boot_time) == nullptr) || now.boot_time < next_) return;
-    next_ = now.boot_time + seat_check_period;
-    for (const std::string& name : std::exchange(walk_.failed, {})) settle(name, now, out);
-    if (looking_ != 0 || changing_ != 0) return;
-    if (is_behind_ || wanted(now.boot_time)) {
+    if (std::exchange(is_outdated_, false)) note_absences(now.boot_time);
+    walk_.on_tick(now, out);
+    const auto step = step_at(now.boot_time);
+    if (!step && !waits_for_memory() && holders_of_vacant_seats().empty()) {
+        wake_ = next_step_at(wishes_, absences_, now.boot_time);
+        return;
+    }
+    const bool is_due = now.boot_time >= next_;
+    if (is_due) next_ = now.boot_time + seat_check_period;
+    wake_ = next_;
+    if (!is_due || looking_ != 0 || changing_ != 0) return;
+    if (wanted(now.boot_time)) {
         look(now, out);
     } else {
-        talk(now.boot_time, out);
+        talk(step, out);
     }
 }
 
 std::optional<BootTime> Seating::next_deadline() const {
-    if (!finished_.empty() || !knows_who_is_away_) return BootTime{};
-    if (is_busy()) return next_;
-    std::optional<BootTime> next;
-    for (const auto& [node, at] : vacated_at_) next = earlier(next, std::max(at, next_));
-    return next;
+    if (!finished_.empty() || is_outdated_) return BootTime{};
+    return earlier(wake_, walk_.next_deadline());
 }
 
 // Who is away, and since when as far as this process knows.
-void Seating::note_away(BootTime now) {
-    if (knows_who_is_away_) return;
-    knows_who_is_away_ = true;
-    const Electorate& electorate = registers_->electorate();
-    const bool may_vacate = registers_->acceptor() != nullptr && electorate.may_vacate();
-    for (const NodeId& node : electorate.nodes()) {
-        const bool sits = !electorate.seat_of(node)->is_vacant();
-        if (!may_vacate || !sits || registers_->is_reachable(node)) {
-            vacated_at_.erase(node);
-        } else if (!vacated_at_.contains(node)) {
-            vacated_at_[node] = now + (STARLING_BUGGIFY(seat_vacated_early) ? 2s : kept_for_);
+void Seating::note_absences(BootTime now) {
+    Absences absences;
+    for (const NodeId& node : registers_->electorate().nodes()) {
+        if (registers_->acceptor() == nullptr || registers_->is_reachable(node)) continue;
+        if (auto known = absences_.extract(node)) {
+            absences.insert(std::move(known));
+        } else {
+            absences[node] = {now, STARLING_BUGGIFY(seat_vacated_early) ? 2s : kept_for_};
         }
     }
+    absences_ = std::move(absences);
 }
 
-// Whether there is something to do before anybody is away for too long.
-bool Seating::is_busy() const {
-    const Electorate& electorate = registers_->electorate();
-    const Seat* own = electorate.seat_of(self_.node);
-    if (own == nullptr) return false;
-    if (is_behind_ || looking_ != 0 || changing_ != 0) return true;
-    if (registers_->acceptor() == nullptr) {
-        return own->is_vacant() || waits_for_memory() || electorate.may_vacate();
-    }
-    return has_to_walk() || std::ranges::any_of(electorate.seats(), [&](const Seat& seat) {
-               return seat.is_vacant() && registers_->is_reachable(seat.voter.node);
-           });
+const Seat* Seating::own_memory() const {
+    const Seat* own = registers_->electorate().seat_of(self_.node);
+    return own != nullptr && own->is_of(self_.journal) ? own : nullptr;
 }
 
 bool Seating::waits_for_memory() const {
-    const Seat* own = registers_->electorate().seat_of(self_.node);
-    return own != nullptr && own->since != 0 &&
-           own->voter.journal == memory_id(self_.journal, own->since);
+    const Seat* own = own_memory();
+    return registers_->acceptor() == nullptr && own != nullptr && own->since != 0;
 }
 
-// Whose memory is void, or counts as if it was.
-const NodeId* Seating::to_vacate(BootTime now) const {
+// Those that can be reached, and that a voter reminds to take their seats.
+std::vector<NodeId> Seating::holders_of_vacant_seats() const {
+    std::vector<NodeId> nodes;
+    if (registers_->acceptor() == nullptr) return nodes;
+    for (const Seat& seat : registers_->electorate().seats()) {
+        const NodeId& node = seat.voter.node;
+        if (seat.is_vacant() && registers_->is_reachable(node)) nodes.push_back(node);
+    }
+    return nodes;
+}
+
+std::optional<Step> Seating::step_at(BootTime now) const {
     const Electorate& electorate = registers_->electorate();
     const Seat* own = electorate.seat_of(self_.node);
-    if (own == nullptr || !electorate.may_vacate()) return nullptr;
-    if (registers_->acceptor() == nullptr) {
-        return own->is_vacant() || waits_for_memory() ? nullptr : &self_.node;
+    if (own == nullptr || waits_for_memory()) return std::nullopt;
+    if (registers_->acceptor() != nullptr) return next_step(electorate, wishes_, absences_, now);
+    if (own->is_vacant()) return Step{Step::Action::sit, {self_.node}};
+    if (!electorate.may_vacate()) return std::nullopt;
+    return Step{Step::Action::vacate, {self_.node}};  // its memory is lost
+}
+
+bool Seating::is_allowed(const Step& step, BootTime now) const {
+    const auto counts = [&](const auto& each) {
+        const Report& report = each.second;
+        return now - report.at < said_for && report.handover &&
+               supports(step, each.first, *report.handover);
+    };
+    // Growth raises the quorum, so it begins only with all voters present.
+    const Electorate& electorate = registers_->electorate();
+    const bool grows = step.action == Step::Action::grow;
+    return static_cast<std::size_t>(std::ranges::count_if(reports_, counts)) >=
+           (grows ? electorate.size() : electorate.majority());
+}
+
+// I4
+std::vector<Voter> Seating::spares_that_replied(BootTime now) const {
+    std::vector<Voter> spares;
+    for (const NodeId& node : wishes_.spares) {
+        const auto found = reports_.find(node);
+        if (found == reports_.end() || registers_->electorate().seat_of(node) != nullptr) continue;
+        const Report& report = found->second;
+        if (report.journal && now - report.at < said_for) spares.push_back({node, *report.journal});
     }
-    const auto away =
-        std::ranges::find_if(vacated_at_, [&](const auto& each) { return each.second <= now; });
-    return away == vacated_at_.end() ? nullptr : &away->first;
+    return spares;
 }
 
 std::optional<Electorate> Seating::wanted(BootTime now) const {
+    const auto step = step_at(now);
+    if (!step || !is_allowed(*step, now)) return std::nullopt;
     const Electorate& electorate = registers_->electorate();
-    const auto agreed = [&](auto counts) {
-        const auto fits = [&](const auto& each) {
-            return now - each.second.at < said_for && counts(each.first, each.second);
-        };
-        return static_cast<std::size_t>(std::ranges::count_if(said_, fits)) >=
-               electorate.majority();
-    };
-    if (const NodeId* node = to_vacate(now)) {
-        const bool others_vote = agreed([&](auto& from, auto&) { return from != *node; });  // I3
-        return others_vote ? std::optional(electorate.without(*node)) : std::nullopt;
+    const std::vector<Voter> spares = spares_that_replied(now);
+    switch (step->action) {
+        case Step::Action::vacate:
+            return electorate.without(step->nodes.front());
+        case Step::Action::sit:
+            return electorate.with(self_.node, self_.journal);
+        case Step::Action::shrink:
+            return electorate.shrunk(step->nodes);
+        case Step::Action::pass:
+            if (spares.empty()) break;
+            return electorate.passed(step->nodes.front(), spares.front().node);
+        case Step::Action::grow:
+            if (spares.size() < electorate.step()) break;
+            return electorate.grown(std::span(spares).first(electorate.step()));
     }
-    const bool waits =
-        registers_->acceptor() == nullptr && electorate.seat_of(self_.node)->is_vacant();
-    const bool settled = agreed([](auto&, const Said& said) { return said.settled; });
-    if (!waits || !STARLING_MUTANT(141, settled, true)) return std::nullopt;  // I1
-    return electorate.with(self_.node, self_.journal);
+    return std::nullopt;
 }
 
-// Asks for what this node needs to change who sits, or tells who has no seat that it has none.
-void Seating::talk(BootTime now, Effects& out) {
+// Asks for the reports that this node needs, and tells the holders of vacant seats about them.
+void Seating::talk(const std::optional<Step>& step, Effects& out) const {
     const Electorate& electorate = registers_->electorate();
-    if (registers_->acceptor() == nullptr || to_vacate(now) != nullptr) {
-        out.send_all(electorate.seated(), Seats{electorate, true});
+    out.send_all(holders_of_vacant_seats(), ElectorateNews{electorate});
+    if (!step && !waits_for_memory()) return;
+    Seats question{electorate, true};
+    if (registers_->acceptor() == nullptr) question.journal = self_.journal;
+    out.send_all(electorate.seated(), question);
+    if (step && (step->action == Step::Action::pass || step->action == Step::Action::grow)) {
+        out.send_all(wishes_.spares, question);
+    }
+}
+
+Seats Seating::report() const {
+    const Electorate& electorate = registers_->electorate();
+    const Acceptor* acceptor = registers_->acceptor();
+    if (acceptor == nullptr) return {electorate, false, std::nullopt, self_.journal};
+    const bool shrinks = wishes_.shrinks(electorate);
+    const bool has_copied = STARLING_MUTANT(344, tasks_.copied_in >= electorate.vacated(), true);
+    Handover handover = acceptor->handover();
+    handover.settled = walk_.is_done() && !shrinks;
+    handover.keeps_tasks = tasks_.votes && !acceptor->is_damaged();
+    handover.may_shrink = walk_.is_done() && shrinks && has_copied;
+    return {electorate, false, handover};
+}
+
+void Seating::on_report(const NodeId& from, const Seats& message, BootTime now, Effects& out) {
+    const Electorate& electorate = registers_->electorate();
+    const Seat* seat = electorate.seat_of(from);
+    if (!message.handover || seat == nullptr || seat->is_vacant()) {
+        const bool is_spare = std::ranges::find(wishes_.spares, from) != wishes_.spares.end();
+        if (is_spare && message.journal) reports_[from] = {now, std::nullopt, message.journal};
         return;
     }
-    for (const Seat& seat : electorate.seats()) {
-        const bool is_back = seat.is_vacant() && registers_->is_reachable(seat.voter.node);
-        if (is_back) out.send(seat.voter.node, Seats{electorate});
-    }
-}
-
-void Seating::on_handover(const NodeId& from, const Handover& handover, BootTime now,
-                          Effects& out) {
-    said_[from] = {now, handover.settled};
+    const Handover& handover = *message.handover;
+    reports_[from] = {now, handover, std::nullopt};
     handed_.floor.all = std::max(handed_.floor.all, handover.floor.all);
     handed_.floor.named = std::max(handed_.floor.named, handover.floor.named);
     handed_.ceiling = std::max(handed_.ceiling, handover.ceiling);
     handed_.round = std::max(handed_.round, handover.round);
-    const bool waits = registers_->acceptor() == nullptr && waits_for_memory();
-    if (!waits || said_.size() < registers_->electorate().majority()) return;  // I2
+    if (!waits_for_memory()) return;
+    const auto handed_over = std::ranges::count_if(
+        reports_, [](const auto& each) { return each.second.handover.has_value(); });
+    if (static_cast<std::size_t>(handed_over) < electorate.sources_for(*own_memory()))
+        return;  // I2
     registers_->take_seat(handed_, out);
-    knows_who_is_away_ = false;
+    is_outdated_ = true;
 }
 
 void Seating::look(Moment now, Effects& out) {
@@ -164,8 +235,7 @@ void Seating::look(Moment now, Effects& out) {
 
 void Seating::take_finished(Moment now, Effects& out) {
     for (const Finished& each : std::exchange(finished_, {})) {
-        const auto walked = walk_.asked.extract(each.ticket);
-        if (walked && each.outcome != Outcome::applied) walk_.failed.push_back(walked.mapped());
+        walk_.on_finished(each, now.boot_time);
         if (each.ticket == looking_) {
             looking_ = 0;
             if (each.outcome == Outcome::applied) on_looked(each, now, out);
@@ -177,7 +247,6 @@ void Seating::take_finished(Moment now, Effects& out) {
 }
 
 void Seating::on_looked(const Finished& finished, Moment now, Effects& out) {
-    is_behind_ = false;
     take(finished.snapshot, now, out);
     const auto next = wanted(now.boot_time);
     if (!next) return;
@@ -195,41 +264,6 @@ void Seating::take(const Snapshot& snapshot, Moment now, Effects& out) {
     Decoder decoder;
     const auto electorate = decoded<Electorate>(decoder, *value);
     if (electorate) registers_->adopt(*electorate, now, out);
-}
-
-bool Seating::has_to_walk() const {
-    const Electorate& electorate = registers_->electorate();
-    return registers_->acceptor() != nullptr && electorate.has_vacant() &&
-           walked_ != electorate.vacated();
-}
-
-bool Seating::is_settled() const {
-    return walked_ == registers_->electorate().vacated();
-}
-
-void Seating::walk(Moment now, Effects& out) {
-    if (!has_to_walk()) return;
-    const std::uint64_t vacated = registers_->electorate().vacated();
-    if (walk_.vacated != vacated) walk_ = {vacated, now.boot_time, {}, false, {}, {}};
-    const Acceptor& voter = *registers_->acceptor();
-    while (!walk_.at_end && walk_.asked.size() + walk_.failed.size() < settled_at_once) {
-        const auto name = voter.name_after(walk_.last);
-        walk_.at_end = !name;
-        if (!name) break;
-        walk_.last = *name;
-        settle(*name, now, out);
-    }
-    if (!walk_.at_end || !walk_.asked.empty() || !walk_.failed.empty()) return;
-    const bool keeps = voter.keeps_results_from(walk_.began, now.boot_time);
-    if (STARLING_MUTANT(143, keeps, false)) return;
-    STARLING_PROBE(seats_settled);
-    walked_ = vacated;
-}
-
-void Seating::settle(const std::string& name, Moment now, Effects& out) {
-    const Ticket ticket = next_ticket();
-    walk_.asked.emplace(ticket, name);
-    registers_->read(ticket, name, now.boot_time + answered_within, now, out);
 }
 
 }  // namespace starling::quorum

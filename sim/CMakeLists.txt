@@ -9,6 +9,7 @@ target_sources(starling_sim PRIVATE
   report/charts.cpp
   report/chronicle.cpp
   checks/custody_check.cpp
+  checks/seat_check.cpp
   clients/act_load.cpp
   clients/claim_load.cpp
   clients/ask_load.cpp
@@ -41,6 +42,7 @@ target_sources(starling_sim PRIVATE
   network/links.cpp
   network/strays.cpp
   world/newcomers.cpp
+  world/voter_policy.cpp
   checks/overlay_check.cpp
   plan/plan.cpp
   plan/cursor.cpp
@@ -74,6 +76,7 @@ target_sources(starling_sim PRIVATE
   plan/swarm.cpp
   plan/swarm_moves.cpp
   plan/swarm_newcomers.cpp
+  plan/swarm_voters.cpp
   plan/swarm_outages.cpp
   plan/swarm_partitions.cpp
   plan/swarm_put_back.cpp

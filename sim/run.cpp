@@ -12,6 +12,7 @@
 #include "sim/checks/overlay_check.hpp"
 #include "sim/checks/quote_check.hpp"
 #include "sim/checks/rumour_check.hpp"
+#include "sim/checks/seat_check.hpp"
 #include "sim/checks/spin_check.hpp"
 #include "sim/checks/survey.hpp"
 #include "sim/checks/task_check.hpp"
@@ -300,6 +301,7 @@ struct Onlookers {
           admission(world.plan(), world.identities(), findings),
           ballots(world.identities(), findings),
           custody(ids, findings),
+          seats(world, findings),
           awards(ids, findings),
           quotes(BidLoad::skill, findings),
           rumours(ids, findings),
@@ -307,9 +309,9 @@ struct Onlookers {
           lost(world.plan(), ids),
           retention(world.plan()),
           timings(ids) {
-        for (Check* each : std::initializer_list<Check*>{&membership, &tasks, &admission, &ballots,
-                                                         &custody, &awards, &quotes, &rumours,
-                                                         &heads, &lost, &retention, &timings}) {
+        for (Check* each : std::initializer_list<Check*>{
+                 &membership, &tasks, &admission, &ballots, &custody, &seats, &awards, &quotes,
+                 &rumours, &heads, &lost, &retention, &timings}) {
             world.watch(*each);
         }
     }
@@ -320,6 +322,7 @@ struct Onlookers {
     AdmissionCheck admission;
     BallotCheck ballots;
     CustodyCheck custody;
+    SeatCheck seats;
     AwardCheck awards;
     QuoteCheck quotes;
     RumourCheck rumours;

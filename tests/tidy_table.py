@@ -31,8 +31,8 @@ PLACES = {                           # longest first: where a path belongs
 # The folders of a component from the bottom up.  Each may include itself and those in earlier rows.
 LAYERS = {
     "node": [["calls"], ["kit"], ["links", "policy", "client"],
-             ["services/members", "services/agreement", "services/tasks"], ["services/state"],
-             ["services/events"], ["services/groups"], ["services/claims"],
+             ["services/members", "services/agreement", "services/tasks", "services/voters"],
+             ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
              ["services/ladder"], ["core"]],

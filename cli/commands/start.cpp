@@ -54,6 +54,7 @@ Result<Options> node_options_of(const Invocation& call) {
     for (const std::string& list : call.texts("join")) {
         for (const std::string& address : split(list, ',')) options.join.push_back(address);
     }
+    options.voting = call.has("no-vote") ? Voting::decline : Voting::spare;
     options.log_level = *level;
     options.log_file = call.text("log-file");
     if (call.has("history-size")) {
@@ -290,6 +291,7 @@ const std::vector<Command> node_table{
           {"tcp", "HOST:PORT",
            "also serve clients on a local TCP port; requires the token in DIR/http.token"},
           {"trials", "", "allow clients to inject network faults, as starling dev cut does"},
+          {"no-vote", "", "do not become a voter; if the node is one, a spare replaces it"},
           {"history-size", "SIZE",
            "size limit of the change log, used for history and for catching up offline nodes",
            "256M"},

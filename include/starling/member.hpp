@@ -33,6 +33,13 @@ enum class MemberMode : std::uint8_t {
     away,      // said that it would be gone for a while
 };
 
+// Whether a node may be one of the mesh's voters.
+enum class Voting : std::uint8_t {
+    spare,    // it becomes a voter when the mesh needs one
+    keep,     // it does not become a voter, but remains one
+    decline,  // it does not become a voter, and a spare replaces it if it is one
+};
+
 struct Member {
     std::string id;    // 64 hexadecimal digits: the node's public key
     std::string name;  // for people; may be empty, need not be unique
@@ -49,8 +56,10 @@ struct Member {
     // it started.
     std::optional<std::chrono::nanoseconds> last_heard;
 
-    // It is a voter that was away for long, and its seat is vacant: it votes again once it is back.
+    // It is a voter whose seat is vacant: it was away for long, or is about to replace a voter.
     bool vacant = false;
+
+    bool spare = false;  // it is no voter, and may become one
 };
 
 // The part of a stream that an item belongs to: first the current state, then its changes.

@@ -8,6 +8,7 @@
 #include <starling/error.hpp>
 #include <starling/export.hpp>
 #include <starling/log.hpp>
+#include <starling/member.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -73,6 +74,9 @@ struct Options {
     // disk is full or broken; node_superseded: another process runs with a copy of data_dir;
     // node_stalled: the node's thread made no turn for 30 s.
     std::function<void(const Error& why)> on_closed{};
+
+    // An embedded node ends with its program, so by default it does not become a voter.
+    Voting voting = Voting::keep;
 };
 
 }  // namespace starling

@@ -50,6 +50,12 @@ struct STARLING_EXPORT Status {
     // Other members take the connections of this node, and none of them reaches it at `addresses`:
     // it hears nothing.
     bool unreached = false;
+
+    std::uint32_t voters = 0;              // vacant seats included
+    std::uint32_t voters_available = 0;    // those that this node reaches, and that can vote
+    std::uint32_t voters_needed = 0;       // a quorum
+    std::uint32_t failures_tolerated = 0;  // so many more voters may fail
+    std::uint32_t spares = 0;              // live nodes that may become voters
 };
 
 // One page of a listing, in the order of ids.

@@ -40,7 +40,7 @@ constexpr Phase last_of(Phase) {
 }
 
 STARLING_DESCRIBE(Member, id, name, state, mode, addresses, boot, incarnation, accusers, voter,
-                  self, last_heard, vacant)
+                  self, last_heard, vacant, spare)
 STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 
@@ -52,7 +52,8 @@ STARLING_DESCRIBE(AgentPage, agents, last, more, partial)
 
 STARLING_DESCRIBE(Status, id, name, mesh, mesh_name, bound, addresses, boot, mode, ready, voter,
                   alive, suspect, dead, left, absent, links, converged, as_of, oldest_batch,
-                  last_turn, free_bytes, history_bytes, history_limit, vacant_seats, unreached)
+                  last_turn, free_bytes, history_bytes, history_limit, vacant_seats, unreached,
+                  voters, voters_available, voters_needed, failures_tolerated, spares)
 STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)

@@ -6,6 +6,7 @@
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
 #include "node/kit/latency.hpp"
+#include "node/kit/voting.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
 
@@ -37,7 +38,8 @@ gossip::Setup gossip_setup(const Setup& setup) {
             .contacts = setup.contacts,
             .seeds = setup.seeds,
             .random_seed = setup.random_seed,
-            .commons = setup.commons};
+            .commons = setup.commons,
+            .attributes = attributes_of(setup.voting)};
 }
 
 // Those that all cores of this process share, if they share any.
@@ -85,7 +87,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                 .timing = {},
                 .numbers = numbers_of(setup),
                 .may_have_forgotten = setup.journal != setup.certificate.journal,
-                .voters = quorum.registers().voter_nodes()},
+                .seats = seats_of(quorum.registers())},
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
       services(services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls,
@@ -119,7 +121,14 @@ NodeFacts NodeCore::Parts::facts(BootTime now) const {
             store.log_bytes(), setup.history_bytes};
 }
 
+void NodeCore::Parts::settle_voters(Moment now, Effects& out) {
+    if (!the<VoterService>().share_electorate(turn(now, out))) return;
+    tell_reachable();
+    touch();
+}
+
 void NodeCore::Parts::settle(Moment now, Effects& out) {
+    if (services_touched) settle_voters(now, out);
     gossip.set_state_root(store.root());
     if (!gossip.has_news() && !links.has_changes() && overlay == gossip.overlay_changes()) return;
     services_touched = true;
@@ -287,7 +296,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
         {"state_values_staged", store.staged()},
         {"state_log_bytes", store.log_bytes()},
         {"state_batches_waiting", store.waiting()},
-        {"voters_reachable", quorum.registers().reachable()},
+        {"voters_reachable", quorum.registers().able()},
         {"register_names", voter == nullptr ? 0 : voter->size()},
         {"register_bytes", voter == nullptr ? 0 : voter->bytes()},
     };

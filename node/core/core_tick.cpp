@@ -70,6 +70,7 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
         each_service([&](auto& service) { service.on_tick(turn(now, out)); });
         if (round == call_rounds || !settle_calls(now, out)) break;
     }
+    settle_voters(now, out);
     members.tell_ready(facts(now.boot_time), turn(now, out));
     if (members.is_draining()) members.tell_drained(is_busy(), turn(now, out));
 }

@@ -231,6 +231,9 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     quorum_row<quorum::DecisionOpened, &Quorum::on_decision_opened>("decision_opened"),
     quorum_row<quorum::LeaseFreed, &Quorum::on_lease_freed>("lease_freed"),
     quorum_row<quorum::Seats, &Quorum::on_seats>("seats"),
+    quorum_row<quorum::ElectorateNews, &Quorum::on_electorate>("electorate"),
+    quorum_row<quorum::Compare, &Quorum::on_compare>("compare"),
+    quorum_row<quorum::Compared, &Quorum::on_compared>("compared"),
     quorum_row<quorum::NamesAsked, &Quorum::on_names_asked>("names_asked"),
     quorum_row<quorum::NamesTold, &Quorum::on_names_told>("names_told"),
     quorum_row<quorum::EditAsked, &Quorum::on_edit_asked>("edit_asked"),
@@ -260,6 +263,10 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::Informed, &Auctions::on_informed>("informed"),
     auction_row<auction::QuoteWanted, &Auctions::on_quote_wanted>("quote_wanted"),
     auction_row<auction::Quotes, &Auctions::on_quotes>("quotes"),
+    auction_row<auction::TasksWanted, &Auctions::on_tasks_wanted>("tasks_wanted"),
+    auction_row<auction::TasksGiven, &Auctions::on_tasks_given>("tasks_given"),
+    auction_row<auction::TasksEnded, &Auctions::on_tasks_ended>("tasks_ended"),
+    auction_row<auction::EndsConfirmed, &Auctions::on_ends_confirmed>("ends_confirmed"),
     auction_row<auction::Progress, &Auctions::on_progress>("progress"),
 });
 

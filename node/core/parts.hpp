@@ -74,6 +74,7 @@ struct NodeCore::Parts final : AddressBook {
 
     // Carries the news of every core to the others, after each step.
     void settle(Moment now, Effects& out);
+    void settle_voters(Moment now, Effects& out);
     void settle_links(Moment now, Effects& out);
     void settle_floods(Moment now, Effects& out);
     void settle_relays();

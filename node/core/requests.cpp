@@ -94,8 +94,8 @@ void on(const Serving& request, const DecideProposeAsk& ask) {
     }
     DecideProposeAsk named = ask;
     if (named.proposal.electors.empty()) {
-        for (const Voter& voter : request.parts.setup.genesis.voters) {
-            named.proposal.electors.push_back(voter.node.hex());
+        for (const NodeId& voter : request.parts.quorum.registers().voter_nodes()) {
+            named.proposal.electors.push_back(voter.hex());
         }
     }
     request.parts.the<AgreementService>().on(request.call, named, request.turn);

@@ -9,6 +9,7 @@ namespace starling::node {
 void NodeCore::Parts::greet(const NodeId& peer, Effects& out) {
     out.send(peer, gossip.hello());
     out.send(peer, marks.recalled(peer));
+    the<VoterService>().greet(peer, out);
 }
 
 // Its votes and grants may have been others than its disk says: the disk counts as a lost one.

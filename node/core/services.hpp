@@ -26,6 +26,7 @@
 #include "node/services/state/state_service.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/worker_service.hpp"
+#include "node/services/voters/voter_service.hpp"
 #include "node/services/votes/vote_service.hpp"
 
 #include <tuple>
@@ -33,8 +34,8 @@
 namespace starling::node {
 
 using Services =
-    std::tuple<StateService, HistoryService, ContractService, EventService, EventExchange,
-               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
+    std::tuple<VoterService, StateService, HistoryService, ContractService, EventService,
+               EventExchange, EventSweeper, GroupService, SurveyService, MailService, SeenByService,
                AgreementService, TaskService, WorkerService, AskService, AgentService, ActService,
                ClaimService, FeatureService, QuestionService, ConsultService, HandlerService,
                VoteService, LimitService, LadderService>;

@@ -11,6 +11,7 @@
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
 #include "gossip/messages.hpp"
+#include <starling/member.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -45,6 +46,7 @@ struct Setup {
     Duration history_age{};
     Duration events_age = limits::events_kept;  // for so long; 0: their age does not matter
     std::uint64_t events_bytes = 0;  // the size of the event log; 0: a quarter of history_bytes
+    Voting voting = Voting::spare;
 };
 
 // What happened to an outgoing connection or a probe.  `link` is the one of the command.

@@ -33,7 +33,8 @@ bool is_memory(const Stored& stored, const Effects& out) {
 bool asks_for_memory(Kind kind) {
     constexpr std::array kinds = {Kind::prepare, Kind::accept,       Kind::read,
                                   Kind::seats,   Kind::names_asked,  Kind::record,
-                                  Kind::grant,   Kind::store_result, Kind::inform};
+                                  Kind::grant,   Kind::store_result, Kind::inform,
+                                  Kind::compare, Kind::tasks_wanted, Kind::tasks_ended};
     return std::ranges::find(kinds, kind) != kinds.end();
 }
 

@@ -80,6 +80,10 @@ public:
                 take_records(part);
             } else if (name == "agents") {
                 take_agents(part);
+            } else if (name == "voters") {
+                const auto rules = VoterRules::parse(part);
+                if (!rules) return tl::unexpected(rules.error());
+                policy_.voters_ = *rules;
             } else if (name == "may_apply") {
                 policy_.may_apply_ = names_at(name, part);
             } else if (name == "events") {
@@ -89,7 +93,8 @@ public:
             } else if (name == "results") {
                 take_governed(name, part, Governed::results);
             } else {
-                unknown(name, {"records", "agents", "may_apply", "events", "skills", "results"});
+                unknown(name, {"records", "agents", "voters", "may_apply", "events", "skills",
+                               "results"});
             }
         }
         if (fault_) return tl::unexpected(*fault_);

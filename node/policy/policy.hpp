@@ -30,6 +30,7 @@
 #include "base/condition.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/policy/contracts.hpp"
+#include "node/policy/voter_rules.hpp"
 #include "quorum/record.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
@@ -71,6 +72,8 @@ public:
 
     // policy_malformed names the field that is wrong, or that this version does not know.
     [[nodiscard]] static Result<Policy> parse(const Value& document);
+
+    [[nodiscard]] const VoterRules& voters() const { return voters_; }
 
     [[nodiscard]] bool is_strict(std::string_view key) const;
 
@@ -144,6 +147,7 @@ private:
     std::map<std::string, Records, std::less<>> records_;                    // by prefix
     std::map<std::string, std::vector<std::string>, std::less<>> speakers_;  // by agent: its nodes
     std::optional<std::vector<std::string>> may_apply_;
+    VoterRules voters_;
     // Names of contracts, by what is governed and its name; of records they stand in records_.
     std::map<Governed, std::map<std::string, std::string, std::less<>>> governed_;
     std::map<std::string, std::string> contracts_;

@@ -70,6 +70,7 @@ io::DriverOptions driver_options(const Options& options) {
     driver.history_bytes = options.history_bytes;
     driver.history_age = options.history_age;
     driver.events_age = options.events_age;
+    driver.voting = options.voting;
     driver.on_closed = options.on_closed;
     if (!options.bind.empty()) {
         driver.bind = options.bind;

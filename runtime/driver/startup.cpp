@@ -127,7 +127,8 @@ node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
             .commons = {},
             .history_bytes = std::max(options.history_bytes, history_min),
             .history_age = options.history_age,
-            .events_age = options.events_age};
+            .events_age = options.events_age,
+            .voting = options.voting};
 }
 
 }  // namespace starling::io

@@ -33,6 +33,7 @@ struct DriverOptions {
     std::uint64_t history_bytes = limits::log_bytes;
     Duration history_age{};
     Duration events_age = limits::events_kept;
+    Voting voting = Voting::keep;
 };
 
 struct Ground {

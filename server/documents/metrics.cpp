@@ -102,7 +102,10 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"tasks_retried", "Task attempts that followed a failure."},
     {"tasks_running", "Tasks running on this node."},
     {"tasks_waiting", "Tasks that no worker can currently accept."},
-    {"voters_reachable", "Voters that this node can reach."},
+    {"task_tombstones", "Expired tasks with a key whose end not all voters have confirmed."},
+    {"voters", "Voters of the mesh, including those whose seat is vacant."},
+    {"voters_needed", "The size of a quorum of voters."},
+    {"voters_reachable", "Voters that this node can reach and that can vote."},
 });
 
 // A metric called FAMILY/VALUE has a label, and one called FAMILY/VALUE/VALUE may have two. The

@@ -24,11 +24,12 @@ std::string ballot_text(const quorum::Ballot& ballot) {
 
 BallotCheck::BallotCheck(const Identities& identities, Findings& findings)
     : voters_(identities.genesis.voters),
-      seats_(static_cast<std::uint32_t>(voters_.size())),
+      sizes_{{0, voters_.size()}},
       ids_(ids_of(identities)),
       findings_(findings),
       gates_looked_at_(findings.looks_of(promises_wait_for_disks)) {
     boots_.resize(ids_.size());
+    for (const Voter& each : voters_) nodes_.push_back(each.node);
     for (const char* each : {voters_keep_promises, votes_are_remembered, rounds_have_a_majority,
                              changes_have_a_majority, promises_wait_for_disks}) {
         findings_.expect(each);
@@ -40,12 +41,14 @@ void BallotCheck::on_started(std::uint32_t host, Boot boot, Duration) {
 }
 
 void BallotCheck::on_traced(std::uint32_t host, const TraceRecord& record, Duration now) {
+    if (record.event == Event::electorate_changed) sizes_[record.fields[0]] = record.fields[2];
     if (record.event != Event::register_changed) return;
     const Ballot ballot{record.fields[2], ids_[host], boots_[host]};
     const std::string& name = names_[record.fields[0]];
     findings_.looked(changes_have_a_majority);
-    const std::uint32_t heard = rounds_[{name, ballot}].accepted;
-    if (is_majority(heard)) return;
+    const Round& round = rounds_[{name, ballot}];
+    const std::uint64_t heard = round.accepted;
+    if (is_majority(heard, round.epoch)) return;
     findings_.violated(changes_have_a_majority,
                        {now, host,
                         name + ": " + ballot_text(ballot) + " was accepted by " +
@@ -134,8 +137,10 @@ void BallotCheck::on_accepted(const Told& frame, const quorum::Accepted& message
     bound.accepted = std::max(bound.accepted, message.ballot);
     const Ballot next{round.next_round, message.ballot.node, message.ballot.boot};
     if (!again) bound.promised = std::max({bound.promised, message.ballot, next});
-    round.said |= 1U << seat_of(*number);
-    if (round.value && is_majority(round.said)) chosen_.insert({message.name, *round.value});
+    round.said |= bit_of(*number);
+    if (round.value && is_majority(round.said, round.epoch)) {
+        chosen_.insert({message.name, *round.value});
+    }
 }
 
 void BallotCheck::on_read_ok(const Told& frame, const quorum::ReadOk& message) {
@@ -181,6 +186,7 @@ void BallotCheck::on_accept(const Told& frame, const quorum::Accept& message) {
     names_[quorum::trace_name(message.name)] = message.name;
     Round& round = rounds_[{message.name, message.ballot}];
     round.next_round = message.next_round;
+    round.epoch = message.epoch;
     if (const auto* value = std::get_if<Bytes>(&contents)) round.value = text_of(*value);
     if (message.name == quorum::electorate_name && round.value)
         on_electorate(bytes_of(*round.value));
@@ -189,19 +195,20 @@ void BallotCheck::on_accept(const Told& frame, const quorum::Accept& message) {
         slots_[{message.name, next}] = message.ballot;
     }
     findings_.looked(rounds_have_a_majority);
-    if (is_majority(round.promised)) return;
+    if (is_majority(round.promised, message.epoch)) return;
     const auto slot = slots_.find({message.name, message.ballot});
-    if (slot != slots_.end() && is_majority(rounds_[{message.name, slot->second}].accepted)) return;
+    const Round* before = slot == slots_.end() ? nullptr : &rounds_[{message.name, slot->second}];
+    if (before != nullptr && is_majority(before->accepted, message.epoch)) return;
     violated(rounds_have_a_majority, frame,
              message.name + ": " + ballot_text(message.ballot) + " was promised by " +
                  std::to_string(std::popcount(round.promised)));
 }
 
 void BallotCheck::note_vote(const Told& frame, const std::string& name, const Ballot& ballot,
-                            const JournalId& journal, std::uint32_t Round::*votes) {
+                            const JournalId& journal, std::uint64_t Round::*votes) {
     if (ballot.node != ids_[frame.host]) return;
     const auto number = voter(frame.peer, journal);
-    if (number) rounds_[{name, ballot}].*votes |= 1U << seat_of(*number);
+    if (number) rounds_[{name, ballot}].*votes |= bit_of(*number);
 }
 
 std::optional<std::uint32_t> BallotCheck::voter(const NodeId& node,
@@ -216,20 +223,30 @@ void BallotCheck::on_electorate(const Bytes& value) {
     Decoder decoder;
     const auto electorate = decoded<quorum::Electorate>(decoder, value);
     if (!electorate) return;
+    std::size_t& size =
+        proposed_sizes_.try_emplace(electorate->epoch(), limits::voters).first->second;
+    size = std::min(size, electorate->size());
     for (const quorum::Seat& seat : electorate->seats()) {
         if (!seat.is_vacant() && !voter(seat.voter.node, seat.voter.journal)) {
             voters_.push_back(seat.voter);
+            if (std::ranges::find(nodes_, seat.voter.node) == nodes_.end()) {
+                nodes_.push_back(seat.voter.node);
+            }
         }
     }
 }
 
-std::uint32_t BallotCheck::seat_of(std::uint32_t voter) const {
-    const auto first = std::ranges::find(voters_, voters_[voter].node, &Voter::node);
-    return static_cast<std::uint32_t>(first - voters_.begin());
+// One for all memories of a node.
+std::uint64_t BallotCheck::bit_of(std::uint32_t voter) const {
+    const auto place = std::ranges::find(nodes_, voters_[voter].node) - nodes_.begin();
+    return 1ULL << static_cast<unsigned>(place % 64);
 }
 
-bool BallotCheck::is_majority(std::uint32_t votes) const {
-    return static_cast<std::uint32_t>(std::popcount(votes)) > seats_ / 2;
+// Until a node has said which electorate was chosen, the smallest proposal counts.
+bool BallotCheck::is_majority(std::uint64_t votes, std::uint64_t epoch) const {
+    const auto& sizes = sizes_.contains(epoch) ? sizes_ : proposed_sizes_;
+    const auto size = sizes.find(epoch);
+    return size != sizes.end() && static_cast<std::size_t>(std::popcount(votes)) > size->second / 2;
 }
 
 void BallotCheck::violated(const char* invariant, const Told& frame, const std::string& what) {

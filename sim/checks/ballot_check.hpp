@@ -82,9 +82,10 @@ private:
     struct Round {
         std::uint64_t next_round = 0;  // promised with it
         std::optional<std::string> value;
-        std::uint32_t promised = 0;  // bits of voters, as its proposer heard
-        std::uint32_t accepted = 0;
-        std::uint32_t said = 0;  // bits of voters who said that they accepted it
+        std::uint64_t epoch = 0;
+        std::uint64_t promised = 0;  // bits of voters, as its proposer heard
+        std::uint64_t accepted = 0;
+        std::uint64_t said = 0;  // bits of voters who said that they accepted it
     };
 
     void on_promise(const Told& frame, const quorum::Promise& message);
@@ -93,19 +94,21 @@ private:
     void on_accept(const Told& frame, const quorum::Accept& message);
     void on_purge(const Told& frame, const quorum::Purge& message);
     void note_vote(const Told& frame, const std::string& name, const Ballot& ballot,
-                   const JournalId& journal, std::uint32_t Round::*votes);
+                   const JournalId& journal, std::uint64_t Round::*votes);
     void check_remembered(const Told& frame, const std::string& name, const Bound& bound,
                           const Ballot& shown);
     [[nodiscard]] std::optional<std::uint32_t> voter(const NodeId& node,
                                                      const JournalId& journal) const;
-    [[nodiscard]] bool is_majority(std::uint32_t votes) const;
+    [[nodiscard]] bool is_majority(std::uint64_t votes, std::uint64_t epoch) const;
     void violated(const char* invariant, const Told& frame, const std::string& what);
 
     void on_electorate(const Bytes& value);
-    [[nodiscard]] std::uint32_t seat_of(std::uint32_t voter) const;
+    [[nodiscard]] std::uint64_t bit_of(std::uint32_t voter) const;
 
-    std::vector<Voter> voters_;  // the latest memory of a node stands last
-    std::uint32_t seats_;
+    std::vector<Voter> voters_;                   // the latest memory of a node stands last
+    std::vector<NodeId> nodes_;                   // of these, each once
+    std::map<std::uint64_t, std::size_t> sizes_;  // of the electorate, by epoch
+    std::map<std::uint64_t, std::size_t> proposed_sizes_;
     std::vector<NodeId> ids_;  // of hosts
     std::vector<Boot> boots_;  // of hosts
     Findings& findings_;

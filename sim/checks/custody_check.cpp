@@ -30,7 +30,8 @@ CustodyCheck::CustodyCheck(std::vector<NodeId> ids, Findings& findings)
     : ids_(std::move(ids)),
       findings_(findings),
       fitness_(static_cast<std::uint32_t>(ids_.size())),
-      ending_(ids_.size()) {
+      ending_(ids_.size()),
+      batches_(ids_.size()) {
     for (const char* each :
          {grants_rise, results_go_to_winners, task_ends_are_kept, custodians_look_after}) {
         findings_.expect(each);
@@ -42,6 +43,7 @@ void CustodyCheck::on_traced(std::uint32_t host, const TraceRecord& record, Dura
     if (refused && record.fields[1] == static_cast<std::uint64_t>(Kind::progress)) {
         on_refused(host, now);
     }
+    if (record.event == Event::keys_dropped) drop_keys(host);
     if (!members_changed(record.event)) return;
     for (const Key& key : dues_.within({host, 0}, {host, custody_tasks_last})) look_again(key, now);
 }
@@ -68,6 +70,26 @@ void CustodyCheck::forget(std::uint32_t host) {
         dues_.clear(at->first);
     }
     ending_[host].clear();
+}
+
+// A voter that loses its seat, or takes one, starts without the tasks that have a key.
+void CustodyCheck::drop_keys(std::uint32_t host) {
+    const auto first = kept_.lower_bound({host, 0});
+    for (auto at = first; at != kept_.end() && at->first.first == host; ++at) {
+        if (!keyed_.contains(at->first.second)) continue;
+        Kept& kept = at->second;
+        kept = {.origins = std::move(kept.origins), .runs = kept.runs};
+        kept.over_since = batches_[host] + 1;
+        dues_.clear(at->first);
+    }
+}
+
+void CustodyCheck::on_copy_heard(const Told& frame, const auction::TaskCopy& copy) {
+    const Key key{frame.host, copy.record.id.prefix()};
+    on_asked(key, copy.highest);
+    on_life(key, copy.record.home);
+    if (copy.held) kept_[key].origins.insert(copy.held->outcome.origin);
+    if (copy.accepted) is_over(frame, key);
 }
 
 void CustodyCheck::on_ended(std::uint32_t host, Duration) {
@@ -114,9 +136,15 @@ void CustodyCheck::on_said(const Told& frame) {
 }
 
 void CustodyCheck::on_heard(const Told& frame) {
-    if (frame.kind == Kind::record) {
+    batches_[frame.host] = frame.batch;
+    if (frame.kind == Kind::tasks_given) {
+        const auto message = decoded<auction::TasksGiven>(decoder_, frame.body);
+        if (!message) return;
+        for (const auction::TaskCopy& copy : message->tasks) on_copy_heard(frame, copy);
+    } else if (frame.kind == Kind::record) {
         if (const auto message = decoded<auction::RecordTask>(decoder_, frame.body)) {
             const Key key{frame.host, message->record.id.prefix()};
+            if (!message->record.spec.key.empty()) keyed_.insert(key.second);
             on_asked(key, message->epoch);
             on_life(key, message->record.home);
             if (message->known) kept_[key].origins.insert(message->known->outcome.origin);

@@ -19,6 +19,7 @@
 #pragma once
 
 #include "auction/messages.hpp"
+#include "auction/seat_messages.hpp"
 #include "base/codec.hpp"
 #include "sim/checks/check.hpp"
 #include "sim/checks/dues.hpp"
@@ -82,7 +83,9 @@ private:
     void on_progress_heard(const Told& frame, const auction::Progress& message);
     void on_store_heard(const Told& frame, const auction::StoreResult& message);
     void on_answer_heard(const Told& frame, const auction::GrantAnswer& message);
+    void on_copy_heard(const Told& frame, const auction::TaskCopy& copy);
     void forget(std::uint32_t host);
+    void drop_keys(std::uint32_t host);
     void on_asked(const Key& key, const auction::Epoch& epoch);
     void on_life(const Key& key, const auction::HomeTag& home);
     void on_run(const Told& frame, const TaskId& task);
@@ -100,6 +103,8 @@ private:
     Fitness fitness_;
     std::map<Key, Kept> kept_;
     std::vector<std::set<std::uint64_t>> ending_;  // by host: tasks with ends_with
+    std::vector<std::uint64_t> batches_;  // by host: its last one when it last heard a frame
+    std::set<std::uint64_t> keyed_;       // tasks
     Dues<Key> dues_;
 };
 

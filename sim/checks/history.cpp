@@ -31,6 +31,7 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::lose_disk:
         case FaultKind::restore_disk:
         case FaultKind::move:
+        case FaultKind::retire:
             if (begins) on_ended(fault.host, now);
             return;
         case FaultKind::pause:
@@ -71,6 +72,7 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::outsider:
         case FaultKind::equivocate:
         case FaultKind::join:
+        case FaultKind::voters:
             return;
     }
 }

@@ -84,6 +84,12 @@ enum class FaultKind : std::uint8_t {
     // Not a fault: an operator has the host admitted, which was no member before, and starts it
     // (sim/world/newcomers.hpp).  A mesh begins with those who vote.
     join,
+
+    // Not a fault: an operator applies a policy at this host that asks for so many voters, and that
+    // replaces a voter after voters_replaced_after (sim/world/voter_policy.hpp).
+    voters,
+    // kill -9.  If the host has no seat at the end, it never starts again.  Else it starts then.
+    retire,
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -92,10 +98,11 @@ enum class Target : std::uint8_t { host, sides };
 // What the amount of a fault is.
 enum class Amount : std::uint8_t {
     none,
-    time,      // nanoseconds, may be negative
-    factor,    // times, at least 1
-    share,     // of a million
-    byte_rate  // a second
+    time,       // nanoseconds, may be negative
+    factor,     // times, at least 1
+    share,      // of a million
+    byte_rate,  // a second
+    count,
 };
 
 // A kind of fault as plans write it:  [at TIME] WORD TARGET AMOUNT for TIME
@@ -146,6 +153,8 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::restore_disk, "restore-disk", Target::host, Amount::time, true},
     {FaultKind::move, "move", Target::host, Amount::none, true},
     {FaultKind::join, "join", Target::host, Amount::none, false},
+    {FaultKind::voters, "voters", Target::host, Amount::count, false},
+    {FaultKind::retire, "retire", Target::host, Amount::none, true},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());
@@ -166,8 +175,11 @@ static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows
 
 // The process ends when it begins, and another one starts when it ends.
 [[nodiscard]] constexpr bool is_crash(FaultKind kind) {
-    return kind == FaultKind::crash || kind == FaultKind::move || forgets(kind);
+    return kind == FaultKind::crash || kind == FaultKind::move || kind == FaultKind::retire ||
+           forgets(kind);
 }
+
+inline constexpr Duration voters_replaced_after = std::chrono::seconds{2};
 
 struct Fault {
     Duration at{};

@@ -165,6 +165,7 @@ constexpr auto amounts = std::to_array<AmountRow>({
     {Amount::factor, Quantity::factor, 1, 10'000},
     {Amount::share, Quantity::share, 0, 1'000'000},
     {Amount::byte_rate, Quantity::byte_rate, 1, bandwidth_max},
+    {Amount::count, Quantity::number, 1, limits::voters},
 });
 
 // Narrower than the amount's own.

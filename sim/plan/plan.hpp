@@ -130,6 +130,9 @@ inline constexpr std::uint32_t plan_subjects_max = 1'000'000;
 // Whether a host loses its disk, or has an old one put back.
 [[nodiscard]] bool forgets_a_disk(const Plan& plan);
 
+// Whether an operator applies a policy about the voters.
+[[nodiscard]] bool changes_voters(const Plan& plan);
+
 // invalid: nodes, duration, load or faults out of range; the message names the range.
 [[nodiscard]] Result<Plan> default_plan(const Options& options);
 

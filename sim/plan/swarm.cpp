@@ -9,6 +9,7 @@
 #include "sim/plan/swarm_put_back.hpp"
 #include "sim/plan/swarm_regions.hpp"
 #include "sim/plan/swarm_strobe.hpp"
+#include "sim/plan/swarm_voters.hpp"
 
 #include <algorithm>
 #include <array>
@@ -48,6 +49,7 @@ enum class SwarmDraw : std::uint64_t {
     votes = 310,
     conflicts = 312,
     features = 336,
+    voters = 340,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -447,6 +449,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     std::ranges::stable_sort(plan.faults, {}, &Fault::at);
     Rng newcomers = rng_of(plan.seed, SwarmDraw::newcomers);
     if (!alone && newcomers.chance(1, 4)) let_hosts_join(plan, newcomers);
+    Rng voters = rng_of(plan.seed, SwarmDraw::voters);
+    if (!alone && voters.chance(1, 3)) change_voters(plan, voters);
     return plan;
 }
 

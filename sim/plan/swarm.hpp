@@ -6,6 +6,7 @@
 //           ──> in one of five: a host loses its disk, one at most, since that excuses clients
 //           ──> in one of six: one is put back (swarm_put_back.hpp), and its peers are in calm
 //           ──> in one of eight, but those: some hosts are away for 32 s and more
+//           ──> in one of five, but those: the voters change (swarm_voters.hpp)
 //           ──> events: room, shared subjects and time to catch up (swarm_events.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration

@@ -64,6 +64,7 @@ bool World::strike(const Fault& fault) {
         case FaultKind::lose_disk:
         case FaultKind::restore_disk:
         case FaultKind::move:
+        case FaultKind::retire:
         case FaultKind::pause:
         case FaultKind::freeze:
         case FaultKind::leave:
@@ -91,6 +92,10 @@ bool World::strike(const Fault& fault) {
             return true;
         case FaultKind::join:
             newcomers_.admit(fault.host, now_);
+            schedule_acts();
+            return true;
+        case FaultKind::voters:
+            voter_policy_.ask_for(fault.amount, fault.host, now_);
             schedule_acts();
             return true;
         case FaultKind::throttle:
@@ -145,6 +150,7 @@ bool World::repair(const Fault& fault) {
         case FaultKind::lose_disk:
         case FaultKind::restore_disk:
         case FaultKind::move:
+        case FaultKind::retire:
         case FaultKind::pause:
         case FaultKind::freeze:
         case FaultKind::leave:
@@ -192,6 +198,7 @@ bool World::repair(const Fault& fault) {
         case FaultKind::break_links:
         case FaultKind::step_clock:
         case FaultKind::join:
+        case FaultKind::voters:
             return false;
     }
     return false;
@@ -203,6 +210,8 @@ bool World::repair_process(const Fault& fault) {
         depart(fault.number);
         start_after(fault);
     } else if (is_crash(fault.kind)) {
+        const bool has_seat = electorates_.latest().seat_of(host.id()) != nullptr;
+        if (fault.kind == FaultKind::retire && !has_seat) return false;
         start_after(fault);
     } else if (fault.kind == FaultKind::freeze) {
         network_.heal(fault.number, now_);

@@ -483,7 +483,8 @@ node::Setup Host::core_setup() const {
             setup_.disk.history,
             {},
             setup_.disk.event_log == 0 ? limits::events_kept : Duration{},
-            setup_.disk.event_log};
+            setup_.disk.event_log,
+            setup_.voting};
 }
 
 void Host::schedule(Happening what, Duration at) {

@@ -111,6 +111,7 @@ struct HostSetup {
     Duration boot_offset{};  // boot-time clock at the beginning of the world
     Duration wall_offset{};  // wall clock, since 1970, at the beginning of the world
     DiskModel disk;
+    Voting voting = Voting::spare;
 };
 
 struct HostCounts {

@@ -33,6 +33,7 @@ World::World(Plan plan)
       verifier_(identities_),
       adversary_(identities_, plan_.seed),
       newcomers_(plan_.seed, identities_, [this](std::uint32_t host) { start(host); }),
+      electorates_(identities_.genesis.voters),
       network_(plan_.network, plan_.seed, timetable_, bodies_, *this) {
     network_.let_lie(adversary_);
     if (plan_.buggify) buggify_.emplace(plan_.seed);
@@ -50,6 +51,7 @@ World::World(Plan plan)
     }
     make_hosts();
     if (!newcomers_of(plan_).empty()) engage(newcomers_);
+    if (changes_voters(plan_)) engage(voter_policy_);
 }
 
 World::~World() = default;
@@ -111,6 +113,7 @@ std::span<Check* const> World::listeners_to(Kind kind) const {
 }
 
 void World::on_said(const Told& frame) {
+    electorates_.on_said(frame);
     for (Check* check : listeners_to(frame.kind)) check->on_said(frame);
 }
 
@@ -170,6 +173,8 @@ void World::make_hosts() {
         setup.wall_offset =
             epoch + rng_of(plan_.seed, WorldDraw::wall, number).between(-wall_error, wall_error);
         setup.disk = plan_.disk;
+        // A replacement voids a voter's memory, which with a lost disk is one too many.
+        if (forgets_a_disk(plan_) && !changes_voters(plan_)) setup.voting = Voting::keep;
         const Identity& identity = identities_.nodes[number];
         hosts_.push_back(std::make_unique<Host>(setup, *surroundings_));
         if (machine_) machine_->place(*hosts_.back());

@@ -22,6 +22,7 @@
 #include "sim/network/network.hpp"
 #include "sim/plan/fault.hpp"
 #include "sim/plan/plan.hpp"
+#include "sim/world/electorates.hpp"
 #include "sim/world/host.hpp"
 #include "sim/world/identities.hpp"
 #include "sim/world/machine.hpp"
@@ -29,6 +30,7 @@
 #include "sim/world/newcomers.hpp"
 #include "sim/world/timetable.hpp"
 #include "sim/world/trace_hash.hpp"
+#include "sim/world/voter_policy.hpp"
 
 #include <cstdint>
 #include <map>
@@ -65,6 +67,10 @@ public:
     [[nodiscard]] const Identities& identities() const { return identities_; }
 
     [[nodiscard]] const Host& host(std::uint32_t number) const { return *hosts_.at(number); }
+
+    [[nodiscard]] const Electorates& electorates() const { return electorates_; }
+
+    [[nodiscard]] const VoterPolicy& voter_policy() const { return voter_policy_; }
 
     [[nodiscard]] const Network& network() const { return network_; }
 
@@ -135,6 +141,8 @@ private:
     MemoVerifier verifier_;
     Adversary adversary_;
     Newcomers newcomers_;
+    VoterPolicy voter_policy_;
+    Electorates electorates_;
     Network network_;
     std::optional<Machine> machine_;
     std::unique_ptr<const Surroundings> surroundings_;

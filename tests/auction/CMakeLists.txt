@@ -14,6 +14,7 @@ starling_test(auction
     participant_test.cpp
     parts_test.cpp
     swarm_test.cpp
+    voters_test.cpp
     world.cpp
     world_faults.cpp
   COMPONENTS auction)

@@ -106,6 +106,7 @@ TEST_CASE("a custodian that may have forgotten takes no key on record, nor what 
           "[auction][custodian]") {
     Parts parts;
     parts.custodian.forgot();
+    parts.members.set_votes(false);
     CHECK(parts.custodian.on_record(bob, record_of(1), at(0s), parts.out) == Verdict::done);
     CHECK(parts.custodian.on_record(bob, record_of(1), at(0s), parts.out) == Verdict::done);
 
@@ -125,7 +126,7 @@ TEST_CASE("a custodian that may have forgotten takes no key on record, nor what 
         CHECK(parts.last<Recorded>().verdict == GrantVerdict::overloaded);
         CHECK(parts.custodian.find(each.record.id) == nullptr);
     }
-    keyed.record.custodians = {self, bob};  // he has to agree, too, and knows
+    parts.members.set_votes(true);  // it has copied the keys
     CHECK(parts.custodian.on_record(bob, keyed, at(0s), parts.out) == Verdict::done);
     later.epoch = later.record.first_epoch();
     CHECK(parts.custodian.on_record(bob, later, at(0s), parts.out) == Verdict::done);

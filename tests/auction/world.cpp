@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 namespace starling::auction::test {
 namespace {
@@ -64,6 +65,10 @@ const std::map<Kind, Deliver>& deliveries() {
         row(&Auctions::on_digest),
         row(&Auctions::on_informed),
         row(&Auctions::on_progress),
+        row(&Auctions::on_tasks_wanted),
+        row(&Auctions::on_tasks_given),
+        row(&Auctions::on_tasks_ended),
+        row(&Auctions::on_ends_confirmed),
     };
     return table;
 }
@@ -109,6 +114,9 @@ World::World(WorldOptions options) : options_(options), rng_(options.seed) {
     for (std::size_t node = 0; node < hosts_.size(); ++node) {
         hosts_[node].id = node_id(node, options_.seed);
     }
+    std::vector<std::size_t> first(voters());
+    std::iota(first.begin(), first.end(), std::size_t{0});
+    choose_voters(first, first.size());
     for (std::size_t node = 0; node < hosts_.size(); ++node) restart(node);
     run(100ms);
 }

@@ -32,6 +32,7 @@ struct WorldOptions {
     bool reorder = false;         // otherwise frames between two nodes keep their order
     Duration detect = 300ms;      // from a crash to everybody's verdict
     Timing timing = {};
+    std::size_t voters = 0;  // 0: as many as a mesh of this size has
 };
 
 class Disk : public RecordSource {
@@ -72,6 +73,7 @@ public:
 
     // The first ones, as many as a mesh of this size has.
     [[nodiscard]] std::size_t voters() const {
+        if (options_.voters != 0) return options_.voters;
         return options_.nodes < 3 ? 1 : options_.nodes < 5 ? 3 : 5;
     }
 
@@ -101,6 +103,13 @@ public:
     [[nodiscard]] Listed list(std::size_t node, const ListRequest& request);
     // Any other input to a core, as a turn of its own.
     void step(std::size_t node, const std::function<void(Auctions&, Moment, Effects&)>& input);
+
+    // The next electorate has so many seats, and these nodes sit.  Nobody knows it yet.
+    void choose_voters(const std::vector<std::size_t>& seated, std::size_t seats);
+    // The node learns the latest electorate.
+    void tell_voters(std::size_t node);
+
+    [[nodiscard]] Disk& disk(std::size_t node) { return hosts_[node].disk; }
 
     void crash(std::size_t node);  // the disk keeps what was durable
     void restart(std::size_t node);
@@ -176,6 +185,12 @@ private:
         Counters counted;                              // of earlier boots
     };
 
+    struct Electorate {
+        std::size_t seats = 0;
+        std::map<std::size_t, std::size_t> since;  // of those who sit: the electorate
+    };
+
+    [[nodiscard]] Seats seats_of(std::size_t node, std::size_t electorate) const;
     void turn(std::size_t node);
     void carry_out(std::size_t node);
     void fetch(std::size_t node, const Fetch& wanted);
@@ -194,6 +209,7 @@ private:
     Rng rng_;
     BootTime now_{1h};
     std::deque<Host> hosts_;
+    std::vector<Electorate> electorates_;
     std::map<std::pair<BootTime, std::uint64_t>, std::function<void()>> events_;
     std::uint64_t event_count_ = 0;
     std::uint64_t calls_ = 0;

@@ -42,6 +42,35 @@ void World::crash(std::size_t node) {
     });
 }
 
+void World::choose_voters(const std::vector<std::size_t>& seated, std::size_t seats) {
+    Electorate next{seats, {}};
+    for (const std::size_t node : seated) {
+        const bool stays = !electorates_.empty() && electorates_.back().since.contains(node);
+        next.since[node] = stays ? electorates_.back().since[node] : electorates_.size();
+    }
+    electorates_.push_back(next);
+}
+
+Seats World::seats_of(std::size_t node, std::size_t electorate) const {
+    const auto& [size, since] = electorates_.at(electorate);
+    Seats seats{electorate, size};
+    for (const auto& [voter, taken] : since) {
+        seats.seated.push_back(hosts_[voter].id);
+        if (voter == node) seats.memory.bytes.fill(static_cast<std::uint8_t>(taken + 1));
+    }
+    seats.sources = seats.majority();
+    return seats;
+}
+
+void World::tell_voters(std::size_t node) {
+    const std::size_t latest = electorates_.size() - 1;
+    step(node, [&](Auctions& core, Moment when, Effects& out) {
+        const Bytes number{static_cast<std::uint8_t>(latest)};
+        out.persist(Table::meta, bytes_of("electorate"), ByteView(number));
+        core.on_seats(seats_of(node, latest), when, out);
+    });
+}
+
 void World::restart(std::size_t node) {
     Host& host = hosts_[node];
     if (host.core) return;
@@ -53,9 +82,8 @@ void World::restart(std::size_t node) {
     setup.boot = host.boot;
     setup.random_seed = draw(options_.seed, 77, node * 1000 + host.boot.value);
     setup.timing = options_.timing;
-    std::vector<NodeId> first;
-    for (std::size_t voter = 0; voter < voters(); ++voter) first.push_back(hosts_[voter].id);
-    setup.voters = first;
+    const auto electorate = host.disk.read(Table::meta, bytes_of("electorate"));
+    setup.seats = seats_of(node, electorate ? electorate->front() : 0);
     host.core = std::make_unique<Auctions>(setup, host.disk, now());
     turn(node);
     for (std::size_t other = 0; other < hosts_.size(); ++other) {

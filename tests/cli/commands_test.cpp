@@ -248,11 +248,14 @@ TEST_CASE("members are a table that ends with the mesh in a sentence", "[cli][sh
     status.mesh = std::string(64, 'b');
     status.mesh_name = "shop";
     status.suspect = 1;
+    status.voters = 3;
+    status.voters_available = status.voters_needed = 2;
     CHECK(members_text(members, Value(document_of(status))) ==
           "NODE     STATE    ADDR           ID        INC  VOTES  SEEN\n"
           "ann      alive    10.0.0.5:7847  aaaaaaaa  0    -      this node\n"
           "bob\\x1b  suspect  10.0.0.5:7847  aaaaaaaa  0    -      4.1s\n"
-          "2 nodes · mesh shop (bbbbbbbb) · 1 suspect\n");
+          "2 nodes · mesh shop (bbbbbbbb) · 1 suspect\n"
+          "voters: 2 of 3 available, no more may fail\n");
 }
 
 TEST_CASE("the explanation of an unknown path names all that there are", "[cli][routes]") {

@@ -17,6 +17,7 @@ starling_test(quorum_test TIMEOUT 300
     record_test.cpp
     schedules_test.cpp
     seats_test.cpp
+    voters_test.cpp
     world.cpp
     world_mutations.cpp
     ${PROJECT_SOURCE_DIR}/sim/checks/check_chain.cpp

@@ -68,7 +68,11 @@ std::vector<Sample> samples() {
         {Kind::purge, encoded(Purge{{1}, {{"r/x", 576}, {"r/y", 640}}})},
         {Kind::names_asked, encoded(NamesAsked{"r/", "r/a", 16, {1}, 1, 2})},
         {Kind::names_told, encoded(NamesTold{{1}, 3, journal, {{"r/a"}, {"r/x", ballot}}, "r/x"})},
-        {Kind::seats, encoded(Seats{electorate(), true})},
+        {Kind::electorate, encoded(ElectorateNews{electorate()})},
+        {Kind::compare,
+         encoded(Compare{{1}, 1, 0, 1024, 64, {{"r/x", ballot}}, {{"r/x", {{"a", 1}}}}})},
+        {Kind::compared, encoded(Compared{{1}, 1, journal, {0, 3}})},
+        {Kind::seats, encoded(Seats{electorate(), true, std::nullopt, journal})},
         {Kind::seats, encoded(Seats{electorate(), false, Handover{true, {64, 0}, 1024, 640}})}};
     for (const State& state : states()) {
         const Ballot older{576, named(3), {1}};
@@ -106,6 +110,10 @@ public:
         as<NamesTold>(sample, [&](auto& message) { core.on_names_told(bob, message, now, out); });
         as<Purge>(sample, [&](auto& message) { core.on_purge(bob, message, now, out); });
         as<LeaseFreed>(sample, [&](auto& message) { core.on_lease_freed(bob, message, now, out); });
+        as<ElectorateNews>(sample,
+                           [&](auto& message) { core.on_electorate(bob, message, now, out); });
+        as<Compare>(sample, [&](auto& message) { core.on_compare(bob, message, now, out); });
+        as<Compared>(sample, [&](auto& message) { core.on_compared(bob, message, now, out); });
         as<Seats>(sample, [&](auto& message) { core.on_seats(bob, message, now, out); });
         as<DecisionOpened>(sample,
                            [&](auto& message) { core.on_decision_opened(bob, message, now, out); });

@@ -42,6 +42,7 @@ void Mesh::after(std::size_t node) {
         }
     }
     for (const Outgoing& sent : out.outgoing()) {
+        if (index(sent.to) == hosts_.size()) continue;  // a node of no mesh
         Packet packet{ids_[node], sent.to, sent.kind, copy_of(out.view(sent.body))};
         const Duration way = hop_(node, index(sent.to));
         flying_.emplace(now.boot_time + way, std::move(packet));
@@ -111,6 +112,10 @@ void Mesh::dispatch(std::size_t node, const Packet& packet) {
     hand<LeaseFreed>(packet, [&](auto& message) { core.on_lease_freed(from, message, now, out); });
     hand<EditAsked>(packet, [&](auto& message) { core.on_edit_asked(from, message, now, out); });
     hand<EditEnded>(packet, [&](auto& message) { core.on_edit_ended(from, message, now, out); });
+    hand<ElectorateNews>(packet,
+                         [&](auto& message) { core.on_electorate(from, message, now, out); });
+    hand<Compare>(packet, [&](auto& message) { core.on_compare(from, message, now, out); });
+    hand<Compared>(packet, [&](auto& message) { core.on_compared(from, message, now, out); });
     hand<Seats>(packet, [&](auto& message) { core.on_seats(from, message, now, out); });
     hand<DecisionOpened>(packet,
                          [&](auto& message) { core.on_decision_opened(from, message, now, out); });

@@ -21,8 +21,8 @@ constexpr int steps = 110;
 
 // What clients do: only write, or remove as well, with calm in between: the name comes free.  With
 // `seats` voters are away for so long, too, that they lose their seats, with `disks` their disks
-// are lost.
-enum class Clients : std::uint8_t { write, remove, seats, disks };
+// are lost, with `spares` they are replaced and their number changes.
+enum class Clients : std::uint8_t { write, remove, seats, disks, spares };
 
 constexpr Duration seat_kept = 50ms;
 
@@ -51,12 +51,14 @@ public:
         away_.reset();
         tell_who_is_there();
         for (int i = 0; i < 3000 && open(); ++i) {
+            if (i % 100 == 99) spread_electorates();
             world_.settle_down();
             world_.wait(i < 100 ? 2ms : 100ms);
         }
         if (open()) world_.violated("progress: an operation never ended");
         if (clients_ < Clients::seats) return;
         for (int i = 0; i < 100 && !all_vote(); ++i) {
+            spread_electorates();
             world_.settle_down();
             world_.wait(500ms);
         }
@@ -74,21 +76,39 @@ private:
     }
 
     bool all_vote() {
-        for (std::size_t each = 0; each < world_.voters(); ++each) {
+        if (!world_.is_up(0)) return false;
+        const Electorate& electorate = world_.core(0).electorate();
+        for (const NodeId& voter : electorate.nodes()) {
+            const std::size_t each = world_.index(voter);
             if (!world_.is_up(each) || world_.core(each).acceptor() == nullptr) return false;
-            if (world_.core(each).electorate() != world_.core(0).electorate()) return false;
+            if (world_.core(each).electorate() != electorate) return false;
         }
-        return true;
+        return !world_.wishes || world_.wishes->count == electorate.size();
+    }
+
+    void spread_electorates() {
+        if (clients_ != Clients::spares) return;
+        for (std::size_t each = 1; each < nodes_; ++each) world_.spread_electorate(each, 0);
+        for (std::size_t each = 1; each < nodes_; ++each) world_.spread_electorate(0, each);
+    }
+
+    void wish() {
+        Wishes wishes{1 + 2 * static_cast<std::size_t>(world_.rng.below((nodes_ + 1) / 2)), 10ms};
+        for (std::size_t each = 0; each < nodes_; ++each) wishes.spares.push_back(world_.id(each));
+        if (!world_.wishes || world_.rng.chance(1, 3)) world_.wishes = wishes;
+        if (world_.rng.chance(1, 2)) spread_electorates();
     }
 
     // A voter goes away, or seems to, until it lost its seat; or it is back.
     void seats() {
+        if (clients_ == Clients::spares) wish();
         if (clients_ == Clients::disks) {
             lose_disk();
         } else if (away_) {
             away_.reset();
         } else {
-            away_ = static_cast<std::size_t>(world_.rng.below(world_.voters()));
+            const std::size_t among = clients_ == Clients::spares ? nodes_ : world_.voters();
+            away_ = static_cast<std::size_t>(world_.rng.below(among));
             if (world_.rng.chance(1, 2) && world_.is_up(*away_)) crash(*away_);
         }
         for (std::size_t each = 0; each < nodes_; ++each) {
@@ -205,8 +225,9 @@ private:
 std::string run(std::uint64_t seed, Mutation mutation, Clients clients = Clients::write) {
     const std::size_t voters = seed % 4 == 0 ? 5 : 3;
     const bool seats = clients >= Clients::seats;
-    World world({voters + seed % 2, voters, seed, mutation, seats ? seat_kept : limits::seat_kept});
-    Chance chance(world, voters + seed % 2, clients);
+    const std::size_t nodes = voters + seed % 2 + (clients == Clients::spares ? 2 : 0);
+    World world({nodes, voters, seed, mutation, seats ? seat_kept : limits::seat_kept});
+    Chance chance(world, nodes, clients);
     for (int i = 0; i < (seats ? 2 * steps : steps) && world.broken().empty(); ++i) chance.step();
     if (world.broken().empty()) chance.heal();
     if (!world.broken().empty()) return world.broken();
@@ -263,6 +284,18 @@ TEST_CASE(
     }
     CHECK(hits_of("quorum.seat_vacated") > effort(1'500));
     CHECK(hits_of("quorum.seat_taken") > effort(1'500));
+}
+
+TEST_CASE("in 500 random schedules voters are replaced, added and removed, and nothing is lost",
+          "[quorum][schedules][voters]") {
+    for (std::uint64_t seed = first_seed; seed < first_seed + effort(500); ++seed) {
+        const std::string wrong = run(seed, Mutation::none, Clients::spares);
+        INFO("seed " << seed << ": " << wrong);
+        REQUIRE(wrong.empty());
+    }
+    for (const char* probe : {"quorum.seat_passed", "quorum.seats_added", "quorum.seats_removed"}) {
+        CHECK(hits_of(probe) > effort(100));
+    }
 }
 
 TEST_CASE("a schedule is the same when it is run again", "[quorum][schedules]") {

@@ -1,7 +1,5 @@
 // A voter that stays away loses its seat, and takes it again with an empty memory.
-#include "sim/checks/check_chain.hpp"
-#include "sim/checks/check_linearizable.hpp"
-#include "tests/quorum/world.hpp"
+#include "tests/quorum/seats_story.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -12,72 +10,6 @@
 
 namespace starling::quorum::seats_test {
 namespace {
-
-using namespace std::chrono_literals;
-
-constexpr Duration seat_kept = 1s;
-
-std::string value_of(const Finished& finished) {
-    const auto* value = std::get_if<Bytes>(&finished.snapshot.contents);
-    return value == nullptr ? "" : std::string(starling::text_of(*value));
-}
-
-struct Story : World {
-    explicit Story(std::size_t voters = 3, Mutation mutation = Mutation::none)
-        : World({voters, voters, 7, mutation, seat_kept}) {}
-
-    // Everybody learns who is there.
-    void meet() {
-        std::vector<std::size_t> there;
-        for (std::size_t node = 0; node < voters(); ++node) {
-            if (is_up(node)) there.push_back(node);
-        }
-        for (const std::size_t node : there) on_reachable(node, there);
-    }
-
-    void leave(std::size_t node) {
-        crash(node, unsynced(node));
-        drop_all();
-        meet();
-    }
-
-    void come_back(std::size_t node) {
-        restart(node);
-        meet();
-    }
-
-    void pass(Duration duration, const Allowed& allowed = {}) {
-        for (const BootTime end = now.boot_time + duration; now.boot_time < end;) {
-            wait(20ms);
-            settle_down(allowed);
-        }
-    }
-
-    [[nodiscard]] std::size_t seated() { return core(0).electorate().seated().size(); }
-
-    [[nodiscard]] bool votes(std::size_t node) {
-        return is_up(node) && core(node).acceptor() != nullptr;
-    }
-
-    [[nodiscard]] bool all_vote() {
-        for (std::size_t node = 0; node < voters(); ++node) {
-            if (!votes(node)) return false;
-        }
-        return true;
-    }
-
-    // Of programs: the electorate has a name of its own.
-    [[nodiscard]] std::size_t names_at(std::size_t node) {
-        return core(node).acceptor()->size() - (core(node).electorate().epoch() == 0 ? 0 : 1);
-    }
-
-    void check() {
-        INFO(broken());
-        CHECK(broken().empty());
-        CHECK_FALSE(sim::check_chain(history()).has_value());
-        CHECK(sim::check_linearizable(history()).verdict == sim::LinearVerdict::linearizable);
-    }
-};
 
 TEST_CASE("names come free again once the seat of a voter that is gone is vacated",
           "[quorum][seats]") {
@@ -170,11 +102,7 @@ TEST_CASE("what a voter kept with one other outlives its memory", "[quorum][seat
 
 TEST_CASE("a seat is not taken before every name is settled without it", "[quorum][seats]") {
     Story story;
-    const auto unsettled = [&](const Packet& packet) {
-        Decoder decoder;
-        if (packet.kind != Kind::read) return true;
-        return decoded<Read>(decoder, packet.body)->name == electorate_name;
-    };
+    const auto unsettled = [](const Packet& packet) { return packet.kind != Kind::compare; };
     story.finish(story.put(0, 0, "kept"));
     story.leave(2);
     story.pass(2 * seat_kept, unsettled);
@@ -185,8 +113,7 @@ TEST_CASE("a seat is not taken before every name is settled without it", "[quoru
     CHECK(story.all_vote());
 }
 
-TEST_CASE("a seat is not taken while a voter that left may have been one of two to know a result",
-          "[quorum][seats]") {
+TEST_CASE("a result that only one other voter kept outlives a voter that left", "[quorum][seats]") {
     Story story;
     const auto without_1 = [&](const Packet& packet) {
         return story.index(packet.from) != 1 && story.index(packet.to) != 1;
@@ -202,11 +129,10 @@ TEST_CASE("a seat is not taken while a voter that left may have been one of two 
     story.pass(2 * seat_kept);
     story.come_back(2);
     story.pass(5s);
-    CHECK(story.seated() == 2);
+    CHECK(story.all_vote());
+    story.leave(0);
     const std::uint64_t last = story.finish(story.read(1)).version;
     CHECK(story.finish(story.change(1, named(0, true))).version < last);
-    story.pass(3min);
-    CHECK(story.all_vote());
     story.check();
 }
 
@@ -219,12 +145,12 @@ TEST_CASE("a voter answers only under the electorate that it knows", "[quorum][s
     CHECK(voter.on_prepare(story.id(1), {"r/x", ballot, {}, 1}, now, out) ==
           RequestVerdict::outdated);
     CHECK(voter.on_read(story.id(1), {"r/x", {1}, 1, 1}, now, out) == RequestVerdict::outdated);
-    CHECK(out.outgoing().empty());
+    CHECK(voter.acceptor()->promised("r/x").is_zero());
     voter.adopt(voter.electorate().without(story.id(2)), now, out);
     out.clear();
     CHECK(voter.on_prepare(story.id(1), {"r/x", ballot}, now, out) == RequestVerdict::outdated);
     REQUIRE(out.outgoing().size() == 1);
-    CHECK(out.outgoing()[0].kind == Kind::seats);
+    CHECK(out.outgoing()[0].kind == Kind::electorate);
     CHECK(voter.on_prepare(story.id(1), {"r/x", ballot, {}, 1}, now, out) ==
           RequestVerdict::handled);
 }
@@ -275,55 +201,6 @@ TEST_CASE("who sits is known after a restart of all", "[quorum][seats]") {
     CHECK(value_of(story.finish(story.read(2))) == "a");
     story.check();
 }
-
-// Every record, frame and tick is a step.  After the one with that number a voter dies for a while.
-class Steps {
-public:
-    Steps(Story& story, std::size_t victim, int killed_after)
-        : story_(story), victim_(victim), left_(killed_after) {}
-
-    // False: it was over before the voter would have died.
-    template <class Done>
-    bool until(Done done) {
-        for (int i = 0; i < 2000 && !(done() && back_ == BootTime::max()); ++i) {
-            story_.wait(10ms);
-            if (story_.now.boot_time >= back_) {
-                back_ = BootTime::max();
-                story_.come_back(victim_);
-            }
-            while (move()) {
-            }
-        }
-        CHECK(done());
-        return left_ < 0;
-    }
-
-private:
-    bool move() {
-        for (std::size_t node = 0; node < story_.voters(); ++node) {
-            if (story_.unsynced(node) == 0) continue;
-            story_.sync(node);
-            count();
-            return true;
-        }
-        if (story_.packets.empty()) return false;
-        story_.deliver(0);
-        count();
-        return true;
-    }
-
-    void count() {
-        if (left_-- != 0 || !story_.is_up(victim_)) return;
-        story_.crash(victim_);
-        story_.meet();
-        back_ = story_.now.boot_time + 200ms;
-    }
-
-    Story& story_;
-    std::size_t victim_;
-    int left_;
-    BootTime back_ = BootTime::max();
-};
 
 TEST_CASE("whoever dies after whichever step, the next one goes on from there", "[quorum][seats]") {
     for (std::size_t victim = 0; victim < 3; ++victim) {

@@ -183,6 +183,20 @@ void World::on_reachable(std::size_t node, const std::vector<std::size_t>& alive
     core(node).on_reachable(ids);
 }
 
+Wishes World::wishes_of(std::size_t node) {
+    Wishes own = wishes.value_or(Wishes{});
+    std::erase_if(own.spares, [&](const NodeId& spare) {
+        return core(node).electorate().seat_of(spare) != nullptr;
+    });
+    return own;
+}
+
+void World::spread_electorate(std::size_t from, std::size_t to) {
+    if (!is_up(from)) return;
+    const ElectorateNews news{core(from).electorate()};
+    packets.push_back({ids_[from], ids_[to], ElectorateNews::kind, encoded(news)});
+}
+
 void World::deliver(std::size_t packet) {
     Packet taken = packets[packet];
     drop(packet);
@@ -222,6 +236,10 @@ void World::dispatch(std::size_t node, const Packet& packet) {
     hand<Accepted>(packet, [&](auto& message) { core.on_accepted(from, message, now, out_); });
     hand<Conflict>(packet, [&](auto& message) { core.on_conflict(from, message, now, out_); });
     hand<ReadOk>(packet, [&](auto& message) { core.on_read_ok(from, message, now, out_); });
+    hand<ElectorateNews>(packet,
+                         [&](auto& message) { core.on_electorate(from, message, now, out_); });
+    hand<Compare>(packet, [&](auto& message) { core.on_compare(from, message, now, out_); });
+    hand<Compared>(packet, [&](auto& message) { core.on_compared(from, message, now, out_); });
     hand<Seats>(packet, [&](auto& message) { core.on_seats(from, message, now, out_); });
 }
 
@@ -280,6 +298,7 @@ void World::sync(std::size_t node) {
 
 void World::tick(std::size_t node) {
     if (!is_up(node)) return;
+    if (wishes) core(node).wish(wishes_of(node));
     core(node).on_tick(now, out_);
     absorb(node);
 }
@@ -366,6 +385,7 @@ void World::look_at_accept(const Packet& packet) {
     if (!message) return violated("I5: an accept that its receiver refuses to read");
     const auto [found, fresh] = sent_.try_emplace({message->name, message->ballot}, message->state);
     if (!fresh && found->second != message->state) violated("I1: a ballot with two states");
+    epochs_[{message->name, message->ballot}] = message->epoch;
     if (message->state.snapshot.version > message->ballot.round) violated("I5: version over round");
 }
 
@@ -379,9 +399,9 @@ void World::look_at_accepted(const Packet& packet) {
     visible.accepted = std::max(visible.accepted, message->ballot);
     const At at{message->name, message->ballot};
     accepted_by_[at].insert(packet.from);
-    if (accepted_by_[at].size() != shape_.voters / 2 + 1) return;
     const auto sent = sent_.find(at);
     if (sent == sent_.end()) return violated("I1: a vote for what nobody sent");
+    if (accepted_by_[at].size() != electorates_.at(epochs_.at(at)).majority()) return;
     on_chosen(message->name, message->ballot, sent->second);
 }
 

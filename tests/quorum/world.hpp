@@ -118,6 +118,9 @@ public:
     void lose_disk(std::size_t node);
     void on_reachable(std::size_t node, const std::vector<std::size_t>& alive);
 
+    // As linked nodes do.
+    void spread_electorate(std::size_t from, std::size_t to);
+
     // Delivers and syncs everything that `allowed` lets through, until nothing moves.
     using Allowed = std::function<bool(const Packet&)>;
     void settle_down(const Allowed& allowed = {});
@@ -133,6 +136,8 @@ public:
     [[nodiscard]] const Finished& result(Ticket ticket) const { return asked.at(ticket).finished; }
 
     [[nodiscard]] std::size_t voters() const { return shape_.voters; }
+
+    [[nodiscard]] std::size_t nodes() const { return shape_.nodes; }
 
     [[nodiscard]] NodeId id(std::size_t node) const { return ids_[node]; }
 
@@ -159,6 +164,7 @@ public:
     std::vector<Packet> packets;
     std::map<Ticket, Asked> asked;
     Rng rng;
+    std::optional<Wishes> wishes;  // of every node; each leaves out the spares that have a seat
 
 private:
     struct Held {
@@ -186,6 +192,7 @@ private:
     };
 
     [[nodiscard]] Setup setup_of(std::size_t node) const;
+    [[nodiscard]] Wishes wishes_of(std::size_t node);
     void absorb(std::size_t node);
     template <class Message, class Handle>
     void hand(const Packet& packet, Handle handle);
@@ -220,7 +227,8 @@ private:
     std::string broken_;
 
     using At = std::pair<std::string, Ballot>;
-    std::map<At, State> sent_;  // accepts
+    std::map<At, State> sent_;            // accepts
+    std::map<At, std::uint64_t> epochs_;  // of these
     std::map<At, std::set<NodeId>> accepted_by_;
     std::map<std::string, std::map<Ballot, State>> chosen_;
     std::map<std::string, std::uint64_t> version_of_;  // token -> the version it made

@@ -33,7 +33,7 @@ void World::read_old_memory(std::size_t node) {
 
 // What a voter reads to settle a name, and what its clients do meanwhile.
 bool World::is_unsettled(const Packet& packet) {
-    if (packet.kind != Kind::read) return false;
+    if (packet.kind != Kind::read) return packet.kind == Kind::compare;
     const bool vacant = core(index(packet.from)).electorate().has_vacant();
     return vacant && decoded<Read>(decoder_, packet.body)->name != electorate_name;
 }
@@ -49,7 +49,9 @@ void World::mutate(Packet& packet) {
     if (packet.kind == Kind::seats) {
         auto message = *decoded<Seats>(decoder_, packet.body);
         if (!message.handover) return;
-        if (shape_.mutation == Mutation::unsettled) message.handover->settled = true;
+        if (shape_.mutation == Mutation::unsettled) {
+            message.handover->settled = message.handover->may_shrink = true;
+        }
         if (shape_.mutation == Mutation::no_floor) message.handover->floor = {};
         packet.body = encoded(message);
     }

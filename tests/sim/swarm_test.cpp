@@ -69,7 +69,8 @@ TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]")
         // Replicas that saw different batches for one dot stay apart: SECURITY.md.
         if (row.kind == FaultKind::equivocate) continue;
         INFO(row.word);
-        CHECK(plans[row.kind] >= 20);
+        // Plans in which hosts retire leave most clients out, so they are rare.
+        CHECK(plans[row.kind] >= (row.kind == FaultKind::retire ? 5U : 20U));
     }
 }
 

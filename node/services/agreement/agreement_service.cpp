@@ -83,7 +83,7 @@ std::string why_closed(const quorum::Decision& decision) {
 Error quorum_error(const std::string& name, Outcome outcome, const quorum::Registers& registers) {
     const bool sent = outcome == Outcome::unknown;
     return {ErrorCode::no_quorum, "no_quorum",
-            name + ": " + std::to_string(registers.reachable()) + " of " +
+            name + ": " + std::to_string(registers.able()) + " of " +
                 std::to_string(registers.voters()) + " voters are reachable, " +
                 std::to_string(registers.needed()) + " are needed",
             "check starling members, and retry when a quorum of voters is online",

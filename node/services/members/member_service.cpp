@@ -1,6 +1,7 @@
 #include "node/services/members/member_service.hpp"
 
 #include "base/limits.hpp"
+#include "node/kit/voting.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -91,6 +92,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     Status answer;
     for (const gossip::MemberView& view : gossip_.members()) {
         count_state(answer, shown_state(view.state));
+        if (is_fit_to_vote(view) && !is_voter(view.id)) ++answer.spares;
         if (view.id != gossip_.id()) continue;
         answer.mode = shown_mode(view.mode());
         answer.addresses = *view.addresses;
@@ -105,6 +107,11 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     const quorum::Electorate& electorate = registers_.electorate();
     answer.vacant_seats =
         static_cast<std::uint32_t>(electorate.size() - electorate.seated().size());
+    answer.voters = static_cast<std::uint32_t>(electorate.size());
+    answer.voters_available = static_cast<std::uint32_t>(registers_.able());
+    answer.voters_needed = static_cast<std::uint32_t>(electorate.majority());
+    answer.failures_tolerated =
+        answer.voters_available - std::min(answer.voters_available, answer.voters_needed);
     answer.links = static_cast<std::uint32_t>(turn.links.size());
     answer.unreached = gossip_.is_unreached();
     answer.converged = gossip_.converged();
@@ -257,7 +264,7 @@ void MemberService::on_tick(const Turn& turn) {
 }
 
 bool MemberService::is_voter(const NodeId& node) const {
-    return std::ranges::find(genesis_.voters, node, &Voter::node) != genesis_.voters.end();
+    return registers_.electorate().seat_of(node) != nullptr;
 }
 
 Member MemberService::member_of(const gossip::MemberView& view, BootTime now) const {
@@ -275,6 +282,7 @@ Member MemberService::member_of(const gossip::MemberView& view, BootTime now) co
     if (view.heard) record.last_heard = now - *view.heard;
     const quorum::Seat* seat = registers_.electorate().seat_of(view.id);
     record.vacant = seat != nullptr && seat->is_vacant();
+    record.spare = seat == nullptr && voting_of(view) == Voting::spare;
     return record;
 }
 

@@ -1,0 +1,227 @@
+// Custodian: tasks with a key, which voters copy from each other (copying.hpp, tombstones.hpp).
+#include "auction/custodian.hpp"
+#include "base/buggify.hpp"
+#include "base/limits.hpp"
+#include "base/mutant.hpp"
+#include "base/probes.hpp"
+
+#include <algorithm>
+
+namespace starling::auction {
+namespace {
+
+constexpr std::size_t copies_scanned = 8 * tasks_per_page;  // tasks without a key are skipped
+constexpr std::size_t copy_small_bytes = 16 * 1024;         // of payload and result
+constexpr std::size_t copies_page_bytes = 96 * 1024;        // and one task more
+constexpr std::size_t copies_large = 64;                    // requested at a time
+constexpr std::size_t copies_large_bytes = limits::link_queue_bytes / 2;
+
+TaskCopy copy_from(const Custody& entry, BootTime now) {
+    TaskCopy copy{entry.record,
+                  entry.highest,
+                  entry.held,
+                  entry.accepted,
+                  entry.attempts,
+                  entry.finished_ms,
+                  entry.accepted ? Duration{} : left_until(entry.deadline, now)};
+    if (!entry.accepted) return copy;
+    for (Attempt& attempt : copy.attempts) attempt.bids.clear();  // the table is on the disk
+    return copy;
+}
+
+// The size of a copy that does not go into a page; zero if it does.
+std::size_t large_size_of(const Custody& entry) {
+    const ByteView result = entry.held ? ByteView(entry.held->outcome.result) : ByteView();
+    if (entry.contents) return std::min<std::size_t>(entry.contents->bytes, limits::result_bytes);
+    const std::size_t bytes = entry.record.spec.payload.size() + result.size();
+    return bytes > copy_small_bytes || is_piece_list(result) ? bytes : 0;
+}
+
+// Two offers of one key may each have left a record.  The epoch of the other one then keeps the
+// earlier record from counting as unused, so that no withdrawal can erase that promise.
+bool replaces_record(const Custody& entry, const TaskCopy& copy) {
+    return copy.accepted || copy.record.first_epoch() < entry.record.first_epoch();
+}
+
+}  // namespace
+
+bool Custodian::must_copy(const RecordTask& message) const {
+    const Record& record = message.record;
+    if (record.spec.key.empty() || STARLING_MUTANT(348, message.fresh, true)) return false;
+    return members_.votes() && !entries_.contains(record.id) &&
+           !tombstones_.covers(Tombstone::of(record));
+}
+
+// A key may be offered again once its task is no longer kept.  That offer begins a later life,
+// which outranks the record at a voter that missed the end.
+std::optional<std::uint32_t> Custodian::forgotten_life(const RecordTask& message) const {
+    const Record& record = message.record;
+    const auto life = tombstones_.last_life_of(record.id);
+    if (!life || tombstones_.covers(Tombstone::of(record))) return life;
+    const bool is_new = message.fresh && !entries_.contains(record.id);
+    return is_new && record.home.life <= *life && *life < Epoch::last_life ? life : std::nullopt;
+}
+
+Verdict Custodian::on_wanted(const NodeId& from, const TasksWanted& message, BootTime now,
+                             Effects& out) {
+    if (!members_.counts(from, message.electorate) || !members_.votes()) return Verdict::refused;
+    TasksGiven given{message};
+    const Custody* entry = message.is_page ? nullptr : find(message.task);
+    if (entry != nullptr && !entry->record.spec.key.empty()) {
+        if (is_away(*entry)) return await(*entry, from, message, out);
+        given.tasks.push_back(copy_from(*entry, now));
+    }
+    if (message.is_page) fill_page(given, now);
+    tombstones_.add_to(given);
+    out.send(from, given);
+    return Verdict::done;
+}
+
+void Custodian::fill_page(TasksGiven& given, BootTime now) const {
+    const std::size_t most = STARLING_BUGGIFY(pages_short) ? 2 : tasks_per_page;
+    std::size_t scanned = 0;
+    std::size_t bytes = 0;
+    std::size_t large_bytes = 0;
+    for (auto each = entries_.upper_bound(given.wanted.task); each != entries_.end(); ++each) {
+        const auto& [task, entry] = *each;
+        const bool has_key = !entry.record.spec.key.empty();
+        if (const std::size_t size = large_size_of(entry); has_key && size > 0) {
+            given.large.push_back({task, entry.record.home.life});
+            large_bytes += size;
+        } else if (has_key) {
+            bytes += encoded(given.tasks.emplace_back(copy_from(entry, now))).size();
+        }
+        const bool has_room = bytes < copies_page_bytes && given.tasks.size() < most &&
+                              large_bytes < copies_large_bytes && given.large.size() < copies_large;
+        if (has_room && ++scanned < copies_scanned) continue;
+        given.through = task;
+        return;
+    }
+}
+
+bool Custodian::take_copy(const NodeId& from, const TaskCopy& copy, Moment now, Effects& out) {
+    const TaskId& task = copy.record.id;
+    const Custody* known = find(task);
+    const bool revives = known != nullptr && copy.record.home.revives(known->record.home);
+    const bool is_behind = known != nullptr && !revives &&
+                           (known->accepted || known->record.home.revives(copy.record.home));
+    if (is_behind || tombstones_.covers(Tombstone::of(copy.record))) return true;
+    const bool lacks = copy.held && long_results_.lacks(task, copy.held->outcome.result);
+    if (lacks && !copy.accepted) {  // I10
+        collect({task, copy.held->outcome.result, Need::custody, {from}}, std::nullopt,
+                now.boot_time, out);
+        return false;
+    }
+    STARLING_PROBE(task_copied);
+    Custody& entry = entries_[task];
+    if (revives) begin_life(entry, out);
+    if (known == nullptr || revives || replaces_record(entry, copy)) {
+        entry.record = copy.record;
+        entry.withdrawn = false;
+        entry.deadline.reset();
+        if (copy.deadline_left > Duration{0}) entry.deadline = now.boot_time + copy.deadline_left;
+        members_.update_custodians(entry.record);
+    }
+    merge_copy(entry, copy, now, out);
+    if (lacks && entries_.contains(task)) {
+        collect(wish_for(entries_.at(task), from, copy.held->outcome), std::nullopt, now.boot_time,
+                out);
+    }
+    return true;
+}
+
+void Custodian::merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Effects& out) {
+    const TaskId task = entry.record.id;
+    const Epoch highest = STARLING_MUTANT(349, copy.highest, copy.record.first_epoch());
+    entry.highest = std::max(entry.highest, highest);
+    entry.shared = true;
+    if (copy.held && (copy.accepted || !entry.held || entry.held->epoch < copy.held->epoch)) {
+        entry.held = copy.held;
+        long_results_.need_all(task, Need::custody);
+    }
+    merge(entry.attempts, copy.attempts);
+    if (copy.accepted) {
+        entry.finished_ms = copy.finished_ms;
+        return finish(entry, now, out);
+    }
+    unfinished_.insert(task);
+    keep_record(entry, out);
+    keep_state(entry, now.boot_time, out);
+    if (!orphans_.contains(task)) watch(entry, now.boot_time);
+}
+
+// Returns whether this custodian had the task as unfinished.
+bool Custodian::erase_if_ended(const Tombstone& tombstone, BootTime now, Effects& out) {
+    const Custody* entry = find(tombstone.task);
+    if (entry == nullptr || entry->accepted || !tombstone.covers(Tombstone::of(entry->record))) {
+        return false;
+    }
+    erase(tombstone.task, out);
+    tombstones_.note_deleted_task(now);
+    return true;
+}
+
+void Custodian::take_tombstone(const Tombstone& tombstone, BootTime now, Effects& out) {
+    erase_if_ended(tombstone, now, out);
+    const Custody* entry = find(tombstone.task);
+    const bool is_kept = entry != nullptr && Tombstone::of(entry->record).covers(tombstone);
+    if (!is_kept) tombstones_.add(tombstone, out);
+}
+
+Verdict Custodian::on_ended(const NodeId& from, const TasksEnded& message, BootTime now,
+                            Effects& out) {
+    if (!members_.counts(from, message.electorate)) return Verdict::not_invited;
+    for (const Tombstone& each : message.ended) {
+        if (erase_if_ended(each, now, out)) tombstones_.add(each, out);
+    }
+    tombstones_.confirm(from, message, now, out);
+    return Verdict::done;
+}
+
+// Its retention has ended.
+void Custodian::retire(const TaskId& task, Effects& out) {
+    const Custody* entry = find(task);
+    const bool is_shared =
+        entry != nullptr && !entry->record.spec.key.empty() && members_.seats().size > 1;
+    if (STARLING_MUTANT(350, is_shared, false)) tombstones_.add(Tombstone::of(entry->record), out);
+    erase(task, out);
+}
+
+std::size_t Custodian::erase_keyed(Effects& out) {
+    std::vector<TaskId> tasks;
+    for (const auto& [task, entry] : entries_) {
+        if (!entry.record.spec.key.empty()) tasks.push_back(task);
+    }
+    for (const TaskId& task : tasks) erase(task, out);
+    const auto is_gone = [&](const TaskId& task) { return !entries_.contains(task); };
+    std::erase_if(finished_, [&](const Finished& each) { return is_gone(each.task); });
+    std::erase_if(dead_, is_gone);
+    std::erase_if(results_, is_gone);
+    tombstones_.erase_all(out);
+    return tasks.size();
+}
+
+void Custodian::on_seats() {
+    for (auto& [task, entry] : entries_) members_.update_custodians(entry.record);
+}
+
+// Copies arrive in the order of their ids, and retention must drop the oldest first.
+void Custodian::sort_finished() {
+    const auto sort_by_end = [&](auto& tasks) {
+        std::vector<std::pair<std::uint64_t, TaskId>> ends;
+        for (const TaskId& task : tasks) {
+            const Custody* entry = find(task);
+            ends.emplace_back(entry == nullptr ? 0 : entry->finished_ms, task);
+        }
+        std::ranges::sort(ends);
+        for (std::size_t i = 0; i < ends.size(); ++i) tasks[i] = ends[i].second;
+    };
+    std::vector<TaskId> tasks;
+    for (const Finished& each : finished_) tasks.push_back(each.task);
+    sort_by_end(tasks);
+    for (std::size_t i = 0; i < tasks.size(); ++i) finished_[i].task = tasks[i];
+    sort_by_end(dead_);
+    sort_by_end(results_);
+}
+
+}  // namespace starling::auction

@@ -1,0 +1,173 @@
+#include "node/services/voters/voter_service.hpp"
+
+#include "auction/auctions.hpp"
+#include "base/limits.hpp"
+#include "crdt/store.hpp"
+#include "node/kit/voting.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "quorum/quorum.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t spares_asked = 4;
+constexpr Duration spare_search_pause = std::chrono::milliseconds{500};
+constexpr Duration electorate_compare_pause = std::chrono::seconds{5};
+
+JournalId memory_of(const quorum::Registers& registers) {
+    const quorum::Seat* seat = registers.own_memory();
+    return seat == nullptr ? JournalId() : seat->voter.journal;
+}
+
+}  // namespace
+
+auction::Seats seats_of(const quorum::Registers& registers) {
+    const quorum::Electorate& electorate = registers.electorate();
+    const quorum::Seat* own = registers.own_memory();
+    return {electorate.epoch(),
+            electorate.size(),
+            {electorate.seated().begin(), electorate.seated().end()},
+            memory_of(registers),
+            own == nullptr ? 0 : electorate.sources_for(*own)};
+}
+
+VoterService::VoterService(const Cores& cores)
+    : gossip_(cores.gossip),
+      store_(cores.store),
+      quorum_(cores.quorum),
+      auctions_(cores.auctions),
+      rules_(cores.rules),
+      began_(cores.now.boot_time),
+      search_at_(began_),
+      compared_(began_) {}
+
+// Before seats are removed, each voter copies what only the vacated one may have shared with it.
+std::uint64_t VoterService::copy_in() const {
+    const quorum::Electorate& electorate = quorum_.registers().electorate();
+    return wishes_.shrinks(electorate) ? electorate.vacated() : 0;
+}
+
+bool VoterService::share_electorate(const Turn& turn) {
+    const quorum::Registers& registers = quorum_.registers();
+    const auction::Seats& known = auctions_.seats();
+    const bool is_new = known.number != registers.electorate().epoch();
+    const bool has_changed =
+        is_new || known.memory != memory_of(registers) || known.copy_in != copy_in();
+    if (has_changed) {
+        // A node that gets a seat has not kept track of who is new.
+        if (known.memory.is_zero()) began_ = turn.now.boot_time;
+        auction::Seats seats = seats_of(registers);
+        seats.copy_in = copy_in();
+        if (is_new) turn.out.send_all(turn.links, quorum::ElectorateNews{registers.electorate()});
+        auctions_.on_seats(std::move(seats), turn.now, turn.out);
+        search_at_ = turn.now.boot_time;
+    }
+    quorum_.on_task_replica({auctions_.votes(), auctions_.copied_in()});
+    return has_changed;
+}
+
+void VoterService::greet(const NodeId& peer, Effects& out) const {
+    const quorum::Electorate& electorate = quorum_.registers().electorate();
+    if (electorate.epoch() != 0) out.send(peer, quorum::ElectorateNews{electorate});
+}
+
+void VoterService::on_member(const gossip::MemberChange& change, const Turn& turn) {
+    using gossip::MemberState;
+    const BootTime now = turn.now.boot_time;
+    search_at_ = now;
+    const bool was_alive = change.from == MemberState::alive || change.from == MemberState::suspect;
+    // Nodes that are no voters skip this, because a large mesh has many of them.
+    const bool may_search = quorum_.registers().electorate().seat_of(gossip_.id()) != nullptr;
+    if (may_search && change.to == MemberState::alive && (!was_alive || change.restarted)) {
+        newcomers_[change.node] = now + limits::spare_after;  // I3
+    }
+}
+
+void VoterService::on_tick(const Turn& turn) {
+    compare_electorates(turn);
+    needs_spares_ = false;
+    if (quorum_.registers().acceptor() != nullptr) update_wishes(turn);
+}
+
+// A peer that knows a later electorate replies with it.  This makes up for lost frames.
+void VoterService::compare_electorates(const Turn& turn) {
+    const quorum::Registers& registers = quorum_.registers();
+    for (const NodeId& node : auctions_.take_disagreeing()) {
+        turn.out.send(node, quorum::ElectorateNews{registers.electorate()});
+    }
+    if (registers.reachable() >= registers.needed()) compared_ = turn.now.boot_time;
+    if (turn.now.boot_time - compared_ < electorate_compare_pause) return;
+    compared_ = turn.now.boot_time;
+    turn.out.send_all(turn.links, quorum::ElectorateNews{registers.electorate()});
+}
+
+void VoterService::update_wishes(const Turn& turn) {
+    if (store_.agreed_version(policy_key, turn.out) != rules_.version()) {
+        rules_.refresh(store_, turn.out);
+    }
+    const VoterRules& rules = rules_.policy().voters();
+    const quorum::Registers& registers = quorum_.registers();
+    const BootTime now = turn.now.boot_time;
+    if (search_at_ && now >= *search_at_) {
+        wishes_.leaving.clear();
+        for (const NodeId& node : registers.voter_nodes()) {
+            const auto member = gossip_.member(node);
+            if (member && voting_of(*member) == Voting::decline) wishes_.leaving.push_back(node);
+        }
+    }
+    const std::size_t size = registers.voters();
+    needs_spares_ = registers.reachable() < size || !wishes_.leaving.empty() ||
+                    rules.count > size ||
+                    (rules.is_automatic && size < voters_for(limits::members));
+    if (const auto due = next_deadline(); due && now >= *due) find_spares(now);  // I4
+    wishes_.count = rules.count;
+    if (rules.is_automatic) {
+        const std::size_t eligible = size - wishes_.leaving.size() + spare_count_;
+        wishes_.count = std::max(size, voters_for(eligible));
+    }
+    wishes_.replace_after = rules.replace_after;
+    wishes_.is_urgent = auctions_.tombstones() >= limits::task_tombstones;
+    quorum_.wish(wishes_);
+}
+
+// The spares that have run for the longest time come first.
+void VoterService::find_spares(BootTime now) {
+    searched_ = now;
+    search_at_.reset();
+    wishes_.spares.clear();
+    spare_count_ = 0;
+    if (now < began_ + limits::spare_after) {
+        search_at_ = began_ + limits::spare_after;
+        return;
+    }
+    std::erase_if(newcomers_, [&](const auto& each) { return each.second <= now; });
+    for (const auto& [node, from] : newcomers_) search_at_ = earlier(search_at_, from);
+    std::vector<std::pair<Boot, NodeId>> spares;
+    for (const gossip::MemberView& member : gossip_.members()) {
+        const bool has_seat = quorum_.registers().electorate().seat_of(member.id) != nullptr;
+        if (has_seat || !is_fit_to_vote(member) || newcomers_.contains(member.id)) continue;
+        spares.emplace_back(member.boot(), member.id);
+    }
+    std::ranges::sort(spares);
+    spare_count_ = spares.size();
+    spares.resize(std::min(spares.size(), spares_asked));
+    for (const auto& [boot, node] : spares) wishes_.spares.push_back(node);
+}
+
+std::optional<BootTime> VoterService::next_deadline() const {
+    if (!needs_spares_ || !search_at_) return std::nullopt;
+    return std::max(*search_at_, searched_ + spare_search_pause);
+}
+
+void VoterService::measure(Metrics& metrics) const {
+    const quorum::Registers& registers = quorum_.registers();
+    metrics.gauges.insert(metrics.gauges.end(), {{"voters", registers.voters()},
+                                                 {"voters_needed", registers.needed()},
+                                                 {"task_tombstones", auctions_.tombstones()}});
+}
+
+}  // namespace starling::node

@@ -1,0 +1,65 @@
+// Connects the electorate to the rest of the node.
+//
+//   policy, members ──wishes──> registers ──electorate──> tasks with a key, linked nodes
+//                                   ^──────── whether this node has copied them ──┘
+//
+// Invariants:
+//   I1  The tasks learn of another electorate or journal in the turn that stores it.
+//   I2  A node passes each electorate that is new to it on to its links, so that nodes learn it
+//       even when none of the voters that they knew is left.
+//   I3  A spare has been a live member for limits::spare_after, as far as this process has seen.
+//   I4  The members are searched for spares only when a spare is needed, and they have changed.
+//
+// Not thread safe.
+#pragma once
+
+#include "auction/seats.hpp"
+#include "node/kit/service.hpp"
+#include "quorum/registers.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+namespace starling::node {
+
+[[nodiscard]] auction::Seats seats_of(const quorum::Registers& registers);
+
+class VoterService : public Service {
+public:
+    explicit VoterService(const Cores& cores);
+
+    // I1, I2.  Call it after every input.  Returns whether anything has changed.
+    bool share_electorate(const Turn& turn);
+
+    // A link to the peer is up.
+    void greet(const NodeId& peer, Effects& out) const;
+
+    void on_member(const gossip::MemberChange& change, const Turn& turn);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+    void measure(Metrics& metrics) const;
+
+private:
+    void compare_electorates(const Turn& turn);
+    void update_wishes(const Turn& turn);
+    void find_spares(BootTime now);
+    [[nodiscard]] std::uint64_t copy_in() const;
+
+    gossip::Gossip& gossip_;
+    crdt::Store& store_;
+    quorum::Quorum& quorum_;
+    auction::Auctions& auctions_;
+    StandingRules& rules_;
+    quorum::Wishes wishes_;
+    std::size_t spare_count_ = 0;  // wishes_ has only the best
+    bool needs_spares_ = false;
+    BootTime began_;                        // to keep track of newcomers
+    std::map<NodeId, BootTime> newcomers_;  // live members, and from when they may be spares
+    std::optional<BootTime> search_at_;     // the spares may be others from then on
+    BootTime searched_{};
+    BootTime compared_;
+};
+
+}  // namespace starling::node

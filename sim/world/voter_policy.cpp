@@ -1,0 +1,40 @@
+#include "sim/world/voter_policy.hpp"
+
+#include "node/calls/state.hpp"
+#include "node/policy/policy.hpp"
+#include "sim/plan/fault.hpp"
+
+#include <string>
+
+namespace starling::sim {
+
+void VoterPolicy::ask_for(std::int64_t count, std::uint32_t host, Duration now) {
+    count_ = count + 1 - count % 2;
+    next_host_ = host;
+    call_.reset();
+    due_ = now;
+}
+
+std::optional<std::size_t> VoterPolicy::count() const {
+    if (due_ || count_ == 0) return std::nullopt;
+    return static_cast<std::size_t>(count_);
+}
+
+void VoterPolicy::act(Duration now, Clients& clients) {
+    if (!due_ || now < *due_) return;
+    due_ = now + std::chrono::seconds{2};
+    const std::string after = std::to_string(count_ms(voters_replaced_after)) + "ms";
+    const Value::Map policy{{"voters", Value::Map{{"count", count_}, {"replace_after", after}}}};
+    const node::WriteAsk ask{{WriteStep::set(std::string(node::policy_key), policy)}};
+    host_ = next_host_++ % clients.hosts();
+    call_ = clients.call(host_, node::request_bytes(ask));
+}
+
+void VoterPolicy::on_answer(std::uint32_t host, CallId call, ByteView body, bool /*last*/,
+                            Duration now) {
+    if (host != host_ || call != call_ || !node::answer_from<Written>(decoder_, body)) return;
+    due_.reset();
+    applied_at_ = now;
+}
+
+}  // namespace starling::sim
