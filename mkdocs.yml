@@ -82,6 +82,7 @@ nav:
           - internals/design/membership.md
           - internals/design/state.md
           - internals/design/agreement.md
+          - internals/design/voters.md
           - internals/design/tasks.md
           - internals/design/bids.md
           - internals/design/events.md
