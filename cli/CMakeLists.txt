@@ -58,6 +58,7 @@ target_sources(starling_cli PRIVATE
   exec/child_end.cpp
   exec/event_runner.cpp
   exec/group_guard.cpp
+  exec/job_runner.cpp
   exec/kept_program.cpp
   exec/last_words.cpp
   exec/lease_keeper.cpp

@@ -1,26 +1,20 @@
 #include "cli/exec/run_consults.hpp"
 
 #include "cli/client/asking.hpp"
-#include "cli/exec/runner.hpp"
+#include "cli/exec/job_runner.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/http/message.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <csignal>
-#include <list>
-#include <thread>
 #include <utility>
 
 namespace starling::cli {
 namespace {
-
-constexpr std::size_t consult_output_bytes = 512 * 1024;  // JSON escapes take room
 
 struct ConsultFlag {
     std::string_view option;
@@ -30,27 +24,6 @@ struct ConsultFlag {
 constexpr auto consult_flags =
     std::to_array<ConsultFlag>({{"vote", "vote"}, {"on-conflict", "conflict"}});
 
-// Empty if the program has an answer.
-std::string consult_failure(const ProgramEnd& end) {
-    const std::string said = end.last_words.empty() ? "" : ": " + printable(end.last_words);
-    switch (end.how) {
-        case ProgramEnd::How::exited:
-            if (end.number != 0) return fmt::format("exit code {}{}", end.number, said);
-            return without_newline(end.output).empty() ? "the program printed nothing" + said : "";
-        case ProgramEnd::How::signalled:
-            return fmt::format("the program was killed by signal {}{}", end.number, said);
-        case ProgramEnd::How::output_too_long:
-            return "the program printed more than 512 KiB";
-        case ProgramEnd::How::not_started:
-            return "the program could not be started";
-        case ProgramEnd::How::over_limit:
-            return "the program exceeded --limit";
-        case ProgramEnd::How::halted:
-            break;
-    }
-    return "the program was stopped";
-}
-
 // A program may print one of the records of a conflict, which stands for its value.
 Value chosen_answer(const Value& request, const Value& printed) {
     const Value::List& records = list_at(at(request, "data"), "values");
@@ -58,7 +31,7 @@ Value chosen_answer(const Value& request, const Value& printed) {
     return is_record ? at(printed, "value") : printed;
 }
 
-class ConsultRunner final : public Runner {
+class ConsultRunner final : public JobRunner {
 public:
     struct Setup {
         std::vector<std::string> words;
@@ -69,30 +42,13 @@ public:
     };
 
     ConsultRunner(const HttpClient& client, Setup setup, Terminal& terminal)
-        : Runner(client, setup.words, consult_output_bytes, terminal), setup_(std::move(setup)) {}
+        : JobRunner(client, setup.words, terminal), setup_(std::move(setup)) {}
 
-    ~ConsultRunner() override {
-        kill();
-        for (Job& job : jobs_) job.thread.join();
-    }
+    ~ConsultRunner() override { join(); }
 
     void take(std::string_view event, const Value& document) override {
-        const std::scoped_lock held(lock_);
-        for (Job& job : jobs_) {
-            if (job.has_ended) job.thread.join();
-        }
-        jobs_.remove_if([](const Job& job) { return job.has_ended; });
         if (event == "withdrawn") stop(text_at(document, "id"));
-        if (event != "asked" || ending_) return;
-        Job& job = jobs_.emplace_back();
-        job.request = document;
-        job.thread = std::thread([this, &job] { work(job); });
-    }
-
-    // The requests go to another handler, or to this one after it has reconnected.
-    void on_node_lost() override {
-        const std::scoped_lock held(lock_);
-        stop({});
+        if (event == "asked") start(document);
     }
 
     void drain(const HttpClient& client) override {
@@ -100,36 +56,7 @@ public:
         static_cast<void>(client.post("/v1/session/drain-consultations", fields));
     }
 
-    void halt() override {
-        const std::scoped_lock held(lock_);
-        ending_ = true;
-        stop({});
-    }
-
-    [[nodiscard]] std::size_t running() const override {
-        const std::scoped_lock held(lock_);
-        return static_cast<std::size_t>(std::ranges::count(jobs_, false, &Job::has_ended));
-    }
-
 private:
-    struct Job {
-        Value request;
-        Halt halt;
-        std::thread thread;
-        bool is_stopped = false;
-        bool has_ended = false;
-    };
-
-    // An empty id stops all jobs. The lock is held.
-    void stop(const std::string& id) {
-        for (Job& job : jobs_) {
-            if (!id.empty() && text_at(job.request, "id") != id) continue;
-            job.is_stopped = true;
-            job.halt.ask();
-        }
-        changed_.notify_all();
-    }
-
     ProgramEnd run_program(const Job& job) {
         Value data = at(job.request, "data");
         if (data.as<Value::Map>() != nullptr) {
@@ -145,7 +72,7 @@ private:
     [[nodiscard]] std::string report(const Value& request, ProgramEnd end) const {
         const std::string id = text_at(request, "id");
         const std::string target = "/v1/consultations/" + percent_encoded(id);
-        std::string why = consult_failure(end);
+        std::string why = answer_failure(end);
         if (why.empty()) {
             const Value answer = chosen_answer(request, printed_value(std::move(end.output)).value);
             const auto accepted = client_.post(target, Value::Map{{"value", answer}});
@@ -157,7 +84,7 @@ private:
     }
 
     // The node frees the slot of a withdrawn request at once, so its program is counted here.
-    void work(Job& job) {
+    void work(Job& job) override {
         const std::string id = text_at(job.request, "id");
         std::unique_lock held(lock_);
         changed_.wait(held, [&] { return job.is_stopped || programs_running_ < setup_.slots; });
@@ -176,13 +103,10 @@ private:
         held.lock();
         terminal_.item({{"id", id}, {"end", outcome}},
                        [&] { return id + "  " + printable(outcome); });
-        job.has_ended = true;
-        ring();
     }
 
     const Setup setup_;
-    std::list<Job> jobs_;  // guarded by lock_, like the count below
-    std::size_t programs_running_ = 0;
+    std::size_t programs_running_ = 0;  // guarded by lock_
 };
 
 Result<ConsultRunner::Setup> consult_setup(const Invocation& call) {

@@ -2,7 +2,7 @@
 
 #include "base/hash.hpp"
 #include "cli/client/asking.hpp"
-#include "cli/exec/runner.hpp"
+#include "cli/exec/job_runner.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/random_name.hpp"
@@ -12,40 +12,15 @@
 #include "server/http/message.hpp"
 #include <starling/text_file.hpp>
 
-#include <fmt/format.h>
-
-#include <algorithm>
 #include <csignal>
 #include <filesystem>
-#include <list>
 #include <thread>
 #include <utility>
 
 namespace starling::cli {
 namespace {
 
-constexpr std::size_t feature_output_bytes = 512 * 1024;  // JSON escapes take room
 constexpr std::size_t feature_failure_bytes = 1024;
-
-// Empty if the program has a value.
-std::string computation_failure(const ProgramEnd& end) {
-    const std::string said = end.last_words.empty() ? "" : ": " + printable(end.last_words);
-    switch (end.how) {
-        case ProgramEnd::How::exited:
-            if (end.number != 0) return fmt::format("exit code {}{}", end.number, said);
-            return without_newline(end.output).empty() ? "the program printed nothing" + said : "";
-        case ProgramEnd::How::signalled:
-            return fmt::format("the program was killed by signal {}{}", end.number, said);
-        case ProgramEnd::How::output_too_long:
-            return "the program printed more than 512 KiB";
-        case ProgramEnd::How::not_started:
-            return "the program could not be started";
-        case ProgramEnd::How::over_limit:
-        case ProgramEnd::How::halted:
-            break;
-    }
-    return "the program was stopped";
-}
 
 std::string shortened_failure(std::string reason) {
     if (reason.size() <= feature_failure_bytes) return reason;
@@ -67,16 +42,13 @@ std::string fingerprint_of_command(const std::vector<std::string>& words) {
     return "cmd-" + hash.finish().hex().substr(0, 16);
 }
 
-class FeatureRunner final : public Runner {
+class FeatureRunner final : public JobRunner {
 public:
     FeatureRunner(const HttpClient& client, const std::vector<std::string>& words, std::string name,
                   Terminal& terminal)
-        : Runner(client, words, feature_output_bytes, terminal), name_(std::move(name)) {}
+        : JobRunner(client, words, terminal), name_(std::move(name)) {}
 
-    ~FeatureRunner() override {
-        kill();
-        for (Job& job : jobs_) job.thread.join();
-    }
+    ~FeatureRunner() override { join(); }
 
     [[nodiscard]] const std::string& session() const { return session_; }
 
@@ -84,53 +56,15 @@ public:
 
     void take(std::string_view event, const Value& document) override {
         if (event == "ready") return note("serving the feature " + printable(name_));
-        const std::scoped_lock held(lock_);
-        for (Job& job : jobs_) {
-            if (job.has_ended) job.thread.join();
-        }
-        jobs_.remove_if([](const Job& job) { return job.has_ended; });
         if (event == "cancel") stop(text_at(document, "id"));
-        if (event != "compute" || ending_) return;
-        Job& job = jobs_.emplace_back();
-        job.request = document;
-        job.thread = std::thread([this, &job] { work(job); });
-    }
-
-    void on_node_lost() override {
-        const std::scoped_lock held(lock_);
-        stop({});
+        if (event == "compute") start(document);
     }
 
     void drain(const HttpClient& client) override {
         static_cast<void>(client.post(path() + "/drain", Value::Map{{"session", session_}}));
     }
 
-    void halt() override {
-        const std::scoped_lock held(lock_);
-        ending_ = true;
-        stop({});
-    }
-
-    [[nodiscard]] std::size_t running() const override {
-        const std::scoped_lock held(lock_);
-        return static_cast<std::size_t>(std::ranges::count(jobs_, false, &Job::has_ended));
-    }
-
 private:
-    struct Job {
-        Value request;
-        Halt halt;
-        std::thread thread;
-        bool has_ended = false;
-    };
-
-    // An empty id stops all jobs. The lock is held.
-    void stop(const std::string& id) {
-        for (Job& job : jobs_) {
-            if (id.empty() || text_at(job.request, "id") == id) job.halt.ask();
-        }
-    }
-
     // An unreported computation would keep its slot and its waiting requests for ever.
     [[nodiscard]] Result<Value> post(const std::string& target, const Value& body) const {
         Pauses pauses;
@@ -145,7 +79,7 @@ private:
     // Returns what became of the computation, for people.
     [[nodiscard]] std::string report(const std::string& id, ProgramEnd end) const {
         const std::string target = "/v1/computations/" + percent_encoded(id);
-        std::string why = computation_failure(end);
+        std::string why = answer_failure(end);
         if (why.empty()) {
             const Value value = printed_value(std::move(end.output)).value;
             const auto sent = post(target + "/finish", Value::Map{{"value", value}});
@@ -157,7 +91,7 @@ private:
         return "failed: " + why;
     }
 
-    void work(Job& job) {
+    void work(Job& job) override {
         const std::string id = text_at(job.request, "id");
         const std::string subject = text_at(job.request, "subject");
         std::vector<std::string> variables{
@@ -169,13 +103,10 @@ private:
         const std::scoped_lock held(lock_);
         terminal_.item({{"id", id}, {"subject", subject}, {"end", outcome}},
                        [&] { return printable(subject) + "  " + printable(outcome); });
-        job.has_ended = true;
-        ring();
     }
 
     const std::string name_;
     const std::string session_ = random_name();
-    std::list<Job> jobs_;  // guarded by lock_
 };
 
 }  // namespace
