@@ -48,7 +48,7 @@ std::chrono::milliseconds longest_answer_delay(const Value& question) {
     return std::max(time, review_deadline_margin) - review_deadline_margin;
 }
 
-// What a person may go on to type after a key that chooses an option.
+// The letters that a person may go on to type after the key that chooses an option.
 std::string rest_of_answer_word(char key) {
     if (key == 'y') return "es\n";
     return key == 'n' ? "o\n" : "\n";

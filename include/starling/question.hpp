@@ -47,7 +47,7 @@ struct QuestionKey {
     Value value{};          // null: the node fills it in if it has that version, up to 1 KiB
 };
 
-// What the person needs to know. With the rest of the question it takes at most 48 KiB.
+// The facts that the person needs. With the rest of the question they take at most 48 KiB.
 struct QuestionEvidence {
     std::vector<QuestionVote> votes{};
     std::vector<QuestionKey> keys{};

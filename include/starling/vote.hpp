@@ -32,7 +32,7 @@
 
 namespace starling {
 
-// What the electors are asked.
+// The question that the electors vote on.
 struct Motion {
     std::string question;                 // 1 to 4096 bytes
     std::vector<std::string> options{};   // 2 to 16, of 1 to 128 bytes each

@@ -30,7 +30,7 @@ std::string poll_elector(std::uint32_t elector) {
     return "elector-" + std::to_string(elector);
 }
 
-// What an elector answers, if it is asked.
+// The answer that an elector gives if it is asked.
 struct PlannedVote {
     std::string option;  // "raise": it fails; "maybe" is not an option
     std::uint32_t tenths = 0;

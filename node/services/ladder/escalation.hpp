@@ -75,7 +75,7 @@ struct LocalConflict {
     std::uint64_t newest_ms = 0;    // the time of the latest row
 };
 
-// What a rung made of a conflict. Without a value it passes, and `reason` says why.
+// The result of one rung. Without a value the rung passes, and `reason` says why.
 struct RungVerdict {
     ConflictRung rung{};
     std::optional<Value> value{};

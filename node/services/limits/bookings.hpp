@@ -23,7 +23,7 @@ using BookingKey = Id<struct BookingTag, 16>;
 [[nodiscard]] BookingKey booking_key(std::uint64_t generation, std::string_view id,
                                      std::string_view return_id = {});
 
-// What two nodes compare when both have granted one id.
+// Two nodes that have granted the same id compare these fields.
 struct GrantedId {
     BookingKey key;
     Millionths amount = 0;

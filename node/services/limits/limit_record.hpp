@@ -37,7 +37,7 @@ inline constexpr Millionths amount_sum_max = 4 * LimitAmount::max;
     return std::min(a + b, amount_sum_max);
 }
 
-// What a holder says about its share.
+// A holder's report about its share.
 struct ShareStatement {
     NodeId node{};
     std::uint64_t share = 0;  // a random id; a node that loses its disk starts another share
@@ -71,7 +71,7 @@ struct LimitRecord {
 
     [[nodiscard]] const ShareStatement* find(std::uint64_t share) const;
 
-    // What no share covers. It is negative if the limit was lowered or overspent.
+    // The amount that no share covers. It is negative if the limit was lowered or overspent.
     [[nodiscard]] Millionths pool() const;
 
     // Adds or replaces a share. If the record is full, another share is closed at its full size.

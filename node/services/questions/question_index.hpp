@@ -1,4 +1,4 @@
-// What a node keeps in memory about its replicas of questions: their order, size and age.
+// An index in memory of the node's replicas of questions: their order, size and age.
 //
 // Invariants:
 //   I1  A listing costs time for its page, and for the entries that its filters skip.

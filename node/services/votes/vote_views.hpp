@@ -1,4 +1,4 @@
-// What readers, electors and the human see of a vote's record.
+// Views of a vote's record for readers, electors and the human.
 //
 // Pure functions, thread safe.
 #pragma once
