@@ -1,5 +1,6 @@
 target_sources(starling_server PRIVATE
   common/catalogue.cpp
+  common/connection_string.cpp
   common/descriptor.cpp
   common/json.cpp
   common/moments.cpp

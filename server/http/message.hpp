@@ -45,6 +45,7 @@ struct HttpRequest {
     bool has_plus = false;  // the query has one, which stands for a space
     bool keep_alive = true;
     bool is_from_port = false;  // it came over TCP: whoever handles it judges who asks
+    bool is_remote = false;     // that port is the one with TLS
 };
 
 struct HttpResponse {
