@@ -86,6 +86,9 @@ enum class Kind : std::uint8_t {
     agents_asked = 70,
     agents_told = 71,
 
+    // starling doctor
+    checkup = 126,  // a probe, or the response to one
+
     // limits
     limit_inquiry = 96,  // report your share, and perhaps return its unused part
     limit_report = 97,
@@ -151,8 +154,8 @@ enum class Kind : std::uint8_t {
         Kind::piece_wanted, Kind::piece,
         // features: they name only values that a quorum has stored
         Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,
-        // agents: what is so now
-        Kind::agents_asked, Kind::agents_told,
+        // agents and checkups: what is so now
+        Kind::agents_asked, Kind::agents_told, Kind::checkup,
         // consultations: nothing of them is stored
         Kind::handler_sought, Kind::handler_found, Kind::consult_opened, Kind::consult_polled,
         Kind::consult_replied, Kind::consult_closed,

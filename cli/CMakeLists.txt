@@ -21,6 +21,7 @@ target_sources(starling_cli PRIVATE
   commands/claims.cpp
   commands/conflicts.cpp
   commands/contracts.cpp
+  commands/doctor.cpp
   commands/events.cpp
   commands/features.cpp
   commands/dead_events.cpp
@@ -106,6 +107,7 @@ target_sources(starling_cli PRIVATE
   mcp/stdio.cpp
   member_texts.cpp
   option_rules.cpp
+  service_manager.cpp
   signals.cpp
   simulate/bench.cpp
   simulate/child.cpp

@@ -7,6 +7,7 @@ target_sources(starling_node PRIVATE
   client/conflict_calls.cpp
   client/consult_calls.cpp
   client/contract_calls.cpp
+  client/diagnosis_calls.cpp
   client/event_calls.cpp
   client/feature_calls.cpp
   client/group_calls.cpp
@@ -111,6 +112,8 @@ target_sources(starling_node PRIVATE
   services/limits/share_draws.cpp
   services/limits/share_keeper.cpp
   services/members/agent_service.cpp
+  services/members/doctor_service.cpp
+  services/members/findings.cpp
   services/members/member_service.cpp
   services/questions/question_drafts.cpp
   services/questions/question_index.cpp

@@ -37,6 +37,7 @@ target_sources(starling_server PRIVATE
   routes/routes_claims.cpp
   routes/routes_conflicts.cpp
   routes/routes_connect.cpp
+  routes/routes_doctor.cpp
   routes/routes_consults.cpp
   routes/routes_contracts.cpp
   routes/routes_events.cpp

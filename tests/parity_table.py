@@ -56,6 +56,8 @@ TABLE = [
     row("Readiness", "ReadyAsk", "when_ready",
         "GET /v1/ready, GET /readyz", "status --wait", "status", "mesh_status"),
     row("Metrics", "MetricsAsk", "metrics", "GET /metrics", "metrics", "metrics", NOT_FOR_MODELS),
+    row("Check the node and its mesh", "DiagnoseAsk", "diagnose",
+        "GET /v1/doctor", "doctor", OPERATOR, NOT_FOR_MODELS),
     row("List members", "MembersAsk", "members",
         "GET /v1/members", "members", "members", "mesh_status"),
     row("Watch members", "MemberEventsAsk", "watch_members",

@@ -1,6 +1,7 @@
 #include "cli/commands.hpp"
 #include "cli/door.hpp"
 #include "cli/local_nodes.hpp"
+#include "cli/service_manager.hpp"
 #include "cli/signals.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
@@ -193,6 +194,8 @@ public:
         terminal_.note("finishing the work in flight; Ctrl-C stops the node at once");
     }
 
+    [[nodiscard]] bool has_begun() const { return is_now_ || until_.has_value(); }
+
     [[nodiscard]] bool is_due() const { return is_now_ || (until_ && Clock::now() >= *until_); }
 
 private:
@@ -242,8 +245,11 @@ Result<Exit> serve(const Invocation& call, Node& node, const std::string& direct
     if (!status) return tl::unexpected(status.error());
     Door door(*server, {status->name, status->id, *path}, terminal);
     introduce(call, node, *status, {*path, *port}, terminal);
+    ServiceManager manager;
     while (!stop.is_due()) {
         server->turn(100ms);
+        if (stop.has_begun()) manager.stopping();
+        manager.report(node);
         stop.tell();
         door.look();
     }

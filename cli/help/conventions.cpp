@@ -30,6 +30,9 @@ constexpr auto read_variables = std::to_array<Variable>({
     {"XDG_STATE_HOME",
      "keys and journals are in its starling subdirectory (default ~/.local/state)"},
     {"TMPDIR", "the directory for temporary files (default /tmp)"},
+    {"NOTIFY_SOCKET", "where starling node reports its readiness and status to systemd"},
+    {"WATCHDOG_USEC", "the period within which starling node reports its progress to systemd"},
+    {"WATCHDOG_PID", "the process that WATCHDOG_USEC applies to"},
     {"CLAUDE_PROJECT_DIR", "the project directory for starling hook check"},
 });
 

@@ -6,6 +6,7 @@
 //
 // RUNTIME is the user's runtime directory, or its subdirectory mesh-NAME if STARLING_DEV names a
 // dev mesh. Each name therefore has its own sockets, and its nodes are found only under that name.
+// A user who has no node, and selects none, gets that of the system service in /run/starling.
 //
 // A node is listed only while its socket accepts connections. Files in a directory that other users
 // may enter are not read. Thread safe while the environment does not change.

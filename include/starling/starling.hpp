@@ -21,6 +21,7 @@
 #include <starling/consult.hpp>
 #include <starling/contract.hpp>
 #include <starling/decision.hpp>
+#include <starling/diagnosis.hpp>
 #include <starling/error.hpp>
 #include <starling/event.hpp>
 #include <starling/export.hpp>

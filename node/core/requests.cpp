@@ -81,7 +81,16 @@ void on(const Serving& request, const DrainAsk&) {
 void on(const Serving& request, const MetricsAsk&) {
     Metrics answer;
     request.parts.fill_metrics(answer);
+    answer.gauges.insert(answer.gauges.end(),
+                         {{"ready", request.parts.ready ? 1U : 0U},
+                          {"unreached", request.parts.gossip.is_unreached() ? 1U : 0U},
+                          {"clock_seconds", wall_ms(request.turn.now.wall) / 1000}});
     request.turn.out.answer(request.call, Ok{std::move(answer)});
+}
+
+void on(const Serving& request, const DiagnoseAsk&) {
+    const auto& [parts, call, turn] = request;
+    parts.the<DoctorService>().diagnose(call, parts.differing, turn);
 }
 
 // A proposal must not hide a vote of the same name. Without electors, the voters are its electors.

@@ -19,6 +19,7 @@
 #include "node/services/ladder/ladder_service.hpp"
 #include "node/services/limits/limit_service.hpp"
 #include "node/services/members/agent_service.hpp"
+#include "node/services/members/doctor_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/state/act_service.hpp"
 #include "node/services/state/contract_service.hpp"
@@ -38,6 +39,6 @@ using Services =
                EventExchange, EventSweeper, GroupService, SurveyService, MailService, SeenByService,
                AgreementService, TaskService, WorkerService, AskService, AgentService, ActService,
                ClaimService, FeatureService, QuestionService, ConsultService, HandlerService,
-               VoteService, LimitService, LadderService>;
+               VoteService, LimitService, DoctorService, LadderService>;
 
 }  // namespace starling::node

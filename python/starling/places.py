@@ -29,6 +29,7 @@ from .named_errors import (
 )
 
 DEFAULT_DEV = "dev"
+SERVICE_DIR = Path("/run/starling")  # exists while the system service runs
 
 
 class Place(NamedTuple):
@@ -62,6 +63,8 @@ def node_place(node: str | int | None = None) -> Place:
         raise _not_running(dev)
     if wanted:
         return _named(wanted, nodes)
+    if not nodes and _service_is_running():
+        return _service_place()
     if not nodes:
         raise NoNode(
             "none of your nodes is running on this machine",
@@ -112,6 +115,22 @@ def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
         "pass one of these; for a node on another machine, run the client there",
         code="E213",
     )
+
+
+def _service_is_running() -> bool:
+    """A runtime directory that the user chose is used alone."""
+    of_login = f"/run/user/{os.geteuid()}"
+    return (os.environ.get("XDG_RUNTIME_DIR") or of_login) == of_login and SERVICE_DIR.exists()
+
+
+def _service_place() -> Place:
+    if not os.access(SERVICE_DIR, os.X_OK):
+        raise NoNode(
+            f"the starling service is running, but you may not open {SERVICE_DIR}",
+            "run sudo adduser $USER starling, and log in again",
+            code="E201",
+        )
+    return Place(str(SERVICE_DIR / "node.sock"))
 
 
 def _checked_name(dev: str, source: str) -> str:

@@ -250,6 +250,19 @@ Result<std::string> socket_of_named(const std::string& wanted, const FoundNodes&
                    option + " takes one of these; a client cannot use a node on another machine");
 }
 
+// The node of the system service. Its directory exists only while the service runs, and only root
+// can create it. A runtime directory that the user chose is used alone.
+std::optional<Result<std::string>> socket_of_service() {
+    const std::string directory = "/run/starling";
+    const auto chosen = variable_called("XDG_RUNTIME_DIR");
+    if (chosen && *chosen != login_runtime_path()) return std::nullopt;
+    if (::access(directory.c_str(), X_OK) == 0) return directory + "/node.sock";
+    if (errno != EACCES) return std::nullopt;
+    return failure(ErrorCode::failed, "no_node",
+                   "the starling service is running, but you may not open " + directory,
+                   "run sudo adduser $USER starling, and log in again");
+}
+
 // NODE@NAME, or @NAME for the first node.
 Result<std::string> socket_in_named_dev(const std::string& wanted, const std::string& option) {
     const std::size_t at = wanted.rfind('@');
@@ -356,6 +369,7 @@ Result<std::string> find_node(const std::string& wanted, const std::string& opti
     if (nodes.empty() && *name != default_dev_name) return tl::unexpected(dev_not_running(*name));
     if (!wanted.empty()) return socket_of_named(wanted, nodes, option);
     if (nodes.empty()) {
+        if (auto service = socket_of_service()) return std::move(*service);
         return failure(
             ErrorCode::failed, "no_node", "none of your nodes is running on this machine",
             "start a mesh with starling dev, or one node with starling node" + other_devs_hint());

@@ -22,7 +22,7 @@ string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
 # The routes of each section, by the first word of the path after /v1, or by method and path.
 SECTIONS = {
     "Node and members": "status, ready, members, GET /v1/events, mesh, leave, admit, backup, "
-    "disturb, connect, healthz, readyz, metrics",
+    "disturb, connect, doctor, healthz, readyz, metrics",
     "State": "state, history, GET /v1/watch, policy",
     "Conflicts": "conflicts, escalations, resolutions",
     "Contracts": "contracts",

@@ -8,6 +8,7 @@
 
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
+#include <starling/version.hpp>
 
 #include <fmt/format.h>
 
@@ -25,6 +26,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
      "its task to the award."},
     {"award", "Time from the submission of a task to its assignment."},
     {"calls_open", "Client requests that are waiting for a response."},
+    {"clock_seconds", "The time of day on this node, in seconds since 1970."},
     {"conflicts_ended",
      "Conflicts by how they ended: the rung that resolved them, manual, superseded or unresolved. "
      "One node counts each."},
@@ -62,6 +64,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"members_dead", "Members that a majority of their observers considers dead."},
     {"members_left", "Members that left voluntarily."},
     {"members_suspect", "Members that some observers cannot reach."},
+    {"ready", "1 once the node has joined its mesh and has the state."},
     {"register_bytes", "Size of the registers, leases and decisions stored on this voter."},
     {"register_names", "Registers, leases and decisions stored on this voter."},
     {"reservation_conflicts", "Reservation ids that another node granted with another amount."},
@@ -103,6 +106,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"tasks_running", "Tasks running on this node."},
     {"tasks_waiting", "Tasks that no worker can currently accept."},
     {"task_tombstones", "Expired tasks with a key whose end not all voters have confirmed."},
+    {"unreached", "1 while this node connects to others, but none of them can connect to it."},
     {"voters", "Voters of the mesh, including those whose seat is vacant."},
     {"voters_needed", "The size of a quorum of voters."},
     {"voters_reachable", "Voters that this node can reach and that can vote."},
@@ -237,6 +241,9 @@ void add_counters(std::string& out, const std::vector<Metric>& counters, MetricN
 
 std::string metrics_text(const Metrics& metrics, MetricNames names) {
     std::string out;
+    begin_family(out, "build_info", "Always 1; the labels name the version.", "gauge");
+    out += fmt::format("starling_build_info{{version=\"{}\",protocol=\"{}\"}} 1\n", version(),
+                       wire_version_number());
     begin_family(out, "events_total", "Internal events, by their name in the log.", "counter");
     for (const Metric& event : metrics.counters) {
         if (!is_event(event)) continue;

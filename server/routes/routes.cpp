@@ -180,7 +180,7 @@ std::span<const Route> routes() {
               claim_routes(),    question_routes(),  event_routes(),    group_routes(),
               mail_routes(),     limit_routes(),     task_routes(),     bid_routes(),
               ask_routes(),      consult_routes(),   feature_routes(),  agent_routes(),
-              tool_routes(),     connect_routes(),   watch_routes()}) {
+              tool_routes(),     connect_routes(),   watch_routes(),    doctor_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

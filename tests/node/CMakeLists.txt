@@ -11,6 +11,7 @@ starling_test(node_test
     contract_calls_test.cpp
     contracts_test.cpp
     core_test.cpp
+    doctor_test.cpp
     envelope_test.cpp
     event_identity_test.cpp
     event_keeper_test.cpp

@@ -80,7 +80,7 @@ constexpr auto known =
              auction::Grant, auction::Granted, auction::StoreResult, auction::StoredResult,
              auction::Renew, auction::Query, auction::QueryAnswer, auction::DigestNews,
              auction::Renewed, auction::Informed, auction::Progress, AgentsAsked, AgentsTold,
-             HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,
+             Checkup, HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,
              ConsultClosed, auction::PieceWanted, auction::Piece, auction::QuoteWanted,
              auction::Quotes, quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked,
              quorum::NamesTold, crdt::LogGone, crdt::SnapshotWanted, crdt::Snapshot, EventsWanted,

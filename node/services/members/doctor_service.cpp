@@ -1,0 +1,137 @@
+#include "node/services/members/doctor_service.hpp"
+
+#include "node/calls/members.hpp"
+#include "quorum/quorum.hpp"
+#include <starling/version.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+// A refusal is logged once a minute for as long as such frames arrive.
+constexpr Duration refusal_remembered = std::chrono::minutes{2};
+constexpr Duration heard_recently = std::chrono::seconds{1};
+
+std::uint64_t boot_ms_of(Moment now) {
+    return static_cast<std::uint64_t>(count_ms(now.boot_time.time_since_epoch()));
+}
+
+Vitals vitals_of(const Status& status, Moment now) {
+    const Duration lag = std::max(status.oldest_batch, status.last_turn);
+    return {STARLING_VERSION_TEXT, wall_ms(now.wall), status.free_bytes,
+            static_cast<std::uint64_t>(count_ms(lag))};
+}
+
+}  // namespace
+
+// The voters come first, and then the members that are in doubt.
+std::vector<gossip::MemberView> DoctorService::members_by_priority() const {
+    std::vector<gossip::MemberView> members = gossip_.members();
+    const auto has_seat = [&](const gossip::MemberView& member) {
+        return quorum_.registers().electorate().seat_of(member.id) != nullptr;
+    };
+    std::erase_if(members, [&](const gossip::MemberView& member) {
+        return member.id == gossip_.id() || member.state == gossip::MemberState::left;
+    });
+    std::ranges::sort(members, {}, [&](const gossip::MemberView& member) {
+        return std::tuple(!has_seat(member), member.state != gossip::MemberState::suspect,
+                          member.state != gossip::MemberState::alive, member.id);
+    });
+    return members;
+}
+
+void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals, const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    Round round{call, now, now};
+    for (const gossip::MemberView& member : members_by_priority()) {
+        if (round.peers.size() == probed_max) {
+            ++round.unprobed;
+            continue;
+        }
+        ProbedPeer& peer = round.peers[member.id];
+        peer.id = member.id.hex();
+        if (member.claim) peer.name = member.claim->name;
+        if (!member.addresses->empty()) peer.address = member.addresses->front();
+        const auto refusal = refusals.find(member.id);
+        peer.has_other_protocol =
+            refusal != refusals.end() && now - refusal->second < refusal_remembered;
+    }
+    rounds_[++last_round_] = std::move(round);
+}
+
+void DoctorService::on(const NodeId& from, const Checkup& checkup, const Turn& turn) {
+    if (!checkup.vitals) {
+        calls_.ask(StatusAsk{}, [from, checkup](const Result<Status>& status, const Turn& later) {
+            if (!status) return;
+            later.out.send(from,
+                           Checkup{checkup.round, checkup.sent_ms, vitals_of(*status, later.now)});
+        });
+        return;
+    }
+    const auto round = rounds_.find(checkup.round);
+    if (round == rounds_.end()) return;
+    const auto peer = round->second.peers.find(from);
+    const std::uint64_t now_ms = boot_ms_of(turn.now);
+    if (peer == round->second.peers.end() || checkup.sent_ms > now_ms) return;
+    const std::chrono::milliseconds round_trip(static_cast<std::int64_t>(now_ms - checkup.sent_ms));
+    peer->second.vitals = checkup.vitals;
+    peer->second.ahead_ms = clock_lead_ms(checkup.vitals->wall_ms, turn.now.wall, round_trip);
+}
+
+void DoctorService::on_call_ended(CallId call) {
+    std::erase_if(rounds_, [&](const auto& each) { return each.second.call == call; });
+}
+
+void DoctorService::on_tick(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    const auto has_responded = [](const auto& each) { return each.second.vitals.has_value(); };
+    for (auto& entry : rounds_) {
+        const std::uint64_t number = entry.first;
+        Round& round = entry.second;
+        if (round.is_over) continue;
+        round.is_over =
+            now >= round.began + patience || std::ranges::all_of(round.peers, has_responded);
+        if (round.is_over) {
+            calls_.ask(StatusAsk{}, [this, number](const auto& status, const Turn& later) {
+                conclude(number, status.value_or(Status{}), later);
+            });
+        }
+        if (round.is_over || now < round.probe_at) continue;
+        round.probe_at = now + probe_pause;
+        for (const auto& [id, peer] : round.peers) {
+            if (!peer.vitals) turn.out.send(id, Checkup{number, boot_ms_of(turn.now)});
+        }
+    }
+}
+
+void DoctorService::conclude(std::uint64_t number, const Status& status, const Turn& turn) {
+    auto ended = rounds_.extract(number);
+    if (ended.empty()) return;
+    Round& round = ended.mapped();
+    const quorum::Acceptor* acceptor = quorum_.registers().acceptor();
+    Examination examination{status,
+                            vitals_of(status, turn.now),
+                            acceptor == nullptr ? 0 : acceptor->bytes(),
+                            {},
+                            round.unprobed};
+    for (auto& [id, peer] : round.peers) {
+        const auto member = gossip_.member(id);
+        const auto heard = member ? member->heard : std::nullopt;
+        peer.is_heard = heard && *heard >= round.began - heard_recently;
+        peer.is_dialled = std::ranges::binary_search(turn.links, id);
+        examination.peers.push_back(std::move(peer));
+    }
+    turn.out.answer(round.call, Ok{diagnosis_of(examination)});
+}
+
+std::optional<BootTime> DoctorService::next_deadline() const {
+    std::optional<BootTime> next;
+    for (const auto& [number, round] : rounds_) {
+        if (!round.is_over) next = earlier(next, std::min(round.probe_at, round.began + patience));
+    }
+    return next;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,82 @@
+// Gathers what `starling doctor` needs from the other members; findings.hpp judges it.
+//
+//   diagnose ──checkup──> each member ──checkup with its vitals──> findings
+//
+// Each node sends over the connection that it dialled itself, so a response proves both directions.
+//
+// Invariants:
+//   I1  A call is answered once: when every probed member has responded, or after `patience`.
+//   I2  The service sends and stores nothing while no call is open.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/kinds.hpp"
+#include "node/calls/diagnosis.hpp"
+#include "node/kit/service.hpp"
+#include "node/services/members/findings.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+namespace starling::node {
+
+// A probe, or with `vitals` the response, which repeats the other fields.
+struct Checkup {
+    static constexpr Kind kind = Kind::checkup;
+    static constexpr std::string_view name = "checkup";
+    static constexpr std::size_t body_bytes = 256;
+
+    std::uint64_t round = 0;
+    std::uint64_t sent_ms = 0;  // on the prober's boot-time clock
+    std::optional<Vitals> vitals{};
+
+    STARLING_FIELDS(round, sent_ms, vitals)
+};
+
+class DoctorService : public Service {
+public:
+    using Asks = std::tuple<DiagnoseAsk>;
+    using Frames = std::tuple<Checkup>;
+
+    // When this node last logged that a member uses another protocol version.
+    using ProtocolRefusals = std::map<NodeId, BootTime>;
+
+    static constexpr std::size_t probed_max = 32;
+    static constexpr Duration patience = std::chrono::seconds{2};
+    static constexpr Duration probe_pause = std::chrono::milliseconds{500};
+
+    explicit DoctorService(const Cores& cores)
+        : gossip_(cores.gossip), quorum_(cores.quorum), calls_(cores.calls) {}
+
+    void diagnose(CallId call, const ProtocolRefusals& refusals, const Turn& turn);
+    void on(const NodeId& from, const Checkup& checkup, const Turn& turn);
+    void on_call_ended(CallId call);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    struct Round {
+        CallId call;
+        BootTime began{};
+        BootTime probe_at{};
+        std::map<NodeId, ProbedPeer> peers{};
+        std::size_t unprobed = 0;
+        bool is_over = false;  // it waits only for this node's status
+    };
+
+    [[nodiscard]] std::vector<gossip::MemberView> members_by_priority() const;
+    void conclude(std::uint64_t number, const Status& status, const Turn& turn);
+
+    const gossip::Gossip& gossip_;
+    const quorum::Quorum& quorum_;
+    ServiceCalls& calls_;
+    std::map<std::uint64_t, Round> rounds_;
+    std::uint64_t last_round_ = 0;
+};
+
+}  // namespace starling::node

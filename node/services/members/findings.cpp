@@ -1,0 +1,247 @@
+#include "node/services/members/findings.hpp"
+
+#include "base/characters.hpp"
+#include "base/hlc.hpp"
+#include "base/limits.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::int64_t skew_warning_ms = 1000;
+constexpr std::uint64_t mebibyte = 1024ULL * 1024;
+constexpr std::uint64_t disk_warning_bytes = 1024 * mebibyte;
+constexpr std::size_t quoted_bytes = 80;  // keeps all findings within one response
+
+// The findings of one check, which leaves `check` to diagnosis_of().
+using Findings = std::vector<Finding>;
+
+Finding finding_about(const std::string& node, Severity severity, std::string name,
+                      std::string message, std::string advice) {
+    return {{}, std::move(name), severity, node, std::move(message), std::move(advice)};
+}
+
+Findings or_passed(Findings found, std::string message, std::string advice = {}) {
+    if (!found.empty()) return found;
+    return {finding_about({}, Severity::ok, "ok", std::move(message), std::move(advice))};
+}
+
+std::string quoted_or(const std::string& text, const std::string& otherwise) {
+    return text.empty() || text.size() > quoted_bytes ? otherwise : printable(text);
+}
+
+std::string peer_label(const ProbedPeer& peer) {
+    return quoted_or(peer.name, peer.id.substr(0, 8));
+}
+
+std::string own_address_of(const Status& status) {
+    return quoted_or(status.addresses.empty() ? "" : status.addresses.front(), "its address");
+}
+
+std::string mebibytes_text(std::uint64_t bytes) {
+    return std::to_string(bytes / mebibyte) + " MiB";
+}
+
+// "3 nodes": this node and those that responded.
+std::string respondents_text(const Examination& exam) {
+    const auto peers = std::ranges::count_if(
+        exam.peers, [](const ProbedPeer& peer) { return peer.vitals.has_value(); });
+    return peers == 0 ? "1 node" : std::to_string(peers + 1) + " nodes";
+}
+
+Findings check_readiness(const Examination& exam) {
+    const Status& status = exam.status;
+    Findings found;
+    if (!status.ready) {
+        found.push_back(
+            finding_about(status.id, Severity::problem, "not_ready",
+                          "this node has not joined its mesh, or is still copying the state",
+                          "fix any reachability findings, then wait with starling status --wait"));
+    }
+    return or_passed(std::move(found), "this node is ready");
+}
+
+Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
+    const std::string label = peer_label(peer);
+    const std::string address = quoted_or(peer.address, "its address");
+    if (peer.is_dialled) {
+        return finding_about(peer.id, Severity::problem, "inbound_blocked",
+                             "this node connects to " + label + ", but gets no response",
+                             "check that " + label + " is not paused and can connect to " +
+                                 own_address_of(status) +
+                                 ": open the firewall, or correct this node's --advertise");
+    }
+    if (peer.is_heard) {
+        return finding_about(
+            peer.id, Severity::problem, "outbound_blocked",
+            label + " connects to this node, but this node cannot connect to " + address,
+            "open the firewall for that address, or correct the --advertise of " + label);
+    }
+    return finding_about(peer.id, Severity::warning, "member_offline",
+                         label + " at " + address + " is not reachable in either direction",
+                         "start it or repair the network; if it will not return, run starling "
+                         "member remove " +
+                             peer.id.substr(0, 8));
+}
+
+Findings check_reachability(const Examination& exam) {
+    Findings found;
+    if (exam.status.unreached) {
+        found.push_back(finding_about(
+            exam.status.id, Severity::problem, "unreached",
+            "no other node can connect to this node at " + own_address_of(exam.status),
+            "open the firewall, publish the port, or pass another address with --advertise"));
+    }
+    for (const ProbedPeer& peer : exam.peers) {
+        if (peer.vitals || peer.has_other_protocol) continue;
+        found.push_back(silent_peer_finding(peer, exam.status));
+    }
+    std::string passed = "connections work in both directions between " + respondents_text(exam);
+    if (std::ranges::none_of(exam.peers, [](const auto& peer) { return peer.vitals.has_value(); }))
+        passed = "there is no other member to check";
+    if (exam.unprobed > 0) passed += "; " + std::to_string(exam.unprobed) + " were not probed";
+    return or_passed(std::move(found), passed);
+}
+
+Findings check_quorum(const Examination& exam) {
+    const Status& status = exam.status;
+    const std::string available = std::to_string(status.voters_available) + " of " +
+                                  std::to_string(status.voters) + " voters are available";
+    const std::string margin =
+        status.failures_tolerated == 0
+            ? available + ", and no more may fail"
+            : available + ", and " + std::to_string(status.failures_tolerated) + " more may fail";
+    const std::string grow = R"(add "voters": {"count": "auto"} to the policy)";
+    if (status.voters_available < status.voters_needed) {
+        return {finding_about(
+            {}, Severity::problem, "no_quorum",
+            available + ", but a quorum is " + std::to_string(status.voters_needed),
+            "start the missing voters or repair the network; only if they are permanently lost, "
+            "run starling mesh recover --force on one surviving node")};
+    }
+    if (status.voters_available < status.voters) {
+        return {finding_about({}, Severity::warning, "voters_missing", margin,
+                              status.spares > 0
+                                  ? "start the missing voter, or wait until a spare replaces it"
+                                  : "start the missing voter, or add a node that can replace it")};
+    }
+    if (status.failures_tolerated == 0 && status.spares >= 2) {
+        return {finding_about({}, Severity::warning, "few_voters",
+                              margin + ", although the mesh has spare nodes",
+                              "unless the number of voters is already growing, " + grow)};
+    }
+    if (status.failures_tolerated == 0) {
+        return or_passed({}, margin, "a mesh needs three voters to survive the loss of one");
+    }
+    const bool could_grow = status.voters < 5 && status.spares >= 2;
+    return or_passed({}, margin, could_grow ? "to survive more failures, " + grow : "");
+}
+
+Findings check_clocks(const Examination& exam) {
+    Findings found;
+    for (const ProbedPeer& peer : exam.peers) {
+        const std::int64_t skew = std::abs(peer.ahead_ms);
+        if (skew <= skew_warning_ms) continue;
+        const bool is_far = skew > count_ms(HybridClock::ahead_max);
+        found.push_back(finding_about(
+            peer.id, is_far ? Severity::problem : Severity::warning, "clock_skew",
+            "the clock of " + peer_label(peer) + " is " + std::to_string((skew + 500) / 1000) +
+                (peer.ahead_ms > 0 ? " s ahead of" : " s behind") + " this node's",
+            "synchronize both clocks with NTP; the time of day decides between concurrent writes "
+            "and when events and tokens expire"));
+    }
+    return or_passed(std::move(found),
+                     "no clock differs by more than 1 s, on " + respondents_text(exam));
+}
+
+void check_disk_of(const std::string& id, const std::string& label, const Vitals& vitals,
+                   Findings& found) {
+    const std::string free = label + " has " + mebibytes_text(vitals.free_bytes) + " of free disk";
+    if (vitals.free_bytes < limits::disk_low_bytes) {
+        found.push_back(finding_about(id, Severity::problem, "disk_full",
+                                      free + " space, and refuses writes",
+                                      "free some space; the node then resumes by itself"));
+    } else if (vitals.free_bytes < disk_warning_bytes) {
+        found.push_back(finding_about(id, Severity::warning, "disk_low", free + " space",
+                                      "free some space; below 64 MiB the node refuses writes"));
+    }
+    if (vitals.lag_ms > static_cast<std::uint64_t>(count_ms(limits::degraded_after))) {
+        found.push_back(finding_about(
+            id, Severity::warning, "disk_slow",
+            "the disk or event loop of " + label + " lags by " + std::to_string(vitals.lag_ms) +
+                " ms, so it accepts no tasks",
+            "reduce the load on that machine, or move the data directory to a faster disk"));
+    }
+}
+
+Findings check_disks(const Examination& exam) {
+    Findings found;
+    check_disk_of(exam.status.id, "this node", exam.own, found);
+    for (const ProbedPeer& peer : exam.peers) {
+        if (peer.vitals) check_disk_of(peer.id, peer_label(peer), *peer.vitals, found);
+    }
+    if (exam.register_bytes > limits::register_bytes / 5 * 4) {
+        found.push_back(finding_about(
+            exam.status.id, Severity::warning, "registers_large",
+            "strict keys, registers and leases take " + mebibytes_text(exam.register_bytes) +
+                " of " + mebibytes_text(limits::register_bytes),
+            "delete those that you do not need; at the limit the voters refuse new ones"));
+    }
+    return or_passed(std::move(found),
+                     "at least 1 GiB is free and writes keep up, on " + respondents_text(exam));
+}
+
+Findings check_versions(const Examination& exam) {
+    Findings found;
+    for (const ProbedPeer& peer : exam.peers) {
+        if (peer.vitals && peer.vitals->version != exam.own.version) {
+            found.push_back(finding_about(
+                peer.id, Severity::warning, "version_differs",
+                peer_label(peer) + " runs version " + quoted_or(peer.vitals->version, "unknown") +
+                    ", and this node " + exam.own.version,
+                "install the same release on every machine, and restart the older nodes"));
+        } else if (!peer.vitals && peer.has_other_protocol) {
+            found.push_back(finding_about(
+                peer.id, Severity::problem, "protocol_differs",
+                peer_label(peer) + " uses another protocol version, so its frames are refused",
+                "install the same release on every machine; the log event node.protocol_differs "
+                "has both numbers"));
+        }
+    }
+    return or_passed(std::move(found),
+                     "version " + exam.own.version + " runs on " + respondents_text(exam));
+}
+
+}  // namespace
+
+// The peer read its clock at some moment of the round trip.
+std::int64_t clock_lead_ms(std::uint64_t peer_wall_ms, WallTime now, Duration round_trip) {
+    const auto theirs =
+        static_cast<std::int64_t>(std::min<std::uint64_t>(peer_wall_ms, INT64_MAX / 2));
+    const std::int64_t latest = count_ms(now.time_since_epoch());
+    const std::int64_t earliest = latest - std::max<std::int64_t>(0, count_ms(round_trip));
+    return theirs - std::clamp(theirs, earliest, latest);
+}
+
+Diagnosis diagnosis_of(const Examination& examination) {
+    Diagnosis diagnosis{examination.status.id, Severity::ok, {}};
+    const auto add = [&](const char* check, Findings findings) {
+        for (Finding& finding : findings) {
+            finding.check = check;
+            diagnosis.severity = std::max(diagnosis.severity, finding.severity);
+            diagnosis.findings.push_back(std::move(finding));
+        }
+    };
+    add("node", check_readiness(examination));
+    add("reachability", check_reachability(examination));
+    add("quorum", check_quorum(examination));
+    add("clocks", check_clocks(examination));
+    add("disk", check_disks(examination));
+    add("versions", check_versions(examination));
+    return diagnosis;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,58 @@
+// Decides the findings of `starling doctor` from what a node knows and what its peers reported.
+//
+// Invariants:
+//   I1  Every check has at least one finding, and each warning or problem has advice.
+//   I2  A clock counts as wrong only by as much as the round trip of its probe cannot explain.
+//
+// Pure functions, thread safe.
+#pragma once
+
+#include "base/fields.hpp"
+#include "base/moment.hpp"
+#include <starling/diagnosis.hpp>
+#include <starling/member.hpp>
+#include <starling/status.hpp>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling::node {
+
+// A node's report about itself.
+struct Vitals {
+    std::string version;
+    std::uint64_t wall_ms = 0;
+    std::uint64_t free_bytes = 0;
+    std::uint64_t lag_ms = 0;  // of its disk or its event loop
+
+    STARLING_FIELDS(version, wall_ms, free_bytes, lag_ms)
+};
+
+struct ProbedPeer {
+    std::string id;
+    std::string name;
+    std::string address;      // where this node dials it
+    bool is_dialled = false;  // this node's connection to it is up
+    bool is_heard = false;    // its frames arrive here
+    bool has_other_protocol = false;
+    std::optional<Vitals> vitals{};  // nothing: it did not respond
+    std::int64_t ahead_ms = 0;       // its clock minus this node's (I2)
+};
+
+struct Examination {
+    Status status;
+    Vitals own;
+    std::uint64_t register_bytes = 0;
+    std::vector<ProbedPeer> peers;
+    std::size_t unprobed = 0;  // further members
+};
+
+// The least difference between the clocks that fits a response which arrived at `now` (I2).
+[[nodiscard]] std::int64_t clock_lead_ms(std::uint64_t peer_wall_ms, WallTime now,
+                                         Duration round_trip);
+
+[[nodiscard]] Diagnosis diagnosis_of(const Examination& examination);
+
+}  // namespace starling::node

@@ -1,0 +1,122 @@
+// The findings of `starling doctor`, in a mesh of NodeCores and from given facts.
+#include "node/links/envelope.hpp"
+#include "node/services/members/doctor_service.hpp"
+#include "tests/node/village.hpp"
+
+#include <catch2/catch.hpp>
+
+namespace starling::node::doctor_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// "warning disk_low" for each finding that is not ok.
+std::string troubles(const Diagnosis& diagnosis) {
+    std::string text;
+    for (const Finding& finding : diagnosis.findings) {
+        if (finding.severity == Severity::ok) continue;
+        CHECK_FALSE(finding.advice.empty());
+        text += text.empty() ? "" : ", ";
+        text += std::string(name_of(finding.severity)) + " " + finding.name;
+    }
+    return text;
+}
+
+struct Three : Village {
+    Three() : Village(3) {
+        REQUIRE(run_until([&] { return node(0).ready() && node(1).ready() && node(2).ready(); }));
+        run(1s);
+    }
+
+    Diagnosis diagnosis() {
+        const auto answer = ask<Diagnosis>(0, DiagnoseAsk{});
+        REQUIRE(answer.has_value());
+        return *answer;
+    }
+};
+
+Examination healthy_pair() {
+    Examination exam;
+    exam.status.ready = true;
+    exam.status.voters = exam.status.voters_available = exam.status.voters_needed = 1;
+    exam.own = {"0.1.0", 0, UINT64_MAX, 0};
+    exam.peers.push_back({"ab", "bob", "bob:7847", true, true, false, exam.own});
+    return exam;
+}
+
+TEST_CASE("a healthy mesh passes every check without waiting", "[node][doctor]") {
+    Three mesh;
+    const BootTime asked = mesh.now().boot_time;
+    const Diagnosis diagnosis = mesh.diagnosis();
+    CHECK(troubles(diagnosis).empty());
+    CHECK(diagnosis.findings.size() == 6);
+    CHECK(mesh.now().boot_time - asked < DoctorService::probe_pause);
+}
+
+TEST_CASE("the disk of another node is diagnosed, also if a probe is lost", "[node][doctor]") {
+    Three mesh;
+    mesh.set_health(1, {.free_bytes = 500ULL << 20U});
+    mesh.set_health(2, {.oldest_batch = 3s, .free_bytes = 1});
+    mesh.lost = {Kind::checkup};
+    const CallId call = mesh.call(0, DiagnoseAsk{});
+    mesh.run(100ms);
+    mesh.lost.clear();
+    const std::string found = troubles(mesh.answer<Diagnosis>(call).value());
+    for (const char* each : {"warning disk_low", "problem disk_full", "warning disk_slow"}) {
+        CHECK_THAT(found, Catch::Contains(each));
+    }
+}
+
+TEST_CASE("each lost voter lowers the margin until there is no quorum", "[node][doctor]") {
+    Three mesh;
+    mesh.kill(2);
+    mesh.run(6s);
+    CHECK(troubles(mesh.diagnosis()) == "warning member_offline, warning voters_missing");
+    mesh.kill(1);
+    mesh.run(6s);
+    const Diagnosis diagnosis = mesh.diagnosis();
+    CHECK_THAT(troubles(diagnosis), Catch::Contains("problem no_quorum"));
+    CHECK(diagnosis.severity == Severity::problem);
+}
+
+TEST_CASE("a member that sends another protocol version is named", "[node][doctor]") {
+    Three mesh;
+    mesh.kill(2);
+    const auto header = header_bytes({.version = protocol - 1, .kind = Kind::hello});
+    REQUIRE(mesh.inject(0, 2, header) == FrameVerdict::unknown_version);
+    CHECK_THAT(troubles(mesh.diagnosis()), Catch::Contains("problem protocol_differs"));
+}
+
+TEST_CASE("a slow response is not mistaken for a wrong clock", "[node][doctor]") {
+    const WallTime now(100s);
+    CHECK(clock_lead_ms(98'500, now, 2s) == 0);
+    CHECK(clock_lead_ms(95'000, now, 2s) == -3000);
+    CHECK(clock_lead_ms(103'000, now, 2s) == 3000);
+    CHECK(clock_lead_ms(UINT64_MAX, now, 2s) > 0);
+}
+
+TEST_CASE("clocks, versions and one-way connections have their own findings", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    CHECK(troubles(diagnosis_of(exam)).empty());
+    ProbedPeer& peer = exam.peers.front();
+    peer.ahead_ms = -1500;
+    CHECK(troubles(diagnosis_of(exam)) == "warning clock_skew");
+    peer.ahead_ms = 61'000;
+    peer.vitals = Vitals{"0.2.0", 0, UINT64_MAX, 0};
+    CHECK(troubles(diagnosis_of(exam)) == "problem clock_skew, warning version_differs");
+    peer.ahead_ms = 0;
+    peer.vitals.reset();
+    CHECK(troubles(diagnosis_of(exam)) == "problem inbound_blocked");
+    peer.is_dialled = false;
+    CHECK(troubles(diagnosis_of(exam)) == "problem outbound_blocked");
+}
+
+TEST_CASE("a lone voter beside spares and nearly full registers are warnings", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    exam.status.spares = 2;
+    exam.register_bytes = limits::register_bytes;
+    CHECK(troubles(diagnosis_of(exam)) == "warning few_voters, warning registers_large");
+}
+
+}  // namespace
+}  // namespace starling::node::doctor_test
