@@ -107,7 +107,6 @@ target_sources(starling_cli PRIVATE
   mcp/stdio.cpp
   member_texts.cpp
   option_rules.cpp
-  service_manager.cpp
   signals.cpp
   simulate/bench.cpp
   simulate/child.cpp
@@ -124,6 +123,7 @@ target_sources(starling_cli PRIVATE
   simulate/sweep_command.cpp
   simulate/trace.cpp
   simulate/verdict.cpp
+  systemd_notifier.cpp
   terminal.cpp
   texts.cpp
   typed.cpp

@@ -1,8 +1,8 @@
 #include "cli/commands.hpp"
 #include "cli/door.hpp"
 #include "cli/local_nodes.hpp"
-#include "cli/service_manager.hpp"
 #include "cli/signals.hpp"
+#include "cli/systemd_notifier.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
@@ -245,11 +245,11 @@ Result<Exit> serve(const Invocation& call, Node& node, const std::string& direct
     if (!status) return tl::unexpected(status.error());
     Door door(*server, {status->name, status->id, *path}, terminal);
     introduce(call, node, *status, {*path, *port}, terminal);
-    ServiceManager manager;
+    SystemdNotifier systemd;
     while (!stop.is_due()) {
         server->turn(100ms);
-        if (stop.has_begun()) manager.stopping();
-        manager.report(node);
+        if (stop.has_begun()) systemd.stopping();
+        systemd.report(node);
         stop.tell();
         door.look();
     }

@@ -18,9 +18,9 @@
 
 namespace starling::cli {
 
-class ServiceManager {
+class SystemdNotifier {
 public:
-    ServiceManager();
+    SystemdNotifier();
 
     // Sets the line that `systemctl status` shows.
     void show(const std::string& text);

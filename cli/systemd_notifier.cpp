@@ -1,4 +1,4 @@
-#include "cli/service_manager.hpp"
+#include "cli/systemd_notifier.hpp"
 
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
@@ -41,7 +41,7 @@ std::string service_status_line(const Status& status) {
 
 }  // namespace
 
-ServiceManager::ServiceManager()
+SystemdNotifier::SystemdNotifier()
     : address_(environment_value("NOTIFY_SOCKET").value_or("")), watchdog_(watchdog_period()) {
     const bool is_unix = address_.starts_with('/') || address_.starts_with('@');
     if (!is_unix || address_.size() >= sizeof(sockaddr_un::sun_path)) return;
@@ -49,7 +49,7 @@ ServiceManager::ServiceManager()
     socket_ = Descriptor(::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
 }
 
-bool ServiceManager::send(const std::string& message) {
+bool SystemdNotifier::send(const std::string& message) {
     if (!socket_.is_open()) return false;
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
@@ -60,11 +60,11 @@ bool ServiceManager::send(const std::string& message) {
 }
 
 // printable() keeps a line break in a name from starting another assignment.
-void ServiceManager::show(const std::string& text) {
+void SystemdNotifier::show(const std::string& text) {
     if (text != shown_ && send("STATUS=" + printable(text))) shown_ = text;
 }
 
-void ServiceManager::report(Node& node) {
+void SystemdNotifier::report(Node& node) {
     if (!socket_.is_open()) return;
     if (asked_ && asked_->ready()) {
         const auto status = asked_->wait();
@@ -74,7 +74,7 @@ void ServiceManager::report(Node& node) {
     if (!asked_ && Clock::now() >= ask_at_) asked_.emplace(node.status());
 }
 
-void ServiceManager::on_status(const Status& status) {
+void SystemdNotifier::on_status(const Status& status) {
     if (!is_stopping_) show(service_status_line(status));
     if (status.ready && !is_ready_ && !is_stopping_) is_ready_ = send("READY=1");
     if (watchdog_ && status.oldest_batch < *watchdog_) send("WATCHDOG=1");
@@ -82,7 +82,7 @@ void ServiceManager::on_status(const Status& status) {
     ask_at_ = Clock::now() + (is_ready_ ? pause : std::chrono::microseconds{});
 }
 
-void ServiceManager::stopping() {
+void SystemdNotifier::stopping() {
     if (std::exchange(is_stopping_, true)) return;
     send("STOPPING=1");
     show("finishing the work in flight, and leaving the mesh");
