@@ -56,6 +56,7 @@ nav:
       - operations/security.md
       - operations/monitoring.md
       - operations/backup.md
+      - operations/export.md
       - operations/upgrade.md
       - operations/troubleshooting.md
   - Reference:

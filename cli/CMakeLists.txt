@@ -123,6 +123,8 @@ target_sources(starling_cli PRIVATE
   simulate/sweep_command.cpp
   simulate/trace.cpp
   simulate/verdict.cpp
+  transfer/commands.cpp
+  transfer/text_lines.cpp
   systemd_notifier.cpp
   terminal.cpp
   texts.cpp

@@ -18,6 +18,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> member_commands();      // cli/commands/members.cpp
 [[nodiscard]] std::span<const Command> doctor_commands();      // cli/commands/doctor.cpp
 [[nodiscard]] std::span<const Command> state_commands();       // cli/commands/state.cpp
+[[nodiscard]] std::span<const Command> transfer_commands();    // cli/transfer/commands.cpp
 [[nodiscard]] std::span<const Command> policy_commands();      // cli/commands/policy.cpp
 [[nodiscard]] std::span<const Command> contract_commands();    // cli/commands/contracts.cpp
 [[nodiscard]] std::span<const Command> act_commands();         // cli/commands/acts.cpp

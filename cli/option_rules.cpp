@@ -100,8 +100,8 @@ std::vector<OptionRule> common_rules() {
 // Whether the result of the command has no name for `-o name` to print.
 bool is_nameless(const Invocation& call) {
     constexpr auto nameless = std::to_array<std::string_view>(
-        {"apply", "policy show", "act", "claim", "invite", "new", "openapi", "backup",
-         "journal check", "dev heal", "load", "acp", "mcp", "mcp config"});
+        {"apply", "policy show", "export", "import", "act", "claim", "invite", "new", "openapi",
+         "backup", "journal check", "dev heal", "load", "acp", "mcp", "mcp config"});
     const std::string_view name = call.command->name;
     const auto is_under = [&](std::string_view word) { return name.starts_with(word); };
     return std::ranges::find(nameless, name) != nameless.end() || is_under("sim ") ||

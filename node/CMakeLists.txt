@@ -20,6 +20,7 @@ target_sources(starling_node PRIVATE
   client/questions.cpp
   client/state_calls.cpp
   client/task_calls.cpp
+  client/transfer_calls.cpp
   client/vote_calls.cpp
   client/work_calls.cpp
   core/call_layout.cpp
@@ -29,6 +30,7 @@ target_sources(starling_node PRIVATE
   core/requests.cpp
   core/rollback_vouching.cpp
   kit/decision_metrics.cpp
+  kit/key_records.cpp
   kit/position.cpp
   kit/public_values.cpp
   kit/reserved.cpp
@@ -130,6 +132,7 @@ target_sources(starling_node PRIVATE
   services/state/state_values.cpp
   services/state/strict_errors.cpp
   services/state/strict_keys.cpp
+  services/state/transfer_service.cpp
   services/tasks/task_service.cpp
   services/tasks/task_values.cpp
   services/tasks/task_waits.cpp

@@ -25,6 +25,7 @@ target_sources(starling_server PRIVATE
   routes/bids.cpp
   routes/cloud_events.cpp
   routes/fields.cpp
+  routes/key_record_json.cpp
   routes/openapi.cpp
   routes/port.cpp
   routes/request_headers.cpp
@@ -51,6 +52,7 @@ target_sources(starling_server PRIVATE
   routes/routes_questions.cpp
   routes/routes_state.cpp
   routes/routes_tasks.cpp
+  routes/routes_transfer.cpp
   routes/routes_votes.cpp
   routes/routes_watches.cpp
   tools/routes_tools.cpp

@@ -25,6 +25,7 @@
 #include "node/services/state/contract_service.hpp"
 #include "node/services/state/history_service.hpp"
 #include "node/services/state/state_service.hpp"
+#include "node/services/state/transfer_service.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/worker_service.hpp"
 #include "node/services/voters/voter_service.hpp"
@@ -35,10 +36,11 @@
 namespace starling::node {
 
 using Services =
-    std::tuple<VoterService, StateService, HistoryService, ContractService, EventService,
-               EventExchange, EventSweeper, GroupService, SurveyService, MailService, SeenByService,
-               AgreementService, TaskService, WorkerService, AskService, AgentService, ActService,
-               ClaimService, FeatureService, QuestionService, ConsultService, HandlerService,
-               VoteService, LimitService, DoctorService, LadderService>;
+    std::tuple<VoterService, StateService, HistoryService, ContractService, TransferService,
+               EventService, EventExchange, EventSweeper, GroupService, SurveyService, MailService,
+               SeenByService, AgreementService, TaskService, WorkerService, AskService,
+               AgentService, ActService, ClaimService, FeatureService, QuestionService,
+               ConsultService, HandlerService, VoteService, LimitService, DoctorService,
+               LadderService>;
 
 }  // namespace starling::node

@@ -23,7 +23,7 @@ string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
 SECTIONS = {
     "Node and members": "status, ready, members, GET /v1/events, mesh, leave, admit, backup, "
     "disturb, connect, doctor, healthz, readyz, metrics",
-    "State": "state, history, GET /v1/watch, policy",
+    "State": "state, history, export, import, GET /v1/watch, policy",
     "Conflicts": "conflicts, escalations, resolutions",
     "Contracts": "contracts",
     "Events": "events, groups, dead-events",

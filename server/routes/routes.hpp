@@ -85,6 +85,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> conflict_routes();   // routes_conflicts.cpp
 [[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp
 [[nodiscard]] std::span<const Route> contract_routes();   // routes_contracts.cpp
+[[nodiscard]] std::span<const Route> transfer_routes();   // routes_transfer.cpp
 [[nodiscard]] std::span<const Route> agreement_routes();  // routes_agreement.cpp
 [[nodiscard]] std::span<const Route> vote_routes();       // routes_votes.cpp
 [[nodiscard]] std::span<const Route> watch_routes();      // routes_watches.cpp

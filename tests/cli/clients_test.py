@@ -177,6 +177,9 @@ def state(ask):
     ask("POST /v1/state", steps=[{"key": key + "2", "value": "x" * 60_000}])
     assert len(ask("GET /v1/state", prefix=key)["items"]) == 2
     assert len(ask("GET /v1/history/{key}", key)["items"]) == 2
+    records = ask("POST /v1/export", prefix=key)["items"]
+    assert ask("POST /v1/import", items=records)["unchanged"] == 2
+    assert ask("POST /v1/import", items=[{"key": key, "value": 1}])["refusal"]["name"] == "conflict"
     assert ask("GET /v1/conflicts")["items"] == []
     assert ask("GET /v1/escalations")["items"] == []
     ask("POST /v1/resolutions/{key}", "none", status=404, value=1)

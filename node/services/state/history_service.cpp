@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
+#include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/state/state_values.hpp"
 #include "quorum/record.hpp"
@@ -71,7 +72,7 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     change.node = batch.origin.node.hex();
     change.agent = section.agent;
     change.reason = section.reason;
-    change.trace = section.trace;
+    change.trace = shown_trace(section.trace, 0).trace;
     change.written_ms = batch.time.ms();
     change.age = age_of(batch.time, now);
     return change;

@@ -1,10 +1,12 @@
 #include "node/services/state/state_values.hpp"
 
 #include "base/value_codec.hpp"
+#include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "quorum/record.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -23,9 +25,10 @@ Entry written_by(const Shown& shown, WallTime now) {
     entry.node = shown.version.origin.node.hex();
     entry.agent = shown.author.agent;
     entry.reason = shown.author.reason;
-    entry.trace = shown.author.trace;
-    entry.written_ms = shown.time.ms();
-    entry.age = age_of(shown.time, now);
+    ShownTrace original = shown_trace(shown.author.trace, shown.time.ms());
+    entry.trace = std::move(original.trace);
+    entry.written_ms = original.written_ms;
+    entry.age = age_of(HybridTime::of(original.written_ms, 0), now);
     return entry;
 }
 
@@ -134,7 +137,8 @@ Contest contest_of(const crdt::View& view) {
     for (const crdt::Sibling& each : view.siblings) {
         contest.values.push_back({detail::unpacked(each.value), version_text(each.version),
                                   each.version.origin.node.hex(), each.author.agent,
-                                  each.author.reason, each.time.ms()});
+                                  each.author.reason,
+                                  shown_trace(each.author.trace, each.time.ms()).written_ms});
     }
     return contest;
 }

@@ -26,6 +26,8 @@ void use_contract_calls(starling::Node& node) {
     use(node.ask(calls::find_contract("customer")));
     use(node.ask(calls::check_contract("customer", 1)));
     use(node.ask(calls::list_contracts()));
+    use(node.ask(calls::export_keys("price/")));
+    use(node.ask(calls::import_keys({{.key = "price/a"}}, starling::ExistingKeys::keep)));
     static_cast<void>(starling::ContractVersion{}.label());
 }
 

@@ -1,0 +1,43 @@
+// Calls that export and import keys.
+//
+// Values, thread safe.
+#pragma once
+
+#include "node/calls/state.hpp"
+#include <starling/transfer.hpp>
+
+namespace starling {
+
+constexpr ExistingKeys last_of(ExistingKeys) {
+    return ExistingKeys::overwrite;
+}
+
+STARLING_DESCRIBE(KeyRecord, key, type, value, agent, reason, trace, written_ms, concurrent)
+STARLING_DESCRIBE(KeyRecordPage, records, last, more)
+STARLING_DESCRIBE(ImportProgress, written, unchanged, kept, concurrent, refusal)
+
+}  // namespace starling
+
+namespace starling::node {
+
+struct ExportAsk {
+    static constexpr Call call{349, Effect::none};
+    using Answer = KeyRecordPage;
+
+    std::string prefix;
+    std::string after{};
+
+    STARLING_FIELDS(prefix, after)
+};
+
+struct ImportAsk {
+    static constexpr Call call{350, Effect::kept};
+    using Answer = ImportProgress;
+
+    std::vector<KeyRecord> records;
+    ExistingKeys existing{};
+
+    STARLING_FIELDS(records, existing)
+};
+
+}  // namespace starling::node

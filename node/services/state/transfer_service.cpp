@@ -1,0 +1,288 @@
+#include "node/services/state/transfer_service.hpp"
+
+#include "base/value_codec.hpp"
+#include "node/kit/key_records.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
+#include "node/policy/conflicts.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <iterator>
+#include <limits>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t export_page_bytes = 96 * 1024;  // the cursor may take as much again
+constexpr std::size_t export_page_slots = 768;
+constexpr Duration import_call_time = std::chrono::seconds(1);
+constexpr int import_races_max = 3;
+
+Failed transfer_not_ready() {
+    return {Error{ErrorCode::failed, "not_ready",
+                  "the node has not yet received the state of its mesh",
+                  "wait with starling status --wait, then retry", Changed::no}};
+}
+
+Failed transfer_refused(std::string message, std::string hint) {
+    return {Error{ErrorCode::invalid, "invalid", std::move(message), std::move(hint), Changed::no}};
+}
+
+// The type as one digit, the element in hexadecimal digits, a colon and the key.
+std::string export_cursor(const crdt::SlotKey& slot) {
+    constexpr std::string_view digits = "0123456789abcdef";
+    std::string cursor(1, digits[static_cast<std::size_t>(slot.type)]);
+    for (const std::size_t byte : slot.element) cursor += {digits[byte / 16], digits[byte % 16]};
+    return cursor + ':' + slot.key;
+}
+
+std::optional<crdt::SlotKey> slot_in_cursor(const std::string& cursor) {
+    const std::size_t colon = cursor.find(':');
+    if (colon == std::string::npos || colon % 2 == 0) return std::nullopt;
+    if (cursor[0] < '1' || cursor[0] > '5') return std::nullopt;
+    crdt::SlotKey slot{cursor.substr(colon + 1), static_cast<crdt::Type>(cursor[0] - '0'), {}};
+    for (std::size_t place = 1; place < colon; place += 2) {
+        const char* first = cursor.data() + place;
+        const auto read = std::from_chars(first, first + 2, slot.element.emplace_back(), 16);
+        if (read.ptr != first + 2) return std::nullopt;
+    }
+    return crdt::is_key(slot.key) ? std::optional(std::move(slot)) : std::nullopt;
+}
+
+KeyRecord exported_record(const crdt::SlotKey& slot, const Bytes& value, const crdt::Author& author,
+                          HybridTime time) {
+    ShownTrace shown = shown_trace(author.trace, time.ms());
+    return {slot.key,      key_type_of(slot.type), detail::unpacked(value), author.agent,
+            author.reason, std::move(shown.trace), shown.written_ms};
+}
+
+std::size_t exported_size(const std::vector<KeyRecord>& records) {
+    std::size_t bytes = 0;
+    for (const KeyRecord& each : records) {
+        bytes += 32 + each.key.size() + each.agent.size() + each.reason.size() + each.trace.size();
+        bytes += value_bytes(each.value).size();
+    }
+    return bytes;
+}
+
+// The difference of two 64-bit integers may need three steps.
+std::vector<WriteStep> counter_steps(const std::string& key, std::int64_t from, std::int64_t to) {
+    std::vector<WriteStep> steps;
+    if (from == std::numeric_limits<std::int64_t>::min()) {
+        steps.push_back(WriteStep::add(key, 1));
+        ++from;
+    }
+    if (from != 0) steps.push_back(WriteStep::add(key, -from));
+    steps.push_back(WriteStep::add(key, to));
+    return steps;
+}
+
+// `stored` is the key's value of the same type, or null. The preconditions keep two imports at one
+// node from doubling a counter, and a stale replica from hiding the value of a strict key.
+std::vector<WriteStep> imported_steps(const KeyRecord& record, crdt::Type type,
+                                      const crdt::View* stored) {
+    if (type == crdt::Type::set) return {WriteStep::insert(record.key, record.value)};
+    const KeyType put_as = type == crdt::Type::mv ? KeyType::multi_value : KeyType::last_writer;
+    std::vector<WriteStep> steps{WriteStep::set(record.key, record.value, put_as)};
+    if (type == crdt::Type::counter) {
+        const std::int64_t sum = stored == nullptr ? 0 : entry_of(*stored, {}).sum;
+        steps = counter_steps(record.key, sum, *record.value.as<std::int64_t>());
+        steps.front().if_version = stored == nullptr ? "" : version_text(*stored);
+    }
+    if (type == crdt::Type::agreed && stored == nullptr) steps.front().if_version = "";
+    return steps;
+}
+
+Error imported_key_exists(const std::string& key) {
+    return {ErrorCode::conflict, "conflict", "'" + key + "' already has a different value",
+            "import with --existing keep or --existing overwrite", Changed::no};
+}
+
+Error imported_key_not_strict(const std::string& key) {
+    return {ErrorCode::invalid, "key_not_strict",
+            "'" + key + "' is a strict key in the input, but a shared key in this mesh",
+            "apply the policy before the import: starling help apply", Changed::no};
+}
+
+}  // namespace
+
+std::optional<crdt::SlotKey> TransferService::slot_from(const crdt::SlotKey& from) const {
+    std::optional<crdt::SlotKey> found;
+    const auto take = [&](const crdt::SlotKey& slot) {
+        found = slot;
+        return false;
+    };
+    store_.values().each_key_from(from, take);
+    if (!found || !found->key.starts_with(reserved_prefix)) return found;
+    std::string behind(reserved_prefix);
+    ++behind.back();
+    found.reset();
+    store_.values().each_key_from({behind, crdt::Type::any, {}}, take);
+    return found;
+}
+
+std::vector<crdt::View> TransferService::views_of(const std::string& key) const {
+    const Policy& policy = rules_.policy();
+    std::vector<crdt::View> views = store_.values().read(key);
+    std::erase_if(views, [&](const crdt::View& view) {
+        return policy.is_strict(key) != (view.type == crdt::Type::agreed) || has_only_acts(view);
+    });
+    for (crdt::View& view : views) {
+        if (view.conflicted) settle_conflict(view, policy.conflict_rule(key));
+    }
+    return views;
+}
+
+std::vector<KeyRecord> TransferService::records_in(const crdt::SlotKey& slot) const {
+    std::vector<KeyRecord> records;
+    const bool is_strict = rules_.policy().is_strict(slot.key);
+    if (is_strict != (slot.type == crdt::Type::agreed)) return records;
+    if (slot.type == crdt::Type::set) {
+        const crdt::Slot rows = store_.values().slot(slot);
+        const crdt::Row& newest = *std::ranges::max_element(rows, {}, &crdt::Row::time);
+        records.push_back(exported_record(slot, slot.element, newest.author, newest.time));
+    }
+    for (const crdt::View& view :
+         records.empty() ? views_of(slot.key) : std::vector<crdt::View>()) {
+        if (view.type != slot.type) continue;
+        records.push_back(exported_record(slot, view.value, view.author, view.time));
+        const bool is_settled = view.type == crdt::Type::lww &&
+                                rules_.policy().conflict_rule(slot.key).merge == Merge::latest;
+        for (const crdt::Sibling& each : view.siblings) {
+            if (is_settled || each.version == view.version) continue;
+            records.push_back(exported_record(slot, each.value, each.author, each.time));
+            records.back().concurrent = true;
+        }
+    }
+    // A key has a second type only if two nodes created it concurrently.
+    const auto first = slot_from({slot.key, crdt::Type::any, {}});
+    if (!is_strict && first && first->type != slot.type) {
+        for (KeyRecord& each : records) each.concurrent = true;
+    }
+    return records;
+}
+
+void TransferService::on(CallId call, const ExportAsk& ask, const Turn& turn) {
+    if (ask.prefix.starts_with(reserved_prefix)) {
+        return turn.out.answer(
+            call, transfer_refused("cannot export '" + ask.prefix + "': the prefix is reserved",
+                                   "use starling policy show, or starling backup for everything"));
+    }
+    crdt::SlotKey from{ask.prefix, crdt::Type::any, {}};
+    if (!ask.after.empty()) {
+        const auto passed = slot_in_cursor(ask.after);
+        if (!passed) {
+            return turn.out.answer(call, transfer_refused("`after` is not a cursor of an export",
+                                                          "pass `last` of the previous page"));
+        }
+        from = std::max(from, crdt::behind(*passed));
+    }
+    if (!store_.has_caught_up() || store_.is_joining()) {
+        return turn.out.answer(call, transfer_not_ready());
+    }
+    rules_.refresh(store_, turn.out);
+    KeyRecordPage page{{}, ask.after};
+    std::size_t bytes = 0;
+    for (std::size_t slots = 0; !page.more; ++slots) {
+        const auto slot = slot_from(from);
+        if (!slot || !slot->key.starts_with(ask.prefix)) break;
+        std::vector<KeyRecord> records = records_in(*slot);
+        bytes += exported_size(records);
+        page.more = std::max(slots, page.records.size()) >= export_page_slots ||
+                    (bytes > export_page_bytes && !page.records.empty());
+        if (page.more) break;
+        std::ranges::move(records, std::back_inserter(page.records));
+        page.last = export_cursor(*slot);
+        from = crdt::behind(*slot);
+    }
+    turn.out.answer(call, Ok{std::move(page)});
+}
+
+void TransferService::on(CallId call, const ImportAsk& ask, const Turn& turn) {
+    for (const KeyRecord& record : ask.records) {
+        if (const auto fault = fault_in_record(record))
+            return turn.out.answer(call, Failed{*fault});
+    }
+    if (!store_.has_caught_up() || store_.is_joining()) {
+        return turn.out.answer(call, transfer_not_ready());
+    }
+    advance(call, imports_[call] = {ask, turn.now.boot_time + import_call_time}, turn);
+}
+
+void TransferService::advance(CallId call, Import& import, const Turn& turn) {
+    rules_.refresh(store_, turn.out);
+    const ImportProgress& progress = import.progress;
+    const bool is_late = turn.now.boot_time >= import.until && progress.handled() > 0;
+    while (!is_late && !progress.refusal && progress.handled() < import.ask.records.size()) {
+        const KeyRecord& record = import.ask.records[progress.handled()];
+        std::vector<WriteStep> steps = steps_for(record, import);
+        if (steps.empty()) continue;
+        calls_.ask(WriteAsk{std::move(steps), {record.agent, record.reason, stamped_trace(record)}},
+                   [this, call](const Result<Written>& written, const Turn& later) {
+                       on_written(call, written, later);
+                   });
+        return;  // I1
+    }
+    turn.out.answer(call, Ok{progress});
+    imports_.erase(call);
+}
+
+std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Import& import) const {
+    ImportProgress& progress = import.progress;
+    const auto counted = [](std::uint32_t& count) {
+        ++count;
+        return std::vector<WriteStep>();
+    };
+    if (record.concurrent) return counted(progress.concurrent);
+    const bool is_strict = rules_.policy().is_strict(record.key);
+    if (record.type == KeyType::strict && !is_strict) {
+        progress.refusal = imported_key_not_strict(record.key);
+        return {};
+    }
+    const bool becomes_strict = is_strict && record.type == KeyType::last_writer;
+    const crdt::Type type = becomes_strict ? crdt::Type::agreed : type_of(record.type);
+    const Bytes value = value_bytes(record.value);
+    if (type == crdt::Type::set) {  // a set is never read whole, because it may be large
+        if (!store_.values().dots_of({record.key, type, value}).empty()) {
+            return counted(progress.unchanged);
+        }
+        const auto first = slot_from({record.key, type, {}});
+        const bool is_set = first && first->key == record.key && first->type == type;
+        if (is_set) return imported_steps(record, type, nullptr);
+    }
+    const std::vector<crdt::View> views = views_of(record.key);
+    const auto found = std::ranges::find(views, type, &crdt::View::type);
+    const crdt::View* stored = found == views.end() ? nullptr : &*found;
+    if (stored != nullptr && value_bytes(detail::unpacked(stored->value)) == value) {
+        return counted(progress.unchanged);  // I2
+    }
+    if (!views.empty() && import.ask.existing == ExistingKeys::keep) return counted(progress.kept);
+    if (!views.empty() && import.ask.existing == ExistingKeys::fail) {
+        progress.refusal = imported_key_exists(record.key);
+        return {};
+    }
+    std::vector<WriteStep> steps = imported_steps(record, type, stored);
+    if (!views.empty() && stored == nullptr) {
+        steps.front().if_version.reset();
+        steps.insert(steps.begin(), WriteStep::del(record.key));
+    }
+    return steps;
+}
+
+void TransferService::on_written(CallId call, const Result<Written>& written, const Turn& turn) {
+    const auto found = imports_.find(call);
+    if (found == imports_.end()) return;
+    Import& import = found->second;
+    if (written) {
+        ++import.progress.written;
+        import.races = 0;
+    } else if (written.error().name != "conflict" || ++import.races > import_races_max) {
+        import.progress.refusal = written.error();
+    }
+    advance(call, import, turn);
+}
+
+}  // namespace starling::node

@@ -1,0 +1,64 @@
+// Exports keys from this node's store, and imports them as ordinary writes.
+//
+// Invariants:
+//   I1  An import handles one record at a time, in order. When it returns, it has written no record
+//       after the one that it reports as refused.
+//   I2  A record whose value the key already has is not written, so an import can be repeated.
+//   I3  A page is bounded, however large a set is: the cursor can point to an element.
+//
+// Errors: not_ready, invalid; for a record conflict, key_not_strict and those of a write.
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "node/calls/transfer.hpp"
+#include "node/kit/service.hpp"
+#include "node/policy/standing_rules.hpp"
+
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <vector>
+
+namespace starling::node {
+
+class TransferService : public Service {
+public:
+    using Asks = std::tuple<ExportAsk, ImportAsk>;
+
+    explicit TransferService(const Cores& cores)
+        : store_(cores.store), rules_(cores.rules), calls_(cores.calls) {}
+
+    void on(CallId call, const ExportAsk& ask, const Turn& turn);
+    void on(CallId call, const ImportAsk& ask, const Turn& turn);
+
+    void on_call_ended(CallId call) { imports_.erase(call); }
+
+private:
+    struct Import {
+        ImportAsk ask;
+        BootTime until{};
+        ImportProgress progress{};
+        int races = 0;  // that the current record lost against other writers
+    };
+
+    // The first slot of a client's key at or after `from`.
+    [[nodiscard]] std::optional<crdt::SlotKey> slot_from(const crdt::SlotKey& from) const;
+    // The values that readers see under the key.
+    [[nodiscard]] std::vector<crdt::View> views_of(const std::string& key) const;
+    [[nodiscard]] std::vector<KeyRecord> records_in(const crdt::SlotKey& slot) const;
+
+    // Handles records until one has to be written, or answers the call.
+    void advance(CallId call, Import& import, const Turn& turn);
+    // No steps: the record needs no write, and `import` has counted or refused it.
+    [[nodiscard]] std::vector<WriteStep> steps_for(const KeyRecord& record, Import& import) const;
+    void on_written(CallId call, const Result<Written>& written, const Turn& turn);
+
+    crdt::Store& store_;
+    StandingRules& rules_;
+    ServiceCalls& calls_;
+    std::map<CallId, Import> imports_;
+};
+
+}  // namespace starling::node
