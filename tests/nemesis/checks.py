@@ -175,6 +175,43 @@ def check_shared(history: History) -> Iterator[str]:
                 yield f"shared.differ: n{node} and n0 have different values of {key}"
 
 
+def check_versions(history: History, recovered: float) -> Iterator[str]:
+    """A write after the recovery has a higher version than any that a client saw before it."""
+    done = [each for each in history.strict if each.outcome == "applied" and each.ended]
+    highest: Counter[str] = Counter()
+    for call in done:
+        if call.ended and call.ended < recovered:
+            highest[call.key] = max(highest[call.key], call.version)
+    for call in done:
+        if call.kind != "read" and call.began > recovered and call.version <= highest[call.key]:
+            yield f"strict.version: {call} after version {highest[call.key]}"
+
+
+def recovery_violations(history: History, since: History, recovered: float) -> list[str]:
+    """A forced recovery may lose data, but replicas agree and tokens and versions never go back.
+
+    `since` holds the operations that began after the mesh was whole again.
+    """
+    differences = [*check_events(history), *check_shared(history)]
+    return [
+        *check_progress(since),
+        *check_tasks(since),
+        *check_strict_replicas(history),
+        *(each for each in differences if each.partition(":")[0].endswith((".differ", ".phantom"))),
+        *check_locks(history),
+        *check_versions(history, recovered),
+    ]
+
+
+def strict_pauses(history: History, began: float, ended: float, struck: int) -> tuple[float, float]:
+    """The longest time in which no strict write succeeded, and the slowest at a healthy node."""
+    writes = [each for each in history.strict if each.kind != "read" and each.node != struck]
+    successes = [each.ended for each in writes if each.outcome == "applied" and each.ended]
+    times = sorted([began, ended, *(each for each in successes if began < each < ended)])
+    durations = [(x.ended or ended) - x.began for x in writes if began < x.began < ended]
+    return max(b - a for a, b in pairwise(times)), max(durations, default=0)
+
+
 def history_line(call: StrictCall) -> str:
     """A call in the format of `starling bench check`."""
     result = {"version": call.version, "value": call.value}

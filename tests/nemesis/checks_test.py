@@ -120,6 +120,24 @@ class Checkers(unittest.TestCase):
                 found = checks.violations(history, PROGRAM)
                 self.assertIn(rule, [each.partition(":")[0] for each in found])
 
+    def test_a_version_that_goes_back_at_a_recovery_is_found(self) -> None:
+        calls = [
+            StrictCall(0, "k", "write", began, "v", version=7, outcome="applied", ended=began + 1)
+            for began in (1, 5)
+        ]
+        self.assertEqual(len(list(checks.check_versions(History(strict=calls), 3))), 1)
+        calls[1].version = 8
+        self.assertEqual(list(checks.check_versions(History(strict=calls), 3)), [])
+
+    def test_a_pause_is_measured_between_successful_writes_of_healthy_nodes(self) -> None:
+        calls = [
+            StrictCall(0, "k", "write", 1, outcome="applied", ended=2),
+            StrictCall(1, "k", "write", 3, outcome="applied", ended=9),
+            StrictCall(2, "k", "cas", 4, outcome="not_applied", ended=7),
+            StrictCall(0, "k", "write", 7, outcome="applied", ended=8),
+        ]
+        self.assertEqual(checks.strict_pauses(History(strict=calls), 0, 10, struck=1), (6, 3))
+
     def test_a_long_schedule_has_every_kind_of_fault_and_each_has_an_effect(self) -> None:
         schedule = faults.schedule(1, 200, 12, list(faults.KINDS))
         self.assertEqual({each.kind for each in schedule}, set(faults.KINDS))

@@ -6,7 +6,8 @@ import itertools
 import json
 import random
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections import defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
@@ -48,6 +49,8 @@ class Run:
     history: History = field(default_factory=History)
     struck: list[int] = field(default_factory=list)  # by the current fault
     is_loading: bool = True
+    copies: int = 1  # of a shared write; it takes 2 to survive the loss of a disk
+    machines: list[int] = field(default_factory=lambda: list(NODES))  # that each node runs on
 
 
 def outcome_of(error: starling.Error) -> Outcome:
@@ -59,6 +62,7 @@ class Clients:
         self.run, self.history, self.node, self.socket = run, run.history, node, socket
         self.mesh = starling.connect(f"client{node}", node=f"unix:{socket}")
         self.reader = starling.connect(f"box{node % MAILBOXES}", node=f"unix:{socket}")
+        self._numbers: dict[str, Iterator[int]] = defaultdict(itertools.count)  # across loads
 
     async def connect(self) -> None:
         await self.mesh
@@ -100,7 +104,7 @@ class Clients:
 
     async def _paced(self, name: str, pause: float) -> AsyncIterator[tuple[int, random.Random]]:
         rng = random.Random(f"{self.run.seed}/{name}/{self.node}")
-        for number in itertools.count():
+        for number in self._numbers[name]:
             await asyncio.sleep(pause * rng.uniform(0.5, 1.5))
             if not self.run.is_loading:
                 return
@@ -173,7 +177,8 @@ class Clients:
         async def read() -> None:
             async for each in self.reader.mail():
                 mailbox, now = self.reader.agent, time.monotonic()
-                got = Delivery(each.id, mailbox, each.sender, each.data, self.node, now)
+                machine = self.run.machines[self.node]
+                got = Delivery(each.id, mailbox, each.sender, each.data, machine, now)
                 self.history.deliveries.append(got)
                 await each.done()
                 got.acknowledged = True
@@ -261,18 +266,19 @@ class Clients:
         async for number, rng in self._paced("shared", 0.15):
             name, choice = f"{self.node}-{number}", rng.randrange(5)
             call: Awaitable[str]
+            copies = self.run.copies
             if choice == 0:
                 edit = Edit("add", "sum/idempotent", rng.randint(1, 1000))
-                call = self._retried(self.mesh.add, edit.key, edit.operand, id=name)
+                call = self._retried(self.mesh.add, edit.key, edit.operand, id=name, copies=copies)
             elif choice == 1:
                 edit = Edit("add", "sum/plain", rng.randint(1, 1000))
-                call = self.mesh.add(edit.key, edit.operand)
+                call = self.mesh.add(edit.key, edit.operand, copies=copies)
             elif choice == 2 and inserted:
                 edit = Edit("remove", "bag", inserted.pop(rng.randrange(len(inserted))))
-                call = self.mesh.remove(edit.key, edit.operand)
+                call = self.mesh.remove(edit.key, edit.operand, copies=copies)
             else:
                 edit = Edit("insert", "bag", name)
-                call = self.mesh.insert(edit.key, name)
+                call = self.mesh.insert(edit.key, name, copies=copies)
             self.history.edits.append(edit)
             try:
                 await call

@@ -2,6 +2,10 @@
 """Runs five real nodes under network and process faults, and checks what their clients saw.
 
     sudo tests/nemesis/run.py --program build/release/starling --seed 7
+    sudo tests/nemesis/run.py --program build/release/starling --lifecycle
+
+With --lifecycle, the operator's procedures take the place of the faults: all five machines are
+replaced one after another, a node is removed, and the mesh recovers from the loss of three at once.
 
 The seed fixes the faults and each client's choices, but not their interleaving. After a failure,
 the logs, the journals and history.json stay in the folder that is printed.
@@ -22,24 +26,24 @@ import tempfile
 import time
 from collections import Counter
 from pathlib import Path
+from typing import Any
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 
-import starling
-
 import checks
 import faults
-from clients import POLICY, Clients, Run
-from cluster import Cluster, Unsupported
+import lifecycle
+from clients import POLICY, Run
+from cluster import Cluster
 from history import NODES, History
+from load import PATIENCE, Load
+from network import Unsupported
 
 SKIPPED = 77
-LOAD_AFTER_FAULTS = 2
-PATIENCE = 60  # seconds for the mesh to start, and to finish all work after the faults
 
 
-def start_mesh(cluster: Cluster) -> None:
+def start_mesh(cluster: Cluster, policy: dict[str, Any]) -> None:
     cluster.create_mesh()
     deadline = time.monotonic() + PATIENCE
     for node in NODES:
@@ -47,7 +51,7 @@ def start_mesh(cluster: Cluster) -> None:
             time.sleep(0.05)
         where = f"--node=unix:{cluster.socket(node)}"
         cluster.starling("status", "--wait", f"--timeout={PATIENCE}s", where)
-    cluster.starling("apply", where, f"--timeout={PATIENCE}s", given=json.dumps(POLICY))
+    cluster.starling("apply", where, f"--timeout={PATIENCE}s", given=json.dumps(policy))
 
 
 async def inject_faults(cluster: Cluster, run: Run, schedule: list[faults.Fault]) -> None:
@@ -61,39 +65,28 @@ async def inject_faults(cluster: Cluster, run: Run, schedule: list[faults.Fault]
         run.struck = []
 
 
-async def await_convergence(history: History, all_clients: list[Clients]) -> None:
-    """Reads the final state until it passes the checks or the time is over."""
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(PATIENCE):
-            while True:
-                with contextlib.suppress(starling.Error):
-                    history.replicas = [await each.survey() for each in all_clients]
-                    if not checks.quick_violations(history):
-                        return
-                await asyncio.sleep(0.5)
+async def exercise(
+    cluster: Cluster, run: Run, schedule: list[faults.Fault], program: Path
+) -> list[str]:
+    async with Load(cluster, run) as load:
+        load.start()
+        await inject_faults(cluster, run, schedule)
+        await load.finish(lambda: checks.quick_violations(run.history))
+    return checks.violations(run.history, program)
 
 
-async def exercise(cluster: Cluster, run: Run, schedule: list[faults.Fault]) -> None:
-    all_clients = [Clients(run, node, cluster.socket(node)) for node in NODES]
-    await asyncio.gather(*(each.connect() for each in all_clients))
-    producers = [asyncio.create_task(job) for each in all_clients for job in each.producers()]
-    consumers = [asyncio.create_task(job) for each in all_clients for job in each.consumers()]
-    await inject_faults(cluster, run, schedule)
-    await asyncio.sleep(LOAD_AFTER_FAULTS)
-    run.is_loading = False
-    await asyncio.wait(producers, timeout=PATIENCE)
-    await await_convergence(run.history, all_clients)
-
-    incidents = run.history.incidents
-    incidents += [f"n{node} exited with code {code}" for node, code in cluster.exits().items()]
-    for job in producers + consumers:
-        if job.done() != (job in producers) or (
-            job.done() and (job.cancelled() or job.exception())
-        ):
-            incidents.append(f"a client hangs or has failed: {job!r}")
-        job.cancel()
-    closing = [asyncio.create_task(each.close()) for each in all_clients]
-    await asyncio.wait([*producers, *consumers, *closing], timeout=5)
+def run_mode(options: argparse.Namespace, run: Run, folder: Path) -> list[str]:
+    """Returns the violations."""
+    program = options.program.resolve()
+    cluster = (lifecycle.Fleet if options.lifecycle else Cluster)(program, folder)
+    with contextlib.closing(cluster):
+        cluster.create_network()
+        print(f"seed {options.seed}, files in {folder}", flush=True)
+        start_mesh(cluster, POLICY | lifecycle.POLICY if options.lifecycle else POLICY)
+        if isinstance(cluster, lifecycle.Fleet):
+            return asyncio.run(lifecycle.exercise(cluster, run, program))
+        schedule = faults.schedule(options.seed, options.duration, options.longest, options.faults)
+        return asyncio.run(exercise(cluster, run, schedule, program))
 
 
 def report(history: History, violations: list[str]) -> None:
@@ -119,7 +112,11 @@ def parse_options() -> argparse.Namespace:
     add("--duration", type=float, default=55, help="seconds with faults (%(default)s)")
     add("--longest", type=float, default=12, help="seconds that a fault may last (%(default)s)")
     add("--faults", nargs="+", choices=faults.KINDS, default=list(faults.KINDS), metavar="KIND")
+    add("--lifecycle", action="store_true", help="replace, remove and recover instead of faults")
     options = parser.parse_args()
+    scheduling = ("duration", "longest", "faults")
+    if options.lifecycle and any(vars(options)[x] != parser.get_default(x) for x in scheduling):
+        parser.error("--duration, --longest and --faults have no effect with --lifecycle")
     if options.longest <= 0 or options.duration <= options.longest / 2 + 1:
         parser.error("--longest must be positive, and --duration must leave time for a fault")
     return options
@@ -130,20 +127,14 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = Path(tempfile.mkdtemp(prefix="nemesis-"))
     logging.basicConfig(filename=folder / "clients.log")
-    program, run = options.program.resolve(), Run(options.seed)
-    schedule = faults.schedule(options.seed, options.duration, options.longest, options.faults)
+    run = Run(options.seed)
     try:
-        with contextlib.closing(Cluster(program, folder)) as cluster:
-            cluster.create_network()
-            print(f"seed {options.seed}, files in {folder}", flush=True)
-            start_mesh(cluster)
-            asyncio.run(exercise(cluster, run, schedule))
+        violations = run_mode(options, run, folder)
     except Unsupported as reason:
         shutil.rmtree(folder)
         print(f"skipped: {reason}")
         return SKIPPED
     (folder / "history.json").write_text(json.dumps(dataclasses.asdict(run.history)))
-    violations = checks.violations(run.history, program)
     report(run.history, violations)
     if violations:
         print(f"seed {options.seed} failed; see {folder}")

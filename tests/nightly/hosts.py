@@ -6,13 +6,14 @@ all its processes, including daemons.
 """
 
 import contextlib
+import json
 import os
 import signal
 import subprocess
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from network import Namespace, Switch, Unsupported
 
@@ -124,6 +125,12 @@ class Host:
             )
         self._processes.append(Process(nsenter, log))
         return self._processes[-1]
+
+    def status(self, *options: str) -> dict[str, Any]:
+        """The status of the host's node; empty while it does not respond."""
+        done = self.run("starling", "status", "--json", *options, check=False)
+        status: dict[str, Any] = json.loads(done.stdout) if done.returncode == 0 else {}
+        return status
 
     def write(self, path: str | Path, text: str, mode: int = 0o644) -> None:
         """Replaces a file as this host sees it. A relative path is in its home folder."""
