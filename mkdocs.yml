@@ -54,6 +54,7 @@ nav:
       - operations/deploy.md
       - operations/nodes.md
       - operations/security.md
+      - operations/tokens.md
       - operations/monitoring.md
       - operations/backup.md
       - operations/export.md

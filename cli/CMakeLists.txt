@@ -42,6 +42,7 @@ target_sources(starling_cli PRIVATE
   commands/start.cpp
   commands/state.cpp
   commands/tasks.cpp
+  commands/tokens.cpp
   commands/votes.cpp
   commands/wait.cpp
   commands/watches.cpp
@@ -126,6 +127,7 @@ target_sources(starling_cli PRIVATE
   transfer/commands.cpp
   transfer/text_lines.cpp
   systemd_notifier.cpp
+  socket_group.cpp
   terminal.cpp
   texts.cpp
   typed.cpp

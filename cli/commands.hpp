@@ -45,6 +45,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> identity_commands();    // cli/commands/identify.cpp
 [[nodiscard]] std::span<const Command> invite_commands();      // cli/commands/invite.cpp
 [[nodiscard]] std::span<const Command> join_commands();        // cli/commands/join.cpp
+[[nodiscard]] std::span<const Command> token_commands();       // cli/commands/tokens.cpp
 [[nodiscard]] std::span<const Command> sim_run_commands();     // simulate/run.cpp
 [[nodiscard]] std::span<const Command> sim_sweep_commands();   // simulate/sweep_command.cpp
 [[nodiscard]] std::span<const Command> sim_shrink_commands();  // simulate/shrink.cpp

@@ -23,8 +23,8 @@ Result<void> listen_again(HttpServer& server) {
     return server.move_to(*elsewhere + "/" + name);
 }
 
-Door::Door(HttpServer& server, LocalNode node, Terminal& terminal)
-    : server_(server), node_(std::move(node)), terminal_(terminal) {
+Door::Door(HttpServer& server, LocalNode node, Terminal& terminal, SocketGroup group)
+    : server_(server), node_(std::move(node)), terminal_(terminal), group_(std::move(group)) {
     announce();
 }
 
@@ -49,7 +49,9 @@ void Door::look() {
 }
 
 void Door::listen_again() {
-    const auto done = cli::listen_again(server_);
+    auto done = group_.prepare(server_.path());
+    if (done) done = cli::listen_again(server_);
+    if (done) done = group_.share(server_.path());
     if (done) {
         node_.socket = server_.path();
         is_told_ = false;

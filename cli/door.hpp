@@ -9,6 +9,7 @@
 #pragma once
 
 #include "cli/local_nodes.hpp"
+#include "cli/socket_group.hpp"
 #include "cli/terminal.hpp"
 #include "server/http/server.hpp"
 
@@ -23,7 +24,7 @@ namespace starling::cli {
 class Door {
 public:
     // Announces the node, whose socket the server has.  All outlive the door.
-    Door(HttpServer& server, LocalNode node, Terminal& terminal);
+    Door(HttpServer& server, LocalNode node, Terminal& terminal, SocketGroup group = {});
 
     // Makes good what vanished; looks once a second at most.
     void look();
@@ -35,6 +36,7 @@ private:
     HttpServer& server_;
     LocalNode node_;
     Terminal& terminal_;
+    SocketGroup group_;
     std::optional<Announcement> announced_;
     std::chrono::steady_clock::time_point looked_{};
     bool is_told_ = false;  // that it cannot be made good

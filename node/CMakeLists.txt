@@ -1,5 +1,6 @@
 target_sources(starling_node PRIVATE
   calls/call.cpp
+  calls/tokens.cpp
   client/agent_ctx.cpp
   client/agreement_calls.cpp
   client/ask_calls.cpp
@@ -20,6 +21,7 @@ target_sources(starling_node PRIVATE
   client/questions.cpp
   client/state_calls.cpp
   client/task_calls.cpp
+  client/token_calls.cpp
   client/transfer_calls.cpp
   client/vote_calls.cpp
   client/work_calls.cpp
@@ -29,6 +31,7 @@ target_sources(starling_node PRIVATE
   core/frames.cpp
   core/requests.cpp
   core/rollback_vouching.cpp
+  core/token_requests.cpp
   kit/decision_metrics.cpp
   kit/key_records.cpp
   kit/position.cpp
@@ -37,6 +40,8 @@ target_sources(starling_node PRIVATE
   kit/service_calls.cpp
   kit/step_timers.cpp
   kit/strict_records.cpp
+  kit/token_grant.cpp
+  kit/token_records.cpp
   kit/vote_numbers.cpp
   links/envelope.cpp
   links/links.cpp
@@ -140,6 +145,9 @@ target_sources(starling_node PRIVATE
   services/tasks/worker_bids.cpp
   services/tasks/worker_service.cpp
   services/tasks/worker_slots.cpp
+  services/tokens/call_check.cpp
+  services/tokens/call_rights.cpp
+  services/tokens/token_service.cpp
   services/votes/vote_coordinator.cpp
   services/votes/vote_index.cpp
   services/votes/vote_input.cpp

@@ -18,6 +18,7 @@ target_sources(starling_runtime PRIVATE
   api/public_task.cpp
   api/subscription.cpp
   api/task_handling.cpp
+  api/tokens.cpp
   backend/connected.cpp
   backend/discovery.cpp
   backend/embedded.cpp

@@ -28,8 +28,10 @@ target_sources(starling_server PRIVATE
   routes/key_record_json.cpp
   routes/openapi.cpp
   routes/port.cpp
+  routes/remote_access.cpp
   routes/request_headers.cpp
   routes/response_schemas.cpp
+  routes/route_scopes.cpp
   routes/routes.cpp
   routes/routes_agents.cpp
   routes/routes_agreement.cpp
@@ -52,6 +54,7 @@ target_sources(starling_server PRIVATE
   routes/routes_questions.cpp
   routes/routes_state.cpp
   routes/routes_tasks.cpp
+  routes/routes_tokens.cpp
   routes/routes_transfer.cpp
   routes/routes_votes.cpp
   routes/routes_watches.cpp

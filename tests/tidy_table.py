@@ -35,7 +35,7 @@ LAYERS = {
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
-             ["services/ladder"], ["core"]],
+             ["services/ladder", "services/tokens"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
 }

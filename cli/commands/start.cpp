@@ -2,6 +2,7 @@
 #include "cli/door.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/signals.hpp"
+#include "cli/socket_group.hpp"
 #include "cli/systemd_notifier.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
@@ -9,6 +10,7 @@
 #include "server/documents/documents.hpp"
 #include "server/http/server.hpp"
 #include "server/routes/port.hpp"
+#include "server/routes/remote_access.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
@@ -225,16 +227,18 @@ Result<Exit> serve(const Invocation& call, Node& node, const std::string& direct
     const auto drain_within = drain_time_of(call);
     if (!drain_within) return tl::unexpected(drain_within.error());
     Stop stop(node, *drain_within, terminal);
-    const Served served{&node, [&] { stop.now(); }, call.has("trials")};
+    Served served{&node, [&] { stop.now(); }, call.has("trials")};
+    served.tokens = make_token_holders();
+    const auto group = SocketGroup::prepared(call, *path);
+    if (!group) return tl::unexpected(group.error());
     std::string token;
     auto server =
         HttpServer::listen(*path, [&](const HttpRequest& request, const Exchange& exchange) {
-            const auto refused =
-                request.is_from_port ? refusal_on_port(request, token) : std::nullopt;
-            if (refused) return exchange.fail(*refused);
+            if (request.is_from_port) return dispatch_on_port(served, token, request, exchange);
             dispatch(routes(), served, request, exchange);
         });
     if (!server) return tl::unexpected(server.error());
+    if (auto shared = group->share(*path); !shared) return tl::unexpected(shared.error());
     const auto port = open_port(call, *server, directory, token, terminal);
     if (!port) return tl::unexpected(port.error());
     server->watch(node.event_fd(), [&] { node.poll(0ms); });
@@ -243,7 +247,7 @@ Result<Exit> serve(const Invocation& call, Node& node, const std::string& direct
     });
     const auto status = node.status().wait(call.timeout);
     if (!status) return tl::unexpected(status.error());
-    Door door(*server, {status->name, status->id, *path}, terminal);
+    Door door(*server, {status->name, status->id, *path}, terminal, *group);
     introduce(call, node, *status, {*path, *port}, terminal);
     SystemdNotifier systemd;
     while (!stop.is_due()) {
@@ -294,6 +298,7 @@ const std::vector<Command> node_table{
            "addresses of members that have moved since the mesh file was written", "", 0, true},
           {"name", "NAME", "a display name for the node"},
           {"http", "unix:PATH", "the socket for clients (default RUNTIME/starling/node-ID.sock)"},
+          {"socket-group", "NAME", "let the members of this Unix group use the socket"},
           {"tcp", "HOST:PORT",
            "also serve clients on a local TCP port; requires the token in DIR/http.token"},
           {"trials", "", "allow clients to inject network faults, as starling dev cut does"},

@@ -47,6 +47,7 @@
 #include <starling/state.hpp>
 #include <starling/status.hpp>
 #include <starling/task.hpp>
+#include <starling/token.hpp>
 #include <starling/transfer.hpp>
 #include <starling/value.hpp>
 #include <starling/version.hpp>

@@ -3,7 +3,8 @@
 //
 //   program ──[number][request]──> NodeCore::on_call ──[true, answer] or [false, error]──> program
 //
-// A number below 255 takes one byte. A larger one takes two: 255, and the rest.
+// A number below 255 takes one byte. A larger one takes two: 255, and the rest. A call that is made
+// for an access token has a prefix: the number 343, and the id of the token.
 //
 // Invariants:
 //   I1  Every call is answered: once, or as a stream whose last item says so (Answer::last).
@@ -25,6 +26,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace starling {
@@ -64,6 +66,15 @@ inline constexpr std::uint16_t first_long_number = 255;
 
 [[nodiscard]] Bytes number_bytes(std::uint16_t number);
 
+inline constexpr std::size_t bearer_id_bytes = 16;
+
+// The same call with only the rights of the token that has this id (calls/tokens.hpp).
+[[nodiscard]] Bytes for_bearer(std::string_view id, ByteView request);
+
+// The id of that token; empty for the call of a local program.
+[[nodiscard]] std::string bearer_of(ByteView request);
+[[nodiscard]] ByteView without_bearer(ByteView request);
+
 // The number of the call that these bytes make, or 0 if they are too short to have one.
 [[nodiscard]] std::uint16_t number_of(ByteView request);
 
@@ -86,7 +97,7 @@ template <class Request>
 [[nodiscard]] std::optional<Request> request_from(Decoder& decoder, ByteView request) {
     if (!is_call<Request>(request)) return std::nullopt;
     const std::size_t start = Request::call.number < first_long_number ? 1 : 2;
-    return decoded<Request>(decoder, request.subspan(start));
+    return decoded<Request>(decoder, without_bearer(request).subspan(start));
 }
 
 // Give these to Effects::answer: `out.answer(call, Ok{Status{...}})`.

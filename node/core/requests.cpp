@@ -1,6 +1,7 @@
 #include "node/core/requests.hpp"
 
 #include "node/calls/state.hpp"
+#include "node/core/token_requests.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/events/event_identity.hpp"
@@ -280,6 +281,7 @@ static_assert(std::ranges::is_sorted(request_rows, std::ranges::less_equal{}, &R
 }  // namespace
 
 void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
+    if (!bearer_of(bytes).empty()) return serve_for_token(parts, call, bytes, turn);
     const Serving request{parts, call, turn};
     const auto* found = std::ranges::find(request_rows, number_of(bytes), &RequestRow::number);
     if (found == request_rows.end()) {

@@ -28,6 +28,7 @@
 #include "node/services/state/transfer_service.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/worker_service.hpp"
+#include "node/services/tokens/token_service.hpp"
 #include "node/services/voters/voter_service.hpp"
 #include "node/services/votes/vote_service.hpp"
 
@@ -36,11 +37,11 @@
 namespace starling::node {
 
 using Services =
-    std::tuple<VoterService, StateService, HistoryService, ContractService, TransferService,
-               EventService, EventExchange, EventSweeper, GroupService, SurveyService, MailService,
-               SeenByService, AgreementService, TaskService, WorkerService, AskService,
-               AgentService, ActService, ClaimService, FeatureService, QuestionService,
-               ConsultService, HandlerService, VoteService, LimitService, DoctorService,
-               LadderService>;
+    std::tuple<VoterService, StateService, HistoryService, ContractService, TokenService,
+               TransferService, EventService, EventExchange, EventSweeper, GroupService,
+               SurveyService, MailService, SeenByService, AgreementService, TaskService,
+               WorkerService, AskService, AgentService, ActService, ClaimService, FeatureService,
+               QuestionService, ConsultService, HandlerService, VoteService, LimitService,
+               DoctorService, LadderService>;
 
 }  // namespace starling::node

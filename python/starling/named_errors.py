@@ -505,6 +505,30 @@ class QueryMalformed(Invalid):
     """A query parameter or body field is unknown, missing or invalid."""
 
 
+class TokenRefused(Invalid):
+    """The token is missing, damaged or for another mesh, or its issuer was removed."""
+
+
+class TokenExpired(Invalid):
+    """The access token has expired."""
+
+
+class TokenRevoked(Invalid):
+    """The access token was revoked, or the admin token that signed it was."""
+
+
+class ScopeMissing(Invalid):
+    """The scopes of the access token do not allow the request."""
+
+
+class AgentMismatch(Invalid):
+    """The request names another agent than its access token, or something that belongs to one."""
+
+
+class TokenMissing(NotFound):
+    """The node has no record of this access token."""
+
+
 class NodeSuperseded(Failed):
     """This node shut down because a newer process is running with the same node key."""
 

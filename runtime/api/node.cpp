@@ -106,6 +106,7 @@ tl::unexpected<Error> too_little(const std::string& cause) {
 
 Result<void> Node::Inside::close() {
     if (closing_.exchange(true)) return {};
+    if (is_view_) return backend_->close(limits::close_within);
     auto closed = backend_->driver() == nullptr ? backend_->close(limits::close_within) : leave();
     if (!inbox_->is_in_child()) relay_->close();
     inbox_->close();
@@ -142,7 +143,7 @@ void Node::Inside::finish_work() {
 // Its members would lock and join: I5 of runtime/driver/driver.hpp.
 Node::Inside::~Inside() {
     static_cast<void>(close());
-    inbox_->discard();
+    if (!is_view_) inbox_->discard();
     if (!inbox_->is_in_child()) return;
     new std::shared_ptr<detail::Inbox>(std::move(inbox_));
     new std::unique_ptr<io::Relay>(std::move(relay_));

@@ -51,6 +51,9 @@ public:
           id_(backend_->id().hex()),
           drain_within_(drain_within) {}
 
+    // A view shares the inbox of another Node, which runs and closes it.
+    void become_view() { is_view_ = true; }
+
     Inside(const Inside&) = delete;
     Inside& operator=(const Inside&) = delete;
 
@@ -199,6 +202,7 @@ private:
     const Duration drain_within_;
     std::atomic<std::uint64_t> next_watch_{1};
     std::atomic<bool> closing_{false};
+    bool is_view_ = false;
 };
 
 // For the free functions that make a Node or reach into one.
@@ -206,6 +210,17 @@ struct detail::NodeAccess {
     static Node node_on(std::unique_ptr<io::Backend> backend, std::shared_ptr<Inbox> inbox) {
         return Node(
             std::make_shared<Node::Inside>(std::move(backend), std::move(inbox), Duration{}));
+    }
+
+    // The pointer keeps the node alive.
+    static std::shared_ptr<io::Backend> backend_of(Node& node) {
+        return {node.inside_, &node.inside_->backend()};
+    }
+
+    static Node view_of(Node& node, std::unique_ptr<io::Backend> backend) {
+        Node view = node_on(std::move(backend), node.inside_->shared_inbox());
+        view.inside_->become_view();
+        return view;
     }
 
     static io::Relay& relay_of(Node& node) { return node.inside_->relay(); }

@@ -11,7 +11,10 @@ Json = dict[str, Any]
 INTRODUCTION = """This page lists every route and its request fields. The
 [HTTP guide](../guides/http.md) explains how to connect and how fields are encoded, and
 [HTTP responses](http-responses.md) describes the documents that the routes return. Fields whose
-names end in `_ms` are durations in milliseconds."""
+names end in `_ms` are durations in milliseconds. Each route names the scopes with which an
+[access token](../operations/tokens.md) may use it; `admin` includes all others."""
+
+ALL_SCOPES = 6
 
 RESPONSES_INTRODUCTION = """This page describes the JSON documents that the [routes](http.md)
 return, under their names in the OpenAPI document. Commands print the same documents with `--json`.
@@ -23,6 +26,7 @@ string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
 SECTIONS = {
     "Node and members": "status, ready, members, GET /v1/events, mesh, leave, admit, backup, "
     "disturb, connect, doctor, healthz, readyz, metrics",
+    "Access tokens": "tokens, token",
     "State": "state, history, export, import, GET /v1/watch, policy",
     "Conflicts": "conflicts, escalations, resolutions",
     "Contracts": "contracts",
@@ -92,6 +96,18 @@ def response_text(operation: Json) -> str:
     return md.wrap(" ".join(sentences))
 
 
+def scope_text(operation: Json) -> str:
+    ways = operation["security"]
+    scopes = [f"`{way['accessToken'][0]}`" for way in ways if "accessToken" in way]
+    if not ways:
+        return "It needs no token."
+    if not scopes:
+        return "It accepts no access token."
+    if len(scopes) == ALL_SCOPES:
+        return "Scope: any."
+    return f"Scope: {' or '.join(scopes[:-1] or scopes)}."
+
+
 def topic_index(route: str) -> int:
     topics = [topic for topic, _ in TOPICS]
     word = route.split()[1].removeprefix("/v1").split("/")[1]
@@ -112,7 +128,7 @@ def render(program: Program) -> str:
             blocks.append(heading)
         blocks += [
             f"### `{route}`",
-            md.wrap(md.sentence(operations[route]["summary"])),
+            md.wrap(f"{md.sentence(operations[route]['summary'])} {scope_text(operations[route])}"),
             md.table(("Field", "In", "Type", "Description"), field_rows(operations[route])),
             response_text(operations[route]),
         ]

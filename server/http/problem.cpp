@@ -12,7 +12,9 @@ unsigned status_of(const Error& error) {
     if (error.name == "body_too_large") return 413;
     if (error.name == "media_type_unsupported") return 415;
     if (error.name == "token_refused") return 401;
+    if (error.name == "token_expired" || error.name == "token_revoked") return 401;
     if (error.name == "origin_refused") return 403;
+    if (error.name == "scope_missing" || error.name == "agent_mismatch") return 403;
     if (error.name == "timed_out") return 504;
     switch (error.code) {
         case ErrorCode::invalid:

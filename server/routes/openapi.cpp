@@ -5,6 +5,7 @@
 #include "server/routes/cloud_events.hpp"
 #include "server/routes/request_headers.hpp"
 #include "server/routes/response_schemas.hpp"
+#include "server/routes/route_scopes.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/version.hpp>
 
@@ -176,12 +177,25 @@ std::string tag_of(const Route& route) {
     return parts.front() == "v1" ? parts[1] : "health";
 }
 
+// The alternatives that let a client of a TCP port use the route.
+Value::List security_of(const Route& route) {
+    const RouteAccess access = access_of(route);
+    if (access.kind == RouteAccess::open) return {};
+    Value::List ways{Value::Map{{"token", Value::List{}}}};
+    if (access.kind != RouteAccess::scoped) return ways;
+    for (const std::string& scope : node::scope_names(access.scopes | node::scope::admin)) {
+        ways.emplace_back(Value::Map{{"accessToken", Value::List{scope}}});
+    }
+    return ways;
+}
+
 Value::Map operation_of(const Route& route) {
     Value::Map operation{{"operationId", operation_id(route)},
                          {"summary", std::string(route.summary)},
                          {"description", std::string(route.summary)},
                          {"tags", Value::List{tag_of(route)}},
                          {"responses", answers_of(route)}};
+    if (access_of(route).kind != RouteAccess::unlisted) operation["security"] = security_of(route);
     if (Value::List parameters = parameters_of(route); !parameters.empty()) {
         operation["parameters"] = std::move(parameters);
     }
@@ -191,13 +205,15 @@ Value::Map operation_of(const Route& route) {
 }
 
 Value::Map components() {
+    const auto bearer = [](const char* description) {
+        return Value::Map{{"type", "http"}, {"scheme", "bearer"}, {"description", description}};
+    };
     const Value::Map refusal{{"description", "an error"}, {"content", error_content()}};
     return {{"schemas", named_schemas()},
             {"responses", Value::Map{{"Refusal", refusal}}},
             {"securitySchemes",
-             Value::Map{{"token", Value::Map{{"type", "http"},
-                                             {"scheme", "bearer"},
-                                             {"description", "only on a TCP port"}}}}}};
+             Value::Map{{"token", bearer("DIR/http.token, only on the loopback port")},
+                        {"accessToken", bearer("from starling token create, with this scope")}}}};
 }
 
 }  // namespace

@@ -51,22 +51,27 @@ Result<std::string> port_token(const std::string& directory) {
                    "delete it; the next start creates a new token");
 }
 
-bool has_bearer_token(const HttpRequest& request, const std::string& token) {
+std::string_view bearer_token(const HttpRequest& request) {
     constexpr std::string_view scheme = "bearer ";
     const auto found = request.headers.find("authorization");
-    if (token.empty() || found == request.headers.end()) return false;
+    if (found == request.headers.end()) return {};
     const std::string& header = found->second;
-    if (::strncasecmp(header.c_str(), scheme.data(), scheme.size()) != 0) return false;
+    if (::strncasecmp(header.c_str(), scheme.data(), scheme.size()) != 0) return {};
     const std::size_t start = header.find_first_not_of(' ', scheme.size());
-    return start != std::string::npos && is_equal(std::string_view(header).substr(start), token);
+    return start == std::string::npos ? "" : std::string_view(header).substr(start);
+}
+
+bool has_bearer_token(const HttpRequest& request, const std::string& token) {
+    return !token.empty() && is_equal(bearer_token(request), token);
+}
+
+Error origin_refusal() {
+    return {ErrorCode::invalid, "origin_refused",
+            "web pages may not use this API (the request has an Origin header)", "", Changed::no};
 }
 
 std::optional<Error> refusal_on_port(const HttpRequest& request, const std::string& token) {
-    if (request.from_web_page) {
-        return Error{ErrorCode::invalid, "origin_refused",
-                     "web pages may not use this API (the request has an Origin header)", "",
-                     Changed::no};
-    }
+    if (request.from_web_page) return origin_refusal();
     if (has_bearer_token(request, token)) return std::nullopt;
     return Error{
         ErrorCode::invalid, "token_refused",

@@ -16,6 +16,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 namespace starling::cli {
 
@@ -23,6 +24,11 @@ namespace starling::cli {
 
 // That of this data directory, made when it is missing.  Errors of reading and writing a file.
 [[nodiscard]] Result<std::string> port_token(const std::string& directory);
+
+// The token in the header Authorization; empty if there is none.
+[[nodiscard]] std::string_view bearer_token(const HttpRequest& request);
+
+[[nodiscard]] Error origin_refusal();
 
 // Whether the request has `Authorization: Bearer TOKEN`. An empty token matches no request.
 [[nodiscard]] bool has_bearer_token(const HttpRequest& request, const std::string& token);

@@ -44,20 +44,6 @@ bool takes_method(const Route& route, const HttpRequest& request) {
     return route.method == request.method || (request.method == "HEAD" && route.method == "GET");
 }
 
-// The longest tail wins: "/v1/registers/a/settle" settles a; the register "a/settle" is a%2Fsettle.
-const Route* route_of(std::span<const Route> rows, const HttpRequest& request) {
-    const Route* found = nullptr;
-    for (const Route& route : rows) {
-        const PathParts parts = parts_of(route);
-        if (!takes_method(route, request) || !leads_to(parts, request.shape)) continue;
-        if (!std::string_view(request.shape).substr(parts.front.size()).ends_with(parts.tail)) {
-            continue;
-        }
-        if (found == nullptr || parts.tail.size() > parts_of(*found).tail.size()) found = &route;
-    }
-    return found;
-}
-
 std::string one_after_the_other(const std::vector<std::string_view>& words,
                                 std::string_view before_last) {
     std::string text;
@@ -158,6 +144,20 @@ std::optional<Error> missing_field(const Route& route, const HttpRequest& reques
 
 }  // namespace
 
+// The longest tail wins: "/v1/registers/a/settle" settles a; the register "a/settle" is a%2Fsettle.
+const Route* route_of(std::span<const Route> rows, const HttpRequest& request) {
+    const Route* found = nullptr;
+    for (const Route& route : rows) {
+        const PathParts parts = parts_of(route);
+        if (!takes_method(route, request) || !leads_to(parts, request.shape)) continue;
+        if (!std::string_view(request.shape).substr(parts.front.size()).ends_with(parts.tail)) {
+            continue;
+        }
+        if (found == nullptr || parts.tail.size() > parts_of(*found).tail.size()) found = &route;
+    }
+    return found;
+}
+
 std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key) {
     const std::string from = in.text(key);
     if (from.empty() || from == "now") return std::nullopt;
@@ -175,13 +175,13 @@ std::span<const Route> routes() {
     static const std::vector<Route> all = [] {
         std::vector<Route> joined;
         for (const auto table :
-             {node_routes(),     state_routes(),    conflict_routes(),  policy_routes(),
-              contract_routes(), transfer_routes(), agreement_routes(), vote_routes(),
-              hold_routes(),     claim_routes(),    question_routes(),  event_routes(),
-              group_routes(),    mail_routes(),     limit_routes(),     task_routes(),
-              bid_routes(),      ask_routes(),      consult_routes(),   feature_routes(),
-              agent_routes(),    tool_routes(),     connect_routes(),   watch_routes(),
-              doctor_routes()}) {
+             {node_routes(),     state_routes(), conflict_routes(), policy_routes(),
+              contract_routes(), token_routes(), transfer_routes(), agreement_routes(),
+              vote_routes(),     hold_routes(),  claim_routes(),    question_routes(),
+              event_routes(),    group_routes(), mail_routes(),     limit_routes(),
+              task_routes(),     bid_routes(),   ask_routes(),      consult_routes(),
+              feature_routes(),  agent_routes(), tool_routes(),     connect_routes(),
+              watch_routes(),    doctor_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -14,6 +14,7 @@
 #include "server/routes/held_acts.hpp"
 #include "server/routes/taken_tasks.hpp"
 #include <starling/node.hpp>
+#include <starling/token.hpp>
 
 #include <cstdint>
 #include <functional>
@@ -52,6 +53,8 @@ enum class Answer : std::uint8_t {
     events,  // a stream of them, until the client leaves
 };
 
+class TokenHolders;  // remote_access.hpp
+
 // Handlers work with these.
 struct Served {
     Node* node = nullptr;          // none behind the control socket of `starling dev`
@@ -60,6 +63,8 @@ struct Served {
     std::shared_ptr<CutResults> cut = std::make_shared<CutResults>();    // results of tools
     std::shared_ptr<TakenTasks> taken = std::make_shared<TakenTasks>();  // by models
     std::shared_ptr<HeldActs> acts = std::make_shared<HeldActs>();       // of models
+    std::shared_ptr<TokenHolders> tokens{};                              // of remote clients
+    std::shared_ptr<const TokenInfo> token{};  // of this request; null for a local client
 
     // Most handlers take the node alone.
     operator Node&() const { return *node; }  // NOLINT(google-explicit-constructor)
@@ -102,6 +107,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> bid_routes();        // routes_bids.cpp
 [[nodiscard]] std::span<const Route> consult_routes();    // routes_consults.cpp
 [[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
+[[nodiscard]] std::span<const Route> token_routes();      // routes_tokens.cpp
 [[nodiscard]] std::span<const Route> tool_routes();       // server/tools/routes_tools.cpp
 
 // All of them: what a node serves.
@@ -109,6 +115,9 @@ struct Route {
 
 // The paths without names and what follows them: "/v1/status, /v1/members, ..".
 [[nodiscard]] std::string_view route_paths();
+
+// The row for the method and path of a request; null if there is none.
+[[nodiscard]] const Route* route_of(std::span<const Route> rows, const HttpRequest& request);
 
 // Answers a request as its row does; route_unknown or method_not_allowed when there is none.
 void dispatch(std::span<const Route> rows, const Served& served, const HttpRequest& request,

@@ -163,6 +163,10 @@ def node(ask):
     ask.stream("GET /v1/session", agent=TEXT)
     until(lambda: TEXT in [each["agent"] for each in ask("GET /v1/agents")["items"]])
     assert ask("GET /v1/tools")["items"]
+    token = ask("POST /v1/tokens", agent=TEXT, allow=["read"])["id"]
+    assert ask("DELETE /v1/tokens/{token}", token)["state"] == "revoked"
+    assert ask("GET /v1/tokens")["items"][0]["agent"] == TEXT
+    ask("GET /v1/token", status=404)  # http.token is no access token
     assert not ask("POST /v1/tools/{tool}", "state_list", arguments={})["is_error"]
 
 

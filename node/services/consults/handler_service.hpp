@@ -50,6 +50,12 @@ public:
     void on(const NodeId& from, const ConsultPolled& polled, const Turn& turn);
     void on(const NodeId& from, const ConsultClosed& closed, const Turn& turn);
 
+    // The agent that is consulted; null if there is no such request here.
+    [[nodiscard]] const std::string* agent_of(const std::string& consultation) const {
+        const auto found = requests_.find(consultation);
+        return found == requests_.end() ? nullptr : &found->second.frame.handler.agent;
+    }
+
     void on_member(const gossip::MemberChange& change, const Turn& turn);
     void on_call_ended(CallId call);
     void on_tick(const Turn& turn);

@@ -43,6 +43,12 @@ public:
     void on(CallId call, const FeatureRemoveAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
 
+    // Null unless the computation runs here.
+    [[nodiscard]] const std::string* agent_of(const std::string& computation) const {
+        const auto* found = servers_.find(computation);
+        return found == nullptr ? nullptr : &found->agent;
+    }
+
     void on(const NodeId& from, const FeatureWanted& wanted, const Turn& turn);
     void on(const NodeId& from, const FeatureTold& told, const Turn& turn);
     void on(const NodeId& from, const FeatureClock& clock, const Turn& turn);

@@ -105,6 +105,9 @@ public:
 
     [[nodiscard]] bool has(std::uint64_t id) const { return works_.contains(id); }
 
+    // REQUIRES: has(id).
+    [[nodiscard]] CallId consumer_of(std::uint64_t id) const { return works_.at(id).consumer; }
+
     [[nodiscard]] bool is_busy() const;
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 

@@ -155,6 +155,25 @@ void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
     turn.out.answer(call, Ok{GroupChanged{}});
 }
 
+const std::string* GroupService::agent_of_delivery(const std::string& id) const {
+    const std::uint64_t work = work_in(id, context_.boot).value_or(0);
+    for (const auto& [name, share] : shares_) {
+        if (!share.deliveries().has(work)) continue;
+        return agent_of_consumer(context_.id_of(share.deliveries().consumer_of(work).value));
+    }
+    return nullptr;
+}
+
+const std::string* GroupService::agent_of_consumer(const std::string& id) const {
+    const CallId consumer{work_in(id, context_.boot).value_or(0)};
+    for (const auto& [name, share] : shares_) {
+        const auto& consumers = share.deliveries().consumers();
+        const auto found = consumers.find(consumer);
+        if (found != consumers.end()) return &found->second.options.agent;
+    }
+    return nullptr;
+}
+
 void GroupService::on_call_ended(CallId call) {
     for (auto& [name, share] : shares_) share.leave(call);
     std::erase_if(seeing_, [&](const Seeing& seeing) { return seeing.call == call; });

@@ -54,6 +54,10 @@ public:
     void on(CallId call, const GroupSeenAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
 
+    // Null if this node has no such delivery or consumer.
+    [[nodiscard]] const std::string* agent_of_delivery(const std::string& id) const;
+    [[nodiscard]] const std::string* agent_of_consumer(const std::string& id) const;
+
     void on(const NodeId& from, const ConsumersCutOff& frame, const Turn& turn) {
         liveness_.on_cut_off(from, frame, turn.now.boot_time);
     }

@@ -259,6 +259,15 @@ std::optional<Error> MailService::fault_in_reply(const std::optional<Value>& rep
     return detail::fault_in(Value::List{*reply});  // its event adds one level
 }
 
+// The key of a message begins with a hash of its id, and then one of its recipient.
+bool MailService::is_foreign_delivery(const std::string& work, const std::string& agent) {
+    const auto key = key_in_work(work);
+    if (!key) return false;
+    const Bytes own = MailIndex::prefix_of({{}, agent});
+    const std::size_t start = MailIndex::prefix_of({}).size();
+    return !equal(ByteView(own).subspan(start), ByteView(*key).subspan(start, own.size() - start));
+}
+
 void MailService::on(CallId call, const MailReportAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in_mail_report(ask.report)) {
         return turn.out.answer(call, Failed{*fault});

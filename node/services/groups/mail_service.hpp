@@ -56,6 +56,10 @@ public:
     void on(CallId call, const MailReadAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
 
+    // Whether MailDelivery::work names a message to another agent.
+    [[nodiscard]] static bool is_foreign_delivery(const std::string& work,
+                                                  const std::string& agent);
+
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn) {
         return index_.on_fetched(tag, records, turn);
     }

@@ -72,6 +72,12 @@ public:
     void on_serving(CallId call, const WorkerOptions& options);
     void on_call_ended(CallId call);
 
+    // Null unless this call attaches an agent or serves skills.
+    [[nodiscard]] const std::string* agent_of(CallId call) const {
+        const auto found = attached_.find(call);
+        return found == attached_.end() ? nullptr : &found->second.agent;
+    }
+
     void on(const NodeId& from, const AgentsAsked& asked, const Turn& turn) const;
     void on(const NodeId& from, const AgentsTold& told, const Turn& turn);
 

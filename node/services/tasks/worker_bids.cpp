@@ -97,6 +97,11 @@ void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, co
     }
 }
 
+std::optional<CallId> bidder_of(const std::string& request) {
+    const auto ticket = ticket_in(request);
+    return ticket ? std::optional(CallId{ticket->worker.value}) : std::nullopt;
+}
+
 Result<TaskReport> submit_worker_bid(auction::Auctions& auctions, const BidAnswer& answer,
                                      const Turn& turn) {
     const auto ticket = ticket_in(answer.request);

@@ -24,4 +24,7 @@ void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, co
 [[nodiscard]] Result<TaskReport> submit_worker_bid(auction::Auctions& auctions,
                                                    const BidAnswer& answer, const Turn& turn);
 
+// The serve call that the bid request with this id was sent to; nothing if the id is malformed.
+[[nodiscard]] std::optional<CallId> bidder_of(const std::string& request);
+
 }  // namespace starling::node

@@ -58,6 +58,8 @@ public:
 
     [[nodiscard]] bool is_serving(CallId call) const { return slots_.is_serving(call); }
 
+    [[nodiscard]] const WorkerSlots& slots() const { return slots_; }
+
     // The budget for an offer or ask of the task with this id: what the task has left, less a
     // reserve in which it can use the outcome. Empty if it has no deadline, or does not run here.
     [[nodiscard]] std::optional<Duration> budget_under(const std::string& task, BootTime now) const;

@@ -56,6 +56,17 @@ std::optional<CallId> WorkerSlots::server_of(Slot slot) const {
     return found == slots_.end() ? std::nullopt : std::optional(found->second);
 }
 
+std::optional<CallId> WorkerSlots::server_of(const auction::Award& award) const {
+    const auto busy = slot_of(award);
+    return busy == busy_.end() ? std::nullopt : server_of(busy->first);
+}
+
+std::optional<CallId> WorkerSlots::server_of(const TaskId& task) const {
+    const auto busy = std::ranges::find_if(
+        busy_, [&](const auto& each) { return each.second.award.task == task; });
+    return busy == busy_.end() ? std::nullopt : server_of(busy->first);
+}
+
 bool WorkerSlots::drain_session(const WorkersDrainAsk& ask, Moment now) {
     bool found = false;
     for (const auto& [call, server] : servers_) {

@@ -40,6 +40,9 @@ public:
     [[nodiscard]] bool is_serving(CallId call) const { return servers_.contains(call); }
 
     [[nodiscard]] std::optional<CallId> server_of(Slot slot) const;
+    // The serve call that runs this award, or any attempt of this task.
+    [[nodiscard]] std::optional<CallId> server_of(const auction::Award& award) const;
+    [[nodiscard]] std::optional<CallId> server_of(const TaskId& task) const;
 
     // The matching workers get no more tasks. Returns false if there are none.
     bool drain_session(const WorkersDrainAsk& ask, Moment now);
