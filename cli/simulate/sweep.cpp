@@ -2,6 +2,7 @@
 
 #include "base/rng.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace starling::cli {
@@ -20,6 +21,10 @@ std::string mark_of(const Verdict& verdict) {
 
 }  // namespace
 
+bool has_fault(const sim::Plan& plan, sim::FaultKind kind) {
+    return std::ranges::find(plan.faults, kind, &sim::Fault::kind) != plan.faults.end();
+}
+
 Sweep::Sweep(const SweepSetup& setup, SweepCalls calls)
     : setup_(setup),
       calls_(std::move(calls)),
@@ -31,6 +36,7 @@ Result<SweepTotals> Sweep::run(const Signals& signals) {
         while (crew_.has_room() && may_begin()) {
             if (auto begun = begin_next(); !begun) return tl::unexpected(begun.error());
         }
+        if (is_over()) break;  // the last seeds were skipped
         auto done = crew_.wait(signals);
         if (!done) {
             totals_.interrupted = true;
@@ -57,6 +63,10 @@ Result<void> Sweep::begin_next() {
     const std::uint64_t seed = setup_.first + place;
     const auto plan = calls_.plan(seed);
     if (!plan) return tl::unexpected(plan.error());
+    if (setup_.with && !has_fault(plan->plan, *setup_.with)) {
+        begun_[next_begun_++].skipped = true;
+        return count_finished();
+    }
     const auto started = crew_.start(place * 2 + (second_waits_ ? 1 : 0), calls_.work(*plan));
     if (!started) return tl::unexpected(started.error());
     if (std::exchange(second_waits_, false)) return {};
@@ -77,7 +87,7 @@ Result<void> Sweep::take(SimCrew::Done done) {
 Result<void> Sweep::count_finished() {
     while (!begun_.empty() && totals_.failed < setup_.stop_after) {
         const auto& [place, seed] = *begun_.begin();
-        if (!seed.first || (seed.doubled && !seed.second)) return {};
+        if (!seed.skipped && (!seed.first || (seed.doubled && !seed.second))) return {};
         if (auto counted = count(setup_.first + place, seed); !counted) return counted;
         begun_.erase(begun_.begin());
         ++next_counted_;
@@ -86,6 +96,10 @@ Result<void> Sweep::count_finished() {
 }
 
 Result<void> Sweep::count(std::uint64_t seed, const Seed& finished) {
+    if (finished.skipped) {
+        ++totals_.skipped;
+        return {};
+    }
     const Verdict& first = *finished.first;
     const auto plan = calls_.plan(seed);
     if (!plan) return tl::unexpected(plan.error());

@@ -43,7 +43,10 @@ struct SweepSetup {
     std::uint64_t stop_after = sweep_seeds_max;  // failures
     std::uint32_t doubled = 0;                   // parts of whole_share
     Duration cpu = child_cpu_max;                // that one seed may use
+    std::optional<sim::FaultKind> with{};        // seeds without this fault are skipped
 };
+
+[[nodiscard]] bool has_fault(const sim::Plan& plan, sim::FaultKind kind);
 
 // Of one kind of faults.
 struct FaultTotals {
@@ -59,6 +62,7 @@ struct InvariantTotals {
 
 struct SweepTotals {
     std::uint64_t seeds = 0;
+    std::uint64_t skipped = 0;  // not among `seeds`
     std::uint64_t failed = 0;
     std::uint64_t doubled = 0;
     std::uint64_t checks = 0;
@@ -100,6 +104,7 @@ private:
         std::optional<Verdict> first;
         std::optional<Verdict> second;
         bool doubled = false;
+        bool skipped = false;
     };
 
     [[nodiscard]] std::uint64_t seeds() const { return setup_.last - setup_.first + 1; }

@@ -24,6 +24,7 @@ namespace starling::cli {
 namespace {
 
 constexpr std::uint32_t default_nodes = 5;
+constexpr std::uint64_t seeds_searched_for_fault = 1000;
 
 tl::unexpected<Error> wrong_option(std::string_view option, std::string_view must) {
     return failure(ErrorCode::invalid, "bad_option", fmt::format("--{} must be {}", option, must),
@@ -134,6 +135,26 @@ Result<Maker> maker_of(const Invocation& call) {
     if (call.has("duration")) maker.habits.duration = maker.options.duration;
     maker.directory = call.text("plans-out");
     return maker;
+}
+
+// Refuses a fault that these scenarios do not have, because the sweep would skip all seeds.
+Result<void> take_fault(const Invocation& call, const Maker& maker, SweepSetup& setup) {
+    if (!call.has("with")) return {};
+    const std::string word = call.text("with");
+    const auto row = std::ranges::find(sim::fault_rows, word, &sim::FaultRow::word);
+    if (row == sim::fault_rows.end()) {
+        return wrong_option("with", "a fault such as crash or voters, not " + printable(word));
+    }
+    setup.with = row->kind;
+    const std::uint64_t seeds = std::min(setup.last - setup.first + 1, seeds_searched_for_fault);
+    for (std::uint64_t place = 0; place < seeds; ++place) {
+        const auto plan = maker.plan(setup.first + place);
+        if (!plan) return tl::unexpected(plan.error());
+        if (has_fault(plan->plan, row->kind)) return {};
+    }
+    return failure(ErrorCode::invalid, "bad_option",
+                   fmt::format("none of the first {} scenarios has the fault {}", seeds, word),
+                   "use --swarm, more --seeds, or another fault for --with");
 }
 
 Result<void> make_directory(const std::string& directory) {
@@ -254,20 +275,22 @@ private:
 
 void show_progress(const SweepSetup& setup, const SweepTotals& totals, ProgressLine& line) {
     const std::uint64_t seeds = setup.last - setup.first + 1;
+    const std::uint64_t done = totals.seeds + totals.skipped;
     line.show([&](double passed) {
-        const double rate = static_cast<double>(totals.seeds) / passed;
-        const auto left = static_cast<double>(seeds - totals.seeds) / std::max(rate, 1e-9);
-        return fmt::format("{} of {} seeds, {} failed, {:.1f} seeds/s, {} left", totals.seeds,
-                           seeds, totals.failed, rate, rough_time(left));
+        const double rate = static_cast<double>(done) / passed;
+        const auto left = static_cast<double>(seeds - done) / std::max(rate, 1e-9);
+        return fmt::format("{} of {} seeds, {} failed, {:.1f} seeds/s, {} left", done, seeds,
+                           totals.failed, rate, rough_time(left));
     });
 }
 
 Result<Exit> sim_sweep(const Invocation& call, Terminal& terminal) {
     if (auto taken = take_mutant(call); !taken) return tl::unexpected(taken.error());
-    const auto setup = sweep_setup_of(call);
+    auto setup = sweep_setup_of(call);
     if (!setup) return tl::unexpected(setup.error());
     const auto maker = maker_of(call);
     if (!maker) return tl::unexpected(maker.error());
+    if (auto taken = take_fault(call, *maker, *setup); !taken) return tl::unexpected(taken.error());
     if (auto made = make_directory(maker->directory); !made) return tl::unexpected(made.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});
     if (!signals) return tl::unexpected(signals.error());
@@ -298,6 +321,7 @@ const std::vector<Command> sim_sweep_table{
          {{"seeds", "A..B", "an inclusive range of seeds, or a single seed", "1..100"},
           {"jobs", "N", "number of runs in parallel", "2", 'j'},
           {"swarm", "", "randomize each scenario's kinds of faults and all rates"},
+          {"with", "FAULT", "skip the seeds whose scenario does not have this fault"},
           {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
           {"duration", "TIME", "virtual time per run (default 20s, or 1m with --swarm)"},
           {"stop-after", "N", "stop after N failures"},
@@ -305,6 +329,7 @@ const std::vector<Command> sim_sweep_table{
           {"double", "SHARE", "run this share of the seeds twice to check determinism"},
           {"cpu", "TIME", "CPU time limit per run, counted in seconds", "10m"}}),
      .examples = {"starling sim sweep --seeds 1..1000 --swarm --plans-out failed",
+                  "starling sim sweep --seeds 1..5000 --swarm --with voters",
                   "starling sim sweep --seeds 1..200 --double 5% --json"},
      .notes = "A seed fails if its run violates an invariant, crashes, reads a real clock or "
               "exceeds the time limit. The hash covers the trace hashes of all seeds, so builds "

@@ -60,9 +60,31 @@ def children_end_with_a_sweep_that_is_killed():
     wait_until("no children", lambda: not any(is_running(child) for child in children))
 
 
+def sweep_with(fault, *options):
+    words = ["sim", "sweep", "--nodes", "2", "--with", fault, "--json", *options]
+    return subprocess.run([PROGRAM, *words], capture_output=True, text=True)
+
+
+def seeds_without_the_fault_are_skipped():
+    shape = ["--swarm", "--duration", "30s"]
+    plan = [PROGRAM, "sim", "run", "--nodes", "2", *shape, "--print-plan", "--seed"]
+    plans = [subprocess.check_output([*plan, str(seed)], text=True) for seed in range(1, 7)]
+    expected = sum(" drift node " in each for each in plans)
+    assert 0 < expected < len(plans), expected
+    swept = json.loads(sweep_with("drift", *shape, "--seeds", "1..6").stdout)
+    assert swept["seeds"] == expected, swept
+
+
+def a_fault_that_never_occurs_is_refused():
+    for fault in ("votes", "voters"):
+        refused = sweep_with(fault)
+        assert refused.returncode == 2 and fault in refused.stderr, refused
+
+
 def main():
     for test in (an_interrupt_ends_all_and_tells_what_was_done,
-                 children_end_with_a_sweep_that_is_killed):
+                 children_end_with_a_sweep_that_is_killed,
+                 seeds_without_the_fault_are_skipped, a_fault_that_never_occurs_is_refused):
         test()
         print("ok", test.__name__)
 
