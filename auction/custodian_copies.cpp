@@ -148,6 +148,7 @@ void Custodian::merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Eff
     keep_record(entry, out);
     keep_state(entry, now.boot_time, out);
     if (!orphans_.contains(task)) watch(entry, now.boot_time);
+    ask_soon(entry, now.boot_time);  // the runner may have told only the former voters of its end
 }
 
 // Returns whether this custodian had the task as unfinished.

@@ -403,11 +403,13 @@ void TaskLoad::ask_ledger(Clients& clients, bool only_done) {
     for (std::size_t task = 0; task < tasks_.size(); ++task) {
         const bool waits = only_done && tasks_[task].told.empty();
         if (!tasks_[task].id || waits || std::exchange(tasks_[task].is_asked, true)) continue;
-        for (std::uint32_t i = 0; i < asked_nodes; ++i) {
+        // A host that has retired does not take the call.
+        for (std::uint32_t i = 0, asked = 0; i < clients.hosts() && asked < asked_nodes; ++i) {
             const auto host = static_cast<std::uint32_t>((task + i) % clients.hosts());
             const node::TaskShowAsk ask{tasks_[task].id->hex()};
             if (const auto call = clients.call(host, node::request_bytes(ask))) {
                 questions_[{host, *call}] = task;
+                ++asked;
             }
         }
     }

@@ -15,6 +15,7 @@ constexpr std::uint64_t survey_host_stream = 0x74617373ULL << 32U;
 constexpr std::uint32_t pages = 2;      // about so many make a whole list
 constexpr Duration links_settle = 11s;  // what was sent into a dead link is known to be lost
 constexpr Duration news_travel = 2s;
+constexpr Duration copies_checked = 8s;  // a new voter has copied the tasks and asked their runners
 
 }  // namespace
 
@@ -95,7 +96,8 @@ void TaskSurvey::conclude(Duration now) {
 
 bool TaskSurvey::is_known(const TaskLoad::End& end) const {
     return end.at && *end.at > setup_.healed_at + links_settle &&
-           *end.at + news_travel < setup_.survey_at;
+           *end.at + news_travel < setup_.survey_at &&
+           clients_->voters_changed_at() + copies_checked < setup_.survey_at;
 }
 
 void TaskSurvey::check(const Listing& listing, Duration now) {

@@ -47,6 +47,9 @@ public:
     [[nodiscard]] virtual std::uint32_t hosts() const = 0;
     // What a program on that host reads from its boot-time clock.
     [[nodiscard]] virtual BootTime clock_of(std::uint32_t host) const = 0;
+
+    // When the electorate changed last; zero if it never did.
+    [[nodiscard]] virtual Duration voters_changed_at() const { return {}; }
 };
 
 // What clients did and what came of it.

@@ -42,6 +42,8 @@ World::World(Plan plan)
     if (buggify_ && std::ranges::any_of(plan_.faults, loses)) {
         buggify_->disarm(BuggifySite::seat_vacated_early);
     }
+    // A new voter has no records, so early folds would make nearly every round there fail.
+    if (buggify_ && changes_voters(plan_)) buggify_->disarm(BuggifySite::promises_folded_early);
     in_force_.resize(plan_.faults.size());
     ended_by_.resize(plan_.nodes);
     for (std::uint32_t line = 0; line < plan_.faults.size(); ++line) {

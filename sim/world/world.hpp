@@ -101,6 +101,8 @@ private:
     [[nodiscard]] std::uint32_t hosts() const override;
     [[nodiscard]] BootTime clock_of(std::uint32_t host) const override;
 
+    [[nodiscard]] Duration voters_changed_at() const override { return electorates_.changed_at(); }
+
     void make_hosts();
     void start_founders();
     void begin();
