@@ -92,6 +92,15 @@ Electorate Electorate::grown(std::span<const Voter> newcomers) const {
     return next;
 }
 
+Electorate Electorate::paired(const Voter& successor) const {
+    STARLING_ASSERT(size() == 1 && seat_of(successor.node) == nullptr);
+    Electorate next = *this;
+    const std::uint64_t since = next.vacated_ = ++next.epoch_;
+    next.seats_.push_back({{successor.node, memory_id(successor.journal, since)}, since});
+    next.sort();
+    return next;
+}
+
 Electorate Electorate::shrunk(std::span<const NodeId> nodes) const {
     Electorate next = *this;
     ++next.epoch_;
@@ -103,7 +112,7 @@ Electorate Electorate::shrunk(std::span<const NodeId> nodes) const {
     return next;
 }
 
-// Only growth seats a memory in an epoch that begins with a vacancy.  It raised the quorum by one.
+// Only growth and a handover seat a memory in the epoch `vacated_`.  Both raise the quorum by one.
 std::size_t Electorate::sources_for(const Seat& seat) const {
     const bool has_grown = seat.since == epoch_ && vacated_ == epoch_;
     return majority() - (has_grown ? 1 : 0);

@@ -60,7 +60,7 @@ public:
 
     [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
 
-    // The latest epoch that began with a vacancy; 0: none did.
+    // The latest epoch that began with a vacancy or a handover; 0: none did.
     [[nodiscard]] std::uint64_t vacated() const { return vacated_; }
 
     // Of all seats, vacant ones too.
@@ -83,10 +83,13 @@ public:
     [[nodiscard]] std::optional<std::size_t> index_of(const Voter& voter) const;
     [[nodiscard]] const Seat* seat_of(const NodeId& node) const;
 
+    // A sole voter has been joined by its successor, and one of the two seats is to be removed.
+    [[nodiscard]] bool is_in_handover() const { return size() == 2 && vacated_ != 0; }
+
     // I1
     [[nodiscard]] bool may_vacate() const { return seated_.size() > majority(); }
 
-    // The next five functions return the electorate of the next epoch.
+    // The next six functions return the electorate of the next epoch.
 
     // Vacates the node's seat.  REQUIRES: it has one, and may_vacate() unless that is vacant.
     [[nodiscard]] Electorate without(const NodeId& node) const { return passed(node, node); }
@@ -100,6 +103,9 @@ public:
     // Adds seats up to the next odd size.  The first newcomer sits at once, and a second one gets a
     // vacant seat.  REQUIRES: no seat is vacant, and there are step() newcomers without a seat.
     [[nodiscard]] Electorate grown(std::span<const Voter> newcomers) const;
+
+    // Seats the successor beside the sole voter, which begins a handover.  REQUIRES: size() is 1.
+    [[nodiscard]] Electorate paired(const Voter& successor) const;
 
     // Removes the seats of step() nodes.  REQUIRES: at most one of them is seated.
     [[nodiscard]] Electorate shrunk(std::span<const NodeId> nodes) const;

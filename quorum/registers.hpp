@@ -39,6 +39,8 @@
 
 namespace starling::quorum {
 
+inline constexpr Duration copy_report_period = std::chrono::seconds{1};
+
 struct Setup {
     Voter self;                     // this node, and the journal it votes from if it is a voter
     Boot boot;                      // persisted before the core is made
@@ -157,6 +159,12 @@ public:
     // For people: the reachable voters, without those that are known to have lost their memory.
     [[nodiscard]] std::size_t able() const;
 
+    // Those of them that do not still copy the tasks, as far as this node has heard.
+    [[nodiscard]] std::size_t complete(BootTime now) const;
+
+    // A voter that copies the tasks sends this to its links, at least every copy_report_period.
+    [[nodiscard]] Seats report() const { return seating_.report(); }
+
     [[nodiscard]] const Acceptor* acceptor() const { return acceptor_ ? &*acceptor_ : nullptr; }
 
 private:
@@ -170,6 +178,7 @@ private:
     [[nodiscard]] RequestVerdict judge(const NodeId& from, std::uint64_t epoch, Effects& out);
     void announce(const Electorate& before, Effects& out) const;
     void count_reachable();
+    [[nodiscard]] bool can_vote(const NodeId& node) const;
     void restart_attempts(Moment now, Effects& out);
     void leave_seat(Effects& out);
     void refuse(const Request& request, Reason reason, Effects& out);
@@ -187,7 +196,8 @@ private:
     Desk desk_;
     std::uint64_t register_bytes_;
     std::vector<NodeId> away_;
-    std::set<NodeId> without_memory_;  // as they said in this epoch
+    std::set<NodeId> without_memory_;     // as they said in this epoch
+    std::map<NodeId, BootTime> copying_;  // new voters, and until when they count as copying
     Seating seating_;
     std::optional<Acceptor> acceptor_;
     std::optional<Freeing> freeing_;     // of a voter

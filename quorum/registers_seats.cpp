@@ -11,6 +11,8 @@ namespace starling::quorum {
 
 namespace {
 
+constexpr Duration copy_report_lasts = 3 * copy_report_period;
+
 void count_change(const Electorate& before, const Electorate& after) {
     if (after.seated().size() < before.seated().size()) STARLING_PROBE(seat_vacated);
     if (after.size() > before.size()) {
@@ -70,6 +72,11 @@ VoteCounted Registers::on_seats(const NodeId& from, const Seats& message, Moment
     if (seat != nullptr && message.journal && !seat->is_of(*message.journal)) {
         without_memory_.insert(from);
     }
+    if (message.handover && message.handover->keeps_tasks) {
+        copying_.erase(from);
+    } else if (seat != nullptr) {
+        copying_[from] = now.boot_time + copy_report_lasts;
+    }
     seating_.on_report(from, message, now.boot_time, out);
     return VoteCounted::counted;
 }
@@ -84,6 +91,12 @@ void Registers::adopt(const Electorate& electorate, Moment now, Effects& out) {
     if (before.seat_of(desk_.self) != nullptr) announce(before, out);
     if (acceptor_ && !electorate.index_of(acceptor_->self())) leave_seat(out);
     without_memory_.clear();
+    std::erase_if(copying_, [&](const auto& each) { return each.second <= now.boot_time; });
+    for (const Seat& seat : electorate.seats()) {
+        // The first report of a voter that has just taken its seat is still on its way.
+        const bool is_new = seat.since == electorate.epoch() && seat.since == before.epoch() + 1;
+        if (is_new) copying_[seat.voter.node] = now.boot_time + copy_report_lasts;
+    }
     count_reachable();
     desk_.ended.clear();  // all must give up the name who sit now
     restart_attempts(now, out);
@@ -149,12 +162,24 @@ bool Registers::is_reachable(const NodeId& voter) const {
     return std::ranges::find(away_, voter) == away_.end();
 }
 
+bool Registers::can_vote(const NodeId& node) const {
+    if (node == desk_.self) return acceptor_ && !acceptor_->is_damaged();
+    return is_reachable(node) && !without_memory_.contains(node);
+}
+
 std::size_t Registers::able() const {
-    const auto can_vote = [&](const NodeId& node) {
-        if (node == desk_.self) return acceptor_ && !acceptor_->is_damaged();
-        return is_reachable(node) && !without_memory_.contains(node);
+    const auto is_able = [&](const NodeId& node) { return can_vote(node); };
+    return static_cast<std::size_t>(std::ranges::count_if(desk_.electorate.seated(), is_able));
+}
+
+std::size_t Registers::complete(BootTime now) const {
+    const auto is_complete = [&](const NodeId& node) {
+        if (!can_vote(node)) return false;
+        if (node == desk_.self) return report().handover.value_or(Handover{}).keeps_tasks;
+        const auto found = copying_.find(node);
+        return found == copying_.end() || found->second <= now;
     };
-    return static_cast<std::size_t>(std::ranges::count_if(desk_.electorate.seated(), can_vote));
+    return static_cast<std::size_t>(std::ranges::count_if(desk_.electorate.seated(), is_complete));
 }
 
 void Registers::count_reachable() {

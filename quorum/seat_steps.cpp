@@ -70,6 +70,11 @@ struct Situation {
         return std::nullopt;
     }
 
+    [[nodiscard]] bool pairs() const {
+        return electorate.size() == 1 && is_leaving(electorate.nodes().front()) &&
+               !wishes.spares.empty();
+    }
+
     [[nodiscard]] bool grows() const {
         return wishes.count > electorate.size() && wishes.spares.size() >= electorate.step() &&
                !electorate.has_vacant() && absences.empty();
@@ -84,6 +89,7 @@ std::optional<Step> next_step(const Electorate& electorate, const Wishes& wishes
     if (wishes.shrinks(electorate)) return situation.shrinking();
     if (auto step = situation.passing()) return step;
     if (auto step = situation.vacating()) return step;
+    if (situation.pairs()) return Step{Action::pair};
     return situation.grows() ? std::optional(Step{Action::grow}) : std::nullopt;
 }
 

@@ -3,7 +3,8 @@
 //
 // Invariants:
 //   I1  One voter is replaced at a time, and only if there is a spare.
-//   I2  Seats are added and removed only to reach the count that is wished for.
+//   I2  Seats are added and removed only to reach the count that is wished for, or for the
+//       handover of a sole voter.
 //
 // Pure functions: thread safe.
 #pragma once
@@ -31,7 +32,7 @@ struct Wishes {
     friend bool operator==(const Wishes&, const Wishes&) = default;
 
     [[nodiscard]] bool shrinks(const Electorate& electorate) const {
-        return count != 0 && count < electorate.size();
+        return electorate.is_in_handover() || (count != 0 && count < electorate.size());
     }
 };
 
@@ -44,10 +45,10 @@ struct Absence {
 using Absences = std::map<NodeId, Absence>;
 
 struct Step {
-    enum class Action : std::uint8_t { vacate, pass, sit, grow, shrink };
+    enum class Action : std::uint8_t { vacate, pass, sit, grow, pair, shrink };
 
     Action action{};
-    std::vector<NodeId> nodes{};  // whose seats it changes; none for `grow`
+    std::vector<NodeId> nodes{};  // whose seats it changes; none for `grow` and `pair`
 };
 
 [[nodiscard]] std::optional<Step> next_step(const Electorate& electorate, const Wishes& wishes,

@@ -24,6 +24,11 @@ const std::string& name_of_electorate() {
     return name;
 }
 
+bool needs_spare(Step::Action action) {
+    using Action = Step::Action;
+    return action == Action::pass || action == Action::grow || action == Action::pair;
+}
+
 // I1, I3
 bool supports(const Step& step, const NodeId& voter, const Handover& handover) {
     if (!STARLING_MUTANT(342, handover.keeps_tasks, true)) return false;
@@ -36,6 +41,7 @@ bool supports(const Step& step, const NodeId& voter, const Handover& handover) {
         case Step::Action::shrink:
             return STARLING_MUTANT(343, handover.may_shrink, true);
         case Step::Action::grow:
+        case Step::Action::pair:
             break;
     }
     return true;
@@ -172,6 +178,9 @@ std::optional<Electorate> Seating::wanted(BootTime now) const {
         case Step::Action::pass:
             if (spares.empty()) break;
             return electorate.passed(step->nodes.front(), spares.front().node);
+        case Step::Action::pair:
+            if (spares.empty()) break;
+            return electorate.paired(spares.front());
         case Step::Action::grow:
             if (spares.size() < electorate.step()) break;
             return electorate.grown(std::span(spares).first(electorate.step()));
@@ -187,9 +196,7 @@ void Seating::talk(const std::optional<Step>& step, Effects& out) const {
     Seats question{electorate, true};
     if (registers_->acceptor() == nullptr) question.journal = self_.journal;
     out.send_all(electorate.seated(), question);
-    if (step && (step->action == Step::Action::pass || step->action == Step::Action::grow)) {
-        out.send_all(wishes_.spares, question);
-    }
+    if (step && needs_spare(step->action)) out.send_all(wishes_.spares, question);
 }
 
 Seats Seating::report() const {

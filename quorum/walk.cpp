@@ -29,7 +29,8 @@ constexpr unsigned page_doublings_max = 4;
 
 bool Walk::is_done() const {
     const Electorate& electorate = registers_->electorate();
-    return !electorate.has_vacant() || walked_ == electorate.vacated();
+    const bool is_needed = electorate.has_vacant() || electorate.is_in_handover();
+    return !is_needed || walked_ == electorate.vacated();
 }
 
 bool Walk::is_wanted() const {

@@ -79,6 +79,21 @@ TEST_CASE("a node that opts out gets no seat, and gives up the one it has", "[no
     CHECK(mesh.status(0).voters_available == 3);
 }
 
+TEST_CASE("a sole voter that opts out hands its seat to a spare", "[node][voters]") {
+    Voters mesh(2, Map{{"replace_after", "1s"}});
+    const auto first = mesh.ask<RegisterState>(0, RegisterCasAsk{"leader", Value("ann")});
+    const TaskOfferAsk offer{{.skill = "pay", .key = "invoice"}};
+    REQUIRE(mesh.ask<TaskInfo>(0, offer));
+    mesh.restart(0, Voting::decline);
+    mesh.run(15s);
+    CHECK_FALSE(mesh.status(0).voter);
+    CHECK(mesh.status(1).voters == 1);
+    mesh.kill(0);
+    const auto read = mesh.ask<RegisterState>(1, RegisterGetAsk{"leader"});
+    CHECK(read.value().version == first.value().version);
+    CHECK(mesh.ask<TaskInfo>(1, TaskShowAsk{"invoice"}).value().announcer == mesh.id(0).hex());
+}
+
 TEST_CASE("the policy lowers the number of voters, and auto raises it", "[node][voters]") {
     Voters mesh(5, Map{{"count", 1}});
     mesh.run(10s);

@@ -108,7 +108,7 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     answer.vacant_seats =
         static_cast<std::uint32_t>(electorate.size() - electorate.seated().size());
     answer.voters = static_cast<std::uint32_t>(electorate.size());
-    answer.voters_available = static_cast<std::uint32_t>(registers_.able());
+    answer.voters_available = static_cast<std::uint32_t>(registers_.complete(turn.now.boot_time));
     answer.voters_needed = static_cast<std::uint32_t>(electorate.majority());
     answer.failures_tolerated =
         answer.voters_available - std::min(answer.voters_available, answer.voters_needed);

@@ -43,7 +43,9 @@ VoterService::VoterService(const Cores& cores)
       rules_(cores.rules),
       began_(cores.now.boot_time),
       search_at_(began_),
-      compared_(began_) {}
+      compared_(began_) {
+    if (quorum_.registers().own_memory() != nullptr && !auctions_.votes()) report_at_ = began_;
+}
 
 // Before seats are removed, each voter copies what only the vacated one may have shared with it.
 std::uint64_t VoterService::copy_in() const {
@@ -67,7 +69,22 @@ bool VoterService::share_electorate(const Turn& turn) {
         search_at_ = turn.now.boot_time;
     }
     quorum_.on_task_replica({auctions_.votes(), auctions_.copied_in()});
+    if (has_changed && !auctions_.seats().memory.is_zero()) report_at_ = turn.now.boot_time;
+    report_copy(turn);
     return has_changed;
+}
+
+// I5
+void VoterService::report_copy(const Turn& turn) {
+    if (!report_at_) return;
+    const quorum::Registers& registers = quorum_.registers();
+    const quorum::Seats report = registers.report();
+    const bool votes = report.handover && report.handover->keeps_tasks;
+    const bool is_over = votes || registers.own_memory() == nullptr;
+    if (!is_over && turn.now.boot_time < *report_at_) return;
+    turn.out.send_all(turn.links, report);
+    report_at_ = turn.now.boot_time + quorum::copy_report_period;
+    if (is_over) report_at_.reset();
 }
 
 void VoterService::greet(const NodeId& peer, Effects& out) const {
@@ -89,6 +106,7 @@ void VoterService::on_member(const gossip::MemberChange& change, const Turn& tur
 
 void VoterService::on_tick(const Turn& turn) {
     compare_electorates(turn);
+    report_copy(turn);
     needs_spares_ = false;
     if (quorum_.registers().acceptor() != nullptr) update_wishes(turn);
 }
@@ -123,7 +141,7 @@ void VoterService::update_wishes(const Turn& turn) {
     needs_spares_ = registers.reachable() < size || !wishes_.leaving.empty() ||
                     rules.count > size ||
                     (rules.is_automatic && size < voters_for(limits::members));
-    if (const auto due = next_deadline(); due && now >= *due) find_spares(now);  // I4
+    if (const auto due = next_search(); due && now >= *due) find_spares(now);  // I4
     wishes_.count = rules.count;
     if (rules.is_automatic) {
         const std::size_t eligible = size - wishes_.leaving.size() + spare_count_;
@@ -159,6 +177,10 @@ void VoterService::find_spares(BootTime now) {
 }
 
 std::optional<BootTime> VoterService::next_deadline() const {
+    return earlier(next_search(), report_at_);
+}
+
+std::optional<BootTime> VoterService::next_search() const {
     if (!needs_spares_ || !search_at_) return std::nullopt;
     return std::max(*search_at_, searched_ + spare_search_pause);
 }

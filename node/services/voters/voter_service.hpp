@@ -9,6 +9,8 @@
 //       even when none of the voters that they knew is left.
 //   I3  A spare has been a live member for limits::spare_after, as far as this process has seen.
 //   I4  The members are searched for spares only when a spare is needed, and they have changed.
+//   I5  A new voter tells its links while it copies the tasks, and when it has finished, so that
+//       their status does not count it too early.
 //
 // Not thread safe.
 #pragma once
@@ -43,8 +45,10 @@ public:
 
 private:
     void compare_electorates(const Turn& turn);
+    void report_copy(const Turn& turn);
     void update_wishes(const Turn& turn);
     void find_spares(BootTime now);
+    [[nodiscard]] std::optional<BootTime> next_search() const;
     [[nodiscard]] std::uint64_t copy_in() const;
 
     gossip::Gossip& gossip_;
@@ -60,6 +64,7 @@ private:
     std::optional<BootTime> search_at_;     // the spares may be others from then on
     BootTime searched_{};
     BootTime compared_;
+    std::optional<BootTime> report_at_;  // while this node copies the tasks
 };
 
 }  // namespace starling::node
