@@ -19,6 +19,7 @@ target_sources(starling_cli PRIVATE
   commands/asks.cpp
   commands/backup.cpp
   commands/claims.cpp
+  commands/cluster.cpp
   commands/conflicts.cpp
   commands/contracts.cpp
   commands/doctor.cpp

@@ -54,6 +54,8 @@ std::vector<OptionRule> command_rules() {
         {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
         {{"decide ask"}, {"default", "human-within", "to"}, OptionRule::needs, {"human"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
+        {{"node"}, {"secret-file", "peers"}, OptionRule::excludes, {"mesh"}},
+        {{"node"}, {"join-timeout"}, OptionRule::needs, {"peers"}},
         {{"members"}, {"once"}, OptionRule::needs, {"watch"}},
         {{"bench registers"}, {"restart-after"}, OptionRule::needs, {"kill-every"}},
         {{"join"},
@@ -84,7 +86,7 @@ std::vector<OptionRule> common_rules() {
          "--name selects the dev mesh"},
         {{"id new", "id show", "mesh init", "journal check", "bench check", "new", "sim check",
           "sim replay", "sim diff", "sim shrink", "sim report", "sim bench", "hook claude-code",
-          "dev ls"},
+          "dev ls", "cluster secret"},
          {"node", "timeout"},
          OptionRule::unused,
          {},
@@ -101,7 +103,8 @@ std::vector<OptionRule> common_rules() {
 bool is_nameless(const Invocation& call) {
     constexpr auto nameless = std::to_array<std::string_view>(
         {"apply", "policy show", "export", "import", "act", "claim", "invite", "new", "openapi",
-         "backup", "journal check", "dev heal", "load", "acp", "mcp", "mcp config"});
+         "backup", "journal check", "dev heal", "load", "acp", "mcp", "mcp config",
+         "cluster secret"});
     const std::string_view name = call.command->name;
     const auto is_under = [&](std::string_view word) { return name.starts_with(word); };
     return std::ranges::find(nameless, name) != nameless.end() || is_under("sim ") ||

@@ -20,7 +20,7 @@ MeshId Genesis::mesh_id() const {
 }
 
 void Genesis::encode(Writer& out) const {
-    out.list(3);
+    out.list(has_secret ? 4 : 3);  // other meshes keep their ids
     out.id(root);
     out.list(voters.size());
     for (const Voter& voter : voters) {
@@ -29,6 +29,7 @@ void Genesis::encode(Writer& out) const {
         out.id(voter.journal);
     }
     out.text(name);
+    if (has_secret) out.boolean(true);
 }
 
 bool Genesis::decode(Reader& in, Genesis& out) {
@@ -41,6 +42,7 @@ bool Genesis::decode(Reader& in, Genesis& out) {
         out.voters.push_back({node, voter.id<JournalId>()});
     }
     out.name = in.text(name_bytes_max);
+    out.has_secret = in.remaining() > 0 && in.boolean();
     if (!ascending(out.voters)) in.fail();  // I1
     return in.ok();
 }

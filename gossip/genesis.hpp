@@ -25,6 +25,8 @@ struct Genesis {
     NodeId root;                // public key that signs certificates
     std::vector<Voter> voters;  // ascending
     std::string name;           // for people
+    // It was started with a cluster secret, so its number of voters is automatic by default.
+    bool has_secret = false;
 
     [[nodiscard]] MeshId mesh_id() const;
 

@@ -32,6 +32,7 @@ target_sources(starling_node PRIVATE
   core/requests.cpp
   core/rollback_vouching.cpp
   core/token_requests.cpp
+  founding/founding.cpp
   kit/decision_metrics.cpp
   kit/key_records.cpp
   kit/position.cpp

@@ -25,6 +25,14 @@ target_sources(starling_runtime PRIVATE
   backend/frame_socket.cpp
   backend/handshake.cpp
   backend/relay.cpp
+  cluster/cluster_start.cpp
+  cluster/datagrams.cpp
+  cluster/enrolment.cpp
+  cluster/greeter.cpp
+  cluster/joining.cpp
+  cluster/peer_list.cpp
+  cluster/placement.cpp
+  cluster/slurm.cpp
   driver/driver.cpp
   driver/driver_loop.cpp
   driver/journal_thread.cpp
@@ -33,6 +41,7 @@ target_sources(starling_runtime PRIVATE
   driver/trace_log.cpp
   driver/watchdog.cpp
   identity/checked_word.cpp
+  identity/cluster_secret.cpp
   identity/identity.cpp
   identity/invitation.cpp
   identity/invitation_line.cpp
@@ -50,6 +59,7 @@ target_sources(starling_runtime PRIVATE
   os/address.cpp
   os/birthplace.cpp
   os/clocks.cpp
+  os/datagram_socket.cpp
   os/descriptor.cpp
   os/poller.cpp
   os/tcp_stream.cpp

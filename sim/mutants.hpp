@@ -402,6 +402,15 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "auction"},
     {349, "auction/custodian_copies.cpp", "a copy of a task lacks its highest epoch", "auction"},
     {350, "auction/custodian_copies.cpp", "an expired task leaves no tombstone", "auction"},
+    {371, "node/founding/founding.cpp", "a founder does not store its pledge", "node_test"},
+    {372, "node/founding/founding.cpp", "a report of an earlier round counts", "node_test"},
+    {373, "node/founding/founding.cpp", "two of three founders create the mesh", "node_test"},
+    {374, "node/founding/founding.cpp", "the leader founds before the others have pledged",
+     "node_test"},
+    {375, "node/founding/founding.cpp", "the leader founds after one round of pledges",
+     "node_test"},
+    {376, "node/founding/founding.cpp", "a new leader ignores the pledges of its followers",
+     "node_test"},
 });
 
 }  // namespace starling::sim

@@ -30,13 +30,14 @@ PLACES = {                           # longest first: where a path belongs
 }
 # The folders of a component from the bottom up.  Each may include itself and those in earlier rows.
 LAYERS = {
-    "node": [["calls"], ["kit"], ["links", "policy", "client"],
+    "node": [["calls"], ["kit"], ["links", "policy", "client", "founding"],
              ["services/members", "services/agreement", "services/tasks", "services/voters"],
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
              ["services/ladder", "services/tokens"], ["core"]],
-    "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["backend"], ["api"]],
+    "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
+                ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
 }
 # Tables are read by searching, so their length has no limit.

@@ -20,11 +20,17 @@ std::vector<std::string> usual_root_keys() {
 }
 
 std::string key_hint(const Invocation& call) {
-    return fmt::format("starling {} --root-key FILE, with the key that mesh init wrote",
-                       call.command->name);
+    return fmt::format(
+        "starling {} --root-key FILE with the key that mesh init wrote, or "
+        "--secret-file FILE with the cluster secret",
+        call.command->name);
 }
 
 }  // namespace
+
+std::string signing_file(const Invocation& call) {
+    return call.text(call.has("root-key") ? "root-key" : "secret-file");
+}
 
 Result<std::string> running_mesh_file(const HttpClient& client) {
     const auto answer = client.get("/v1/mesh");
@@ -46,9 +52,9 @@ Result<Admission> admit_through(const HttpClient& client, const MeshMember& newc
 }
 
 Result<std::string> root_key_for(const Invocation& call, const std::string& mesh_file) {
-    if (call.has("root-key")) {
-        auto checked = check_root_key(mesh_file, call.text("root-key"));
-        if (checked) return call.text("root-key");
+    if (std::string given = signing_file(call); !given.empty()) {
+        auto checked = check_root_key(mesh_file, given);
+        if (checked) return given;
         if (checked.error().name == "key_missing") checked.error().hint = key_hint(call);
         return tl::unexpected(std::move(checked.error()));
     }

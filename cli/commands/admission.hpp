@@ -14,6 +14,13 @@
 
 namespace starling::cli {
 
+inline constexpr Option secret_file_option{"secret-file", "FILE",
+                                           "the cluster secret, instead of --root-key"};
+
+// The path in --root-key, or else in --secret-file; empty if there is neither. The functions of
+// starling/mesh.hpp take both kinds of file.
+[[nodiscard]] std::string signing_file(const Invocation& call);
+
 // The mesh file of the node that the client asks.
 [[nodiscard]] Result<std::string> running_mesh_file(const HttpClient& client);
 
@@ -22,8 +29,8 @@ namespace starling::cli {
 [[nodiscard]] Result<Admission> admit_through(const HttpClient& client, const MeshMember& newcomer,
                                               const std::string& root_key);
 
-// The key that --root-key names; else the one of this mesh where `dev`, `mesh init` or a mesh of
-// one keep it.  Errors: those of check_root_key(), missing_argument.
+// The signing_file(); else the key of this mesh where `dev`, `mesh init` or a mesh of one keep
+// it.  Errors: those of check_root_key(), missing_argument.
 [[nodiscard]] Result<std::string> root_key_for(const Invocation& call,
                                                const std::string& mesh_file);
 

@@ -152,11 +152,11 @@ MeshMember newcomer_of(const Invocation& call) {
 Result<Exit> mesh_admit(const Invocation& call, Terminal& terminal) {
     const auto free = check_out(call);
     if (!free) return tl::unexpected(free.error());
-    if (!call.has("root-key")) return tl::unexpected(missing(call, "root-key"));
+    if (signing_file(call).empty()) return tl::unexpected(missing(call, "root-key"));
     const auto socket = node_socket(call);
     if (!socket) return tl::unexpected(socket.error());
     const HttpClient client(*socket, call.timeout);
-    const auto admission = admit_through(client, newcomer_of(call), call.text("root-key"));
+    const auto admission = admit_through(client, newcomer_of(call), signing_file(call));
     if (!admission) return tl::unexpected(no_mesh_file(call, admission.error()));
     terminal.note(fmt::format("node {} is admitted; start it with this mesh file",
                               admission->id.substr(0, 8)));
@@ -204,7 +204,9 @@ const std::vector<Command> identity_table{
      .summary = "admit a new node and print a mesh file for it",
      .usage = "TOKEN [ADDRESS...]",
      .words_max = 5,
-     .options = {{"root-key", "FILE", "the root key that mesh init wrote"}, out_option},
+     .options = {{"root-key", "FILE", "the root key that mesh init wrote"},
+                 secret_file_option,
+                 out_option},
      .examples = {"starling mesh admit $EVE 10.0.0.8:7847 --root-key mesh.root --out eve.json"},
      .notes = "Any running member can distribute the certificate. Select one with --node.",
      .run = mesh_admit},

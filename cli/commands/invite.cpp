@@ -107,6 +107,7 @@ const std::vector<Command> invite_table{
      .options =
          {{"root-key", "FILE",
            "the mesh's root key (default the one from dev, mesh init or a single-node mesh)"},
+          secret_file_option,
           {"for", "TIME", "how long the invitation is valid", "1h"},
           {"advertise", "HOST:PORT",
            "the address that the joining machine connects to (default the node's host, a free "

@@ -87,7 +87,8 @@ Result<Exit> join(const Invocation& call, Terminal& terminal) {
 }
 
 std::vector<Option> join_options() {
-    constexpr std::array<std::string_view, 2> told_by_the_line{"mesh", "join"};
+    constexpr std::array<std::string_view, 5> told_by_the_line{"mesh", "join", "secret-file",
+                                                               "peers", "join-timeout"};
     std::vector<Option> options{
         {"no-run", "",
          "join without starting the node; start it later with starling node --dir DIR"}};

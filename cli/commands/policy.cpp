@@ -3,6 +3,7 @@
 
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
+#include "cli/commands/admission.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -52,8 +53,8 @@ Result<PolicyProposal> policy_proposal(const Invocation& call, const HttpClient&
     auto policy = policy_in(call);
     if (!policy) return tl::unexpected(policy.error());
     PolicyProposal proposal{std::move(*present), std::move(*policy)};
-    if (!call.has("root-key")) return proposal;
-    auto signature = sign_policy(proposal.policy, proposal.present.version, call.text("root-key"));
+    if (signing_file(call).empty()) return proposal;
+    auto signature = sign_policy(proposal.policy, proposal.present.version, signing_file(call));
     if (!signature) return tl::unexpected(signature.error());
     proposal.signature = std::move(*signature);
     return proposal;
@@ -171,7 +172,8 @@ const std::vector<Command> policy_table{
      .options = {file_option,
                  {"reason", "TEXT", "a human-readable reason"},
                  applier_option,
-                 root_key_option},
+                 root_key_option,
+                 secret_file_option},
      .examples = {"starling apply mesh.json"},
      .notes = policy_notes,
      .run = apply},
@@ -184,7 +186,7 @@ const std::vector<Command> policy_table{
      .group = "state",
      .summary = "show what apply would change",
      .usage = "[FILE]",
-     .options = {file_option, applier_option, root_key_option},
+     .options = {file_option, applier_option, root_key_option, secret_file_option},
      .examples = {"starling policy diff mesh.json"},
      .notes = "The node validates the policy exactly as for apply, including may_apply, and the "
               "command fails with the same error. Nothing is written.",

@@ -12,6 +12,7 @@
 #include "server/routes/port.hpp"
 #include "server/routes/remote_access.hpp"
 #include "server/routes/routes.hpp"
+#include <starling/cluster.hpp>
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 
@@ -43,14 +44,27 @@ Result<LogLevel> log_level_of(const Invocation& call) {
                    "--log must be debug, info, warn, error or off", "starling help node");
 }
 
+// Jobs of Slurm often share a home directory, and each has its own mesh.
+Result<std::string> default_node_directory(const Invocation& call) {
+    const auto job = environment_value("SLURM_JOB_ID");
+    const std::string peers = call.text("peers");
+    const bool is_slurm = job && (peers == "slurm" || peers.starts_with("slurm:"));
+    return state_dir(is_slurm ? "slurm-" + *job : "node");
+}
+
 Result<Options> node_options_of(const Invocation& call) {
     const auto level = log_level_of(call);
     if (!level) return tl::unexpected(level.error());
     Options options;
-    auto directory = call.has("dir") ? call.text("dir") : state_dir("node");
+    auto directory = call.has("dir") ? call.text("dir") : default_node_directory(call);
     if (!directory) return tl::unexpected(directory.error());
     options.data_dir = std::move(*directory);
     options.mesh_file = call.text("mesh");
+    // Beside a mesh file, these can only come from the environment or a configuration file.
+    if (options.mesh_file.empty()) {
+        options.secret_file = call.text("secret-file");
+        options.peers = call.text("peers");
+    }
     options.bind = call.text("bind");
     options.advertise = call.texts("advertise");
     options.name = call.text("name");
@@ -71,7 +85,8 @@ Result<Options> node_options_of(const Invocation& call) {
         options.history_bytes = *bytes;
     }
     for (const auto& [option, age] : {std::pair{"history-age", &options.history_age},
-                                      std::pair{"events-age", &options.events_age}}) {
+                                      std::pair{"events-age", &options.events_age},
+                                      std::pair{"join-timeout", &options.join_timeout}}) {
         if (!call.has(option)) continue;
         const auto given = parse_duration(call.text(option));
         if (!given) {
@@ -147,7 +162,7 @@ void introduce(const Invocation& call, Node& node, const Status& status, const D
     document["url"] = doors.url;
     const auto file = node.mesh_file().wait(call.timeout);
     const auto mesh = file ? read_mesh(*file) : Result<MeshSummary>(MeshSummary{});
-    const bool alone = mesh && mesh->members.size() < 2;
+    const bool alone = mesh && mesh->members.size() < 2 && !call.has("secret-file");
     terminal.result(std::move(document), [&] {
         const std::string id = status.id.substr(0, 8);
         const std::string name = printable(status.name);
@@ -268,7 +283,16 @@ Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
     if (!options) return tl::unexpected(options.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});  // before the node's threads
     if (!signals) return tl::unexpected(signals.error());
-    const std::string directory = options->data_dir;
+    const auto own_directory = node_directory(*options);
+    if (!own_directory) return tl::unexpected(own_directory.error());
+    const std::string& directory = *own_directory;
+    bool is_interrupted = false;
+    SystemdNotifier systemd;
+    options->on_waiting = [&](const std::string& waiting_for) {
+        systemd.show(waiting_for);
+        is_interrupted = signals->take().has_value();
+        return !is_interrupted;
+    };
     options->on_closed = [directory](const Error& why) { end_program(why, directory); };
     if (options->log_file.empty()) {
         options->log = [](const LogRecord& record) {
@@ -277,6 +301,7 @@ Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
     }
     raise_descriptor_limit();
     auto node = Node::open(std::move(*options));
+    if (!node && is_interrupted) return Exit::ok;
     if (!node) return tl::unexpected(node.error());
     return serve(call, *node, directory, *signals, terminal);
 }
@@ -288,10 +313,15 @@ const std::vector<Command> node_table{
      .options =
          {{"config", "FILE",
            "read options from a file of KEY = VALUE lines; flags take precedence"},
-          {"mesh", "FILE", "the mesh file; without it, the node creates a single-node mesh"},
+          {"secret-file", "FILE", "the secret that starling cluster secret created"},
+          {"peers", "LIST",
+           "HOST:PORT,.., slurm[:PORT], statefulset:SERVICE:PORT[:REPLICAS] or dns:NAME:PORT"},
+          {"join-timeout", "TIME", "how long the first start waits for --peers (default no limit)"},
+          {"mesh", "FILE",
+           "the mesh file; without it or --peers, the node creates a single-node mesh"},
           {"dir", "DIR", "directory for the node's keys and journal (default STATE/starling/node)"},
           {"bind", "HOST:PORT",
-           "the address to listen on for other nodes (default from the mesh file)"},
+           "the address to listen on for other nodes (default from --peers or the mesh file)"},
           {"advertise", "HOST:PORT",
            "the address that other nodes connect to (default the bind address)", "", 0, true},
           {"join", "HOST:PORT,..",
@@ -312,9 +342,12 @@ const std::vector<Command> node_table{
            "8s"},
           {"log", "LEVEL", "debug, info, warn, error or off", "info"},
           {"log-file", "FILE", "the file to log to (default standard error)"}},
-     .examples = {"starling node --mesh mesh.json",
+     .examples = {"starling node --secret-file cluster.secret --peers a:7847,b:7847,c:7847",
+                  "starling node --mesh mesh.json",
                   "starling node --mesh mesh.json --dir /var/lib/starling --bind 0.0.0.0:7847"},
-     .notes = "On Ctrl-C or SIGHUP, the node leaves the mesh and exits within 2 s. On SIGTERM, it "
+     .notes = "The first three --peers create the mesh once all three run, and every other holder "
+              "of the secret joins it. Their port must be open for TCP and UDP. "
+              "On Ctrl-C or SIGHUP, the node leaves the mesh and exits within 2 s. On SIGTERM, it "
               "first stops accepting tasks and events and lets those in flight finish. A --config "
               "file has lines such as bind = 0.0.0.0:7847; # begins a comment.",
      .run = run_node},

@@ -77,6 +77,22 @@ struct Options {
 
     // An embedded node ends with its program, so by default it does not become a voter.
     Voting voting = Voting::keep;
+
+    // The file that `starling cluster secret` wrote, and the peers as `starling node --peers` takes
+    // them: "a:7847,b:7847,c:7847", "slurm", "statefulset:SERVICE:PORT" or "dns:NAME:PORT". They
+    // replace mesh_file, and provide the defaults of bind, advertise and name. The node uses its
+    // port for TCP and UDP. On the first start, Node::open blocks until the node has founded or
+    // joined the mesh. Errors: bad_peers, bad_secret, mesh_foreign, cluster_unreachable.
+    std::string secret_file{};
+    std::string peers{};
+
+    // The limit of that wait; 0: none.
+    std::chrono::nanoseconds join_timeout{};
+
+    // Called several times a second during that wait, in the thread of Node::open, with a text such
+    // as "waiting for b:7847 (no answer)". If it returns false, the wait ends like a timeout. The
+    // log gets the same text as a warning, also in that thread.
+    std::function<bool(const std::string& waiting_for)> on_waiting{};
 };
 
 }  // namespace starling

@@ -16,6 +16,7 @@
 #include <starling/calls.hpp>
 #include <starling/cassette.hpp>
 #include <starling/claim.hpp>
+#include <starling/cluster.hpp>
 #include <starling/conflict.hpp>
 #include <starling/connect.hpp>
 #include <starling/consult.hpp>

@@ -2,6 +2,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/links/envelope.hpp"
 #include "runtime/api/node_inside.hpp"
+#include "runtime/cluster/cluster_start.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/identity/mesh_file.hpp"
@@ -84,16 +85,8 @@ io::DriverOptions driver_options(const Options& options) {
     return driver;
 }
 
-// The text of a mesh file; the node's own answer is well formed.
 std::string mesh_text_of(const node::MeshAnswer& answer) {
-    Decoder decoder;
-    io::MeshFile mesh;
-    mesh.genesis = decoded<gossip::Genesis>(decoder, answer.genesis).value_or(gossip::Genesis{});
-    for (const auto& contact : answer.contacts) {
-        const auto certificate = decoded<gossip::Certificate>(decoder, contact.certificate);
-        if (certificate) mesh.members.push_back({*certificate, contact.addresses});
-    }
-    return io::text_of(mesh);
+    return io::text_of(io::mesh_file_of(answer));
 }
 
 tl::unexpected<Error> too_little(const std::string& cause) {
@@ -172,10 +165,12 @@ Result<Node> Node::Inside::open(const Options& options) {
     const auto inbox = std::make_shared<detail::Inbox>();
     auto wanted = driver_options(options);
     wanted.on_failure = [inbox] { inbox->close(); };
+    auto port = io::enter_cluster(options, wanted);
+    if (!port) return tl::unexpected<Error>(std::move(port.error()));
     auto driver = io::Driver::open(wanted);
     if (!driver) return tl::unexpected<Error>(std::move(driver.error()));
-    return Node(std::make_shared<Inside>(io::embedded_backend(std::move(*driver)), inbox,
-                                         options.drain_within));
+    return Node(std::make_shared<Inside>(io::embedded_backend(std::move(*driver), std::move(*port)),
+                                         inbox, options.drain_within));
 }
 
 Result<Node> connect(ConnectOptions options) {

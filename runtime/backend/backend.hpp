@@ -6,12 +6,14 @@
 
 #include "base/bytes.hpp"
 #include "base/ids.hpp"
+#include "runtime/cluster/greeter.hpp"
 #include "runtime/driver/driver.hpp"
 #include <starling/connect.hpp>
 #include <starling/error.hpp>
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace starling::io {
@@ -39,7 +41,9 @@ public:
     [[nodiscard]] virtual Driver* driver() const = 0;
 };
 
-[[nodiscard]] std::unique_ptr<Backend> embedded_backend(std::unique_ptr<Driver> driver);
+// With a port, the node also admits the holders of its cluster secret.
+[[nodiscard]] std::unique_ptr<Backend> embedded_backend(std::unique_ptr<Driver> driver,
+                                                        std::optional<ClusterPort> port = {});
 
 // `on_lost` runs after the open calls have received the cause, and before options.on_closed.
 // Throws std::system_error if the process has no descriptor or thread left.

@@ -52,7 +52,10 @@ AnswerSink completing(AnswerSink sink, Complete complete) {
 
 class EmbeddedBackend final : public Backend {
 public:
-    explicit EmbeddedBackend(std::unique_ptr<Driver> driver) : driver_(std::move(driver)) {}
+    EmbeddedBackend(std::unique_ptr<Driver> driver, std::optional<ClusterPort> port)
+        : driver_(std::move(driver)) {
+        if (port) greeter_ = std::make_unique<Greeter>(*driver_, std::move(*port));
+    }
 
     // The core knows neither the bound address nor the driver's metrics. They are read here,
     // because the driver's thread must not wait for the disk.
@@ -72,7 +75,11 @@ public:
 
     void end_call(CallId call) override { driver_->end_call(call); }
 
-    Result<void> close(Duration within) override { return driver_->close(within); }
+    Result<void> close(Duration within) override {
+        auto closed = driver_->close(within);
+        greeter_.reset();
+        return closed;
+    }
 
     [[nodiscard]] Error refused() const override {
         if (const auto why = driver_->failure()) {
@@ -96,12 +103,14 @@ public:
 
 private:
     std::unique_ptr<Driver> driver_;
+    std::unique_ptr<Greeter> greeter_;  // uses the driver
 };
 
 }  // namespace
 
-std::unique_ptr<Backend> embedded_backend(std::unique_ptr<Driver> driver) {
-    return std::make_unique<EmbeddedBackend>(std::move(driver));
+std::unique_ptr<Backend> embedded_backend(std::unique_ptr<Driver> driver,
+                                          std::optional<ClusterPort> port) {
+    return std::make_unique<EmbeddedBackend>(std::move(driver), std::move(port));
 }
 
 Error too_many_calls() {

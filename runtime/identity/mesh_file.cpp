@@ -109,6 +109,7 @@ gossip::Genesis read_genesis(const Json& root, Complaint& complaint) {
     gossip::Genesis genesis;
     genesis.name = text_field(root, "name", "", complaint);
     genesis.root = id_field<NodeId>(root, "root", "", complaint);
+    genesis.has_secret = root.value("has_secret", Json()) == Json(true);
     std::size_t number = 0;
     for (const Json& entry : list_field(root, "voters", "", complaint)) {
         const std::string where = "voters[" + std::to_string(number++) + "].";
@@ -215,6 +216,7 @@ std::string text_of(const MeshFile& mesh) {
     root["starling_mesh"] = format_version;
     root["name"] = mesh.genesis.name;
     root["root"] = mesh.genesis.root.hex();
+    if (mesh.genesis.has_secret) root["has_secret"] = true;
     root["voters"] = Json::array();
     for (const Voter& voter : mesh.genesis.voters) {
         root["voters"].push_back({{"node", voter.node.hex()}, {"journal", voter.journal.hex()}});
@@ -226,6 +228,17 @@ std::string text_of(const MeshFile& mesh) {
                                    {"certificate", to_hex(encoded(member.certificate))}});
     }
     return root.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+MeshFile mesh_file_of(const node::MeshAnswer& answer) {
+    Decoder decoder;
+    MeshFile mesh;
+    mesh.genesis = decoded<gossip::Genesis>(decoder, answer.genesis).value_or(gossip::Genesis{});
+    for (const auto& contact : answer.contacts) {
+        const auto certificate = decoded<gossip::Certificate>(decoder, contact.certificate);
+        if (certificate) mesh.members.push_back({*certificate, contact.addresses});
+    }
+    return mesh;
 }
 
 Result<void> check_root(const gossip::Genesis& genesis, const SigningKey& root) {

@@ -4,6 +4,7 @@
 //     "starling_mesh": 1,
 //     "name": "prices",
 //     "root": "<public key that certifies members>",
+//     "has_secret": true,      (only in a mesh that was started with a cluster secret)
 //     "voters": [{"node": "<id>", "journal": "<id>"}, ...],
 //     "members": [{"node": "<id>", "addresses": ["10.0.0.7:7847"], "certificate": "<hex>"}, ...]
 //   }
@@ -19,6 +20,7 @@
 #include "base/crypto.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
+#include "node/calls/members.hpp"
 #include "node/core/core.hpp"
 #include "runtime/identity/identity.hpp"
 #include <starling/error.hpp>
@@ -48,6 +50,9 @@ struct MeshFile {
 [[nodiscard]] Result<MeshFile> read_mesh_file(const std::string& path);
 
 [[nodiscard]] std::string text_of(const MeshFile& mesh);
+
+// The response of this process's own node, which needs no verification.
+[[nodiscard]] MeshFile mesh_file_of(const node::MeshAnswer& answer);
 
 // A member to be: its token and where to dial it.
 struct Candidate {

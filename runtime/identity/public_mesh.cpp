@@ -1,4 +1,5 @@
 #include "node/policy/policy.hpp"
+#include "runtime/identity/cluster_secret.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/identity/mesh_file.hpp"
@@ -70,7 +71,7 @@ Result<Admission> certify(const std::string& mesh_file, const MeshMember& newcom
     if (!mesh) return tl::unexpected<Error>(mesh.error());
     const auto candidate = candidate_of(newcomer);
     if (!candidate) return tl::unexpected<Error>(candidate.error());
-    const auto seed = io::read_key(root_key_file);
+    const auto seed = io::read_root_key(root_key_file);
     if (!seed) return tl::unexpected<Error>(seed.error());
     auto contact =
         io::certify(mesh->genesis, SigningKey(*seed), *candidate, wall_ms(io::read_clocks().wall));
@@ -85,14 +86,14 @@ Result<Admission> certify(const std::string& mesh_file, const MeshMember& newcom
 Result<void> check_root_key(const std::string& mesh_file, const std::string& root_key_file) {
     const auto mesh = io::parse_mesh_file(mesh_file, "the mesh file");
     if (!mesh) return tl::unexpected<Error>(mesh.error());
-    const auto seed = io::read_key(root_key_file);
+    const auto seed = io::read_root_key(root_key_file);
     if (!seed) return tl::unexpected<Error>(seed.error());
     return io::check_root(mesh->genesis, SigningKey(*seed));
 }
 
 Result<std::string> sign_policy(const Value& policy, const std::string& replaces,
                                 const std::string& root_key_file) {
-    return io::read_key(root_key_file).map([&](const SigningKey::Seed& seed) {
+    return io::read_root_key(root_key_file).map([&](const SigningKey::Seed& seed) {
         return SigningKey(seed)
             .sign(node::policy_domain, node::signed_part(policy, replaces))
             .hex();

@@ -42,6 +42,8 @@ void use_all_ways_in(starling::Node& node) {
     use(node.agents());
     static_cast<void>(node.attach("agent"));
     static_cast<void>(starling::check_root_key("mesh", "file"));
+    static_cast<void>(starling::make_cluster_secret());
+    static_cast<void>(starling::node_directory({.data_dir = "directory", .peers = "a,b,c"}));
     static_cast<void>(starling::sign_policy(starling::Value::Map{}, "", "file"));
     static_cast<void>(starling::policy_warnings(starling::Value::Map{}));
     static_cast<void>(starling::accept_invitation("line", {}));

@@ -1,0 +1,26 @@
+// Meshes that start from a shared secret and a list of peers.
+//
+//     auto node = starling::Node::open({.data_dir = "/var/lib/picker",
+//                                       .secret_file = "cluster.secret",
+//                                       .peers = "a:7847,b:7847,c:7847"});
+//
+// The functions of mesh.hpp that take a root key file also take the secret file. Thread safe.
+#pragma once
+
+#include <starling/error.hpp>
+#include <starling/export.hpp>
+#include <starling/options.hpp>
+
+#include <string>
+
+namespace starling {
+
+// Returns a new secret, one line without its end. Its holders can add nodes to the mesh and sign
+// its policy, so store it with mode 0600.
+[[nodiscard]] STARLING_EXPORT std::string make_cluster_secret();
+
+// The directory that Node::open uses with these options: Options::data_dir, or the subdirectory of
+// this task under Slurm. Error bad_peers.
+[[nodiscard]] STARLING_EXPORT Result<std::string> node_directory(const Options& options);
+
+}  // namespace starling

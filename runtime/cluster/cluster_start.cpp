@@ -1,0 +1,237 @@
+#include "runtime/cluster/cluster_start.hpp"
+
+#include "runtime/cluster/enrolment.hpp"
+#include "runtime/cluster/placement.hpp"
+#include "runtime/identity/cluster_secret.hpp"
+#include "runtime/identity/key_file.hpp"
+#include "runtime/os/clocks.hpp"
+#include <starling/cluster.hpp>
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <chrono>
+#include <fstream>
+#include <iostream>
+#include <utility>
+
+namespace starling::io {
+namespace {
+
+constexpr Duration waiting_logged_after = std::chrono::seconds{1};
+constexpr Duration waiting_logged_again = std::chrono::seconds{30};
+
+// The node's trace log does not exist yet, and its records hold only numbers.
+void log_cluster_warning(const LogOptions& log, std::string_view event, std::string text) {
+    if (!log.on || log.level > Level::warn) return;
+    const auto since = std::chrono::duration_cast<std::chrono::microseconds>(
+        read_clocks().wall.time_since_epoch());
+    const LogRecord record{LogLevel::warn,
+                           static_cast<std::uint64_t>(since.count()),
+                           event,
+                           {{"message", std::move(text)}}};
+    if (!log.file.empty()) std::ofstream(log.file, std::ios::app) << record.line() << '\n';
+    if (log.file.empty() && !log.handler) std::cerr << record.line() + '\n';
+    try {
+        if (log.handler) log.handler(record);
+    } catch (...) {  // dropped, as Options::log says
+    }
+}
+
+// Kubernetes and Docker mount secrets with such a mode, so it is no error.
+void warn_of_open_secret(const std::string& path, const LogOptions& log) {
+    struct stat status {};
+
+    if (::stat(path.c_str(), &status) != 0 || (status.st_mode & S_IROTH) == 0) return;
+    log_cluster_warning(log, "cluster.secret_open",
+                        fmt::format("other users can read {0}; run chmod 600 {0}", path));
+}
+
+Result<void> check_cluster_options(const Options& options) {
+    const auto refused = [](const char* message, const char* hint) {
+        return failure(ErrorCode::invalid, "bad_peers", message, hint);
+    };
+    if (options.secret_file.empty()) {
+        return refused("--peers needs --secret-file",
+                       "create a secret with starling cluster secret, and give it to every node");
+    }
+    if (!options.mesh_file.empty()) {
+        return refused("--mesh cannot be combined with --secret-file",
+                       "pass either a mesh file, or a secret and --peers");
+    }
+    if (options.peers.empty() && !file_exists(options.data_dir + "/mesh.json")) {
+        return refused("--secret-file needs --peers, because the node has no mesh yet",
+                       "add --peers a:7847,b:7847,c:7847");
+    }
+    return parse_addresses(options.advertise).map([](const auto& /*addresses*/) {});
+}
+
+std::string directory_in_cluster(const std::string& given, const PeerList& list) {
+    return list.is_slurm ? fmt::format("{}/task-{}", given, list.own.value_or(0)) : given;
+}
+
+Result<MeshFile> wait_for_mesh(Enrolment& enrolment, const Options& options,
+                               const LogOptions& log) {
+    const BootTime began = read_clocks().boot_time;
+    BootTime logged_at = began;
+    std::string logged;
+    while (true) {
+        auto mesh = enrolment.step();
+        if (!mesh) return tl::unexpected<Error>(std::move(mesh.error()));
+        if (auto& found = *mesh) return std::move(*found);
+        const BootTime now = read_clocks().boot_time;
+        const std::string text = enrolment.waiting_for();
+        if (now - logged_at >= (text == logged ? waiting_logged_again : waiting_logged_after)) {
+            log_cluster_warning(log, "cluster.waiting", text);
+            logged = text;
+            logged_at = now;
+        }
+        const bool is_late =
+            options.join_timeout > Duration{0} && now - began >= options.join_timeout;
+        if (!is_late && (!options.on_waiting || options.on_waiting(text))) continue;
+        return failure(ErrorCode::failed, "cluster_unreachable",
+                       "the node has no mesh, and stopped " + text,
+                       "start the founders with the same secret and the same list, and open their "
+                       "port for both TCP and UDP");
+    }
+}
+
+void apply_placement(const Options& options, const PeerList& list, const Placement& place,
+                     const std::optional<Endpoint>& sponsor, DriverOptions& driver) {
+    driver.bind = place.socket.bound().text();
+    driver.name = name_in_cluster(options.name, list, place);
+    driver.advertise = options.advertise;
+    if (!driver.advertise.empty()) return;
+    const auto address = place.own.empty() ? unlisted_address(place.socket.bound(), list, sponsor)
+                                           : std::optional(place.own);
+    if (address) driver.advertise = {*address};
+}
+
+// With the node's addresses, so that it also restarts without --peers.
+Result<void> store_cluster_mesh(MeshFile mesh, const NodeId& self, const DriverOptions& driver) {
+    const auto addresses = addresses_of(driver, driver.bind, mesh);
+    if (!addresses) return tl::unexpected<Error>(addresses.error());
+    for (node::Contact& member : mesh.members) {
+        if (member.certificate.node == self) member.addresses = *addresses;
+    }
+    return write_file(driver.data_dir + "/mesh.json", text_of(mesh), Secrecy::secret,
+                      Existing::replace);
+}
+
+Result<DatagramSocket> first_start(const Options& options, PeerList list, const SigningKey& root,
+                                   DriverOptions& driver) {
+    const auto identity = make_or_read_identity(driver.data_dir);
+    if (!identity) return tl::unexpected<Error>(identity.error());
+    const auto earlier_mesh = mesh_of(driver.data_dir);
+    if (!earlier_mesh) return tl::unexpected<Error>(earlier_mesh.error());
+    const auto journal = open_journal(driver.data_dir);  // locks the directory during the wait
+    if (!journal) return tl::unexpected<Error>(journal.error());
+    const auto stored = read_founding_record(driver.data_dir);
+    if (!stored) return tl::unexpected<Error>(stored.error());
+    auto place = take_place(options, list, stored->entry, false);
+    if (!place) return tl::unexpected<Error>(std::move(place.error()));
+    // A node with the journal of a mesh must not report that it belongs to none.
+    if (earlier_mesh->has_value()) list.founders = 0;
+    const Token token{identity->key.id(), identity->curve.key, journal->id};
+    Enrolment enrolment({driver.data_dir, list, place->own, root, token, *stored}, place->socket);
+    auto mesh = wait_for_mesh(enrolment, options, driver.log);
+    if (!mesh) return tl::unexpected<Error>(std::move(mesh.error()));
+    place->own = enrolment.own();
+    apply_placement(options, list, *place, enrolment.sponsor(), driver);
+    const auto kept = store_cluster_mesh(std::move(*mesh), token.node, driver);
+    if (!kept) return tl::unexpected<Error>(kept.error());
+    return std::move(place->socket);
+}
+
+// If all nodes may have moved, only the list says where to look for them. Otherwise its entries
+// would be tried in vain for every member that is down.
+void seed_after_move(const PeerList& list, const std::string& own, const MeshFile& mesh,
+                     const node::Contact& self, DriverOptions& driver) {
+    const bool is_known = std::ranges::any_of(mesh.members, [&](const node::Contact& member) {
+        return !member.addresses.empty() && list.find(member.addresses.front()).has_value();
+    });
+    const bool has_moved = !own.empty() && self.addresses != driver.advertise;
+    if (is_known && !has_moved) return;
+    for (std::size_t i = 0; i < std::min(list.entries.size(), node::founders_max); ++i) {
+        if (list.entries[i].text() != own) driver.seeds.push_back(list.entries[i].text());
+    }
+}
+
+// A member needs no secret, so it restarts with one that a rotation has replaced or introduced.
+Result<DatagramSocket> later_start(const Options& options, const PeerList& list,
+                                   const MeshFile& mesh, const node::Contact& self,
+                                   DriverOptions& driver) {
+    if (list.entries.empty()) {
+        auto socket = open_cluster_port(driver.bind);
+        if (socket) driver.bind = socket->bound().text();
+        return socket;
+    }
+    const auto stored = read_founding_record(driver.data_dir);
+    if (!stored) return tl::unexpected<Error>(stored.error());
+    auto place = take_place(options, list, stored->entry, true);
+    if (!place) return tl::unexpected<Error>(std::move(place.error()));
+    apply_placement(options, list, *place, std::nullopt, driver);
+    seed_after_move(list, place->own, mesh, self, driver);
+    return std::move(place->socket);
+}
+
+// `socket` is the one of a first start, if this is one.
+Result<std::optional<ClusterPort>> start_member(const Options& options, const PeerList& list,
+                                                std::optional<DatagramSocket> socket,
+                                                DriverOptions& driver) {
+    const auto identity = read_identity(driver.data_dir);
+    if (!identity) return tl::unexpected<Error>(identity.error());
+    const auto mesh = read_mesh_file(driver.data_dir + "/mesh.json");
+    if (!mesh) return tl::unexpected<Error>(mesh.error());
+    const node::Contact* self = mesh->find(identity->key.id());
+    if (self == nullptr) return std::nullopt;  // the driver reports it
+    if (!mesh->genesis.has_secret && !file_exists(driver.data_dir + founding_record_file)) {
+        return failure(ErrorCode::invalid, "mesh_foreign",
+                       fmt::format("{} belongs to mesh {}, which was not started with a secret",
+                                   driver.data_dir, mesh->genesis.mesh_id().brief()),
+                       "choose another data directory with --dir");
+    }
+    if (socket) return ClusterPort{std::move(*socket), identity->key, self->certificate};
+    auto reopened = later_start(options, list, *mesh, *self, driver);
+    if (!reopened) return tl::unexpected<Error>(std::move(reopened.error()));
+    return ClusterPort{std::move(*reopened), identity->key, self->certificate};
+}
+
+}  // namespace
+
+Result<std::optional<ClusterPort>> enter_cluster(const Options& options, DriverOptions& driver) {
+    if (options.secret_file.empty() && options.peers.empty()) return std::nullopt;
+    if (auto checked = check_cluster_options(options); !checked) {
+        return tl::unexpected<Error>(std::move(checked.error()));
+    }
+    const auto list = options.peers.empty() ? PeerList{} : parse_peers(options.peers);
+    if (!list) return tl::unexpected<Error>(list.error());
+    const auto seed = read_cluster_secret(options.secret_file);
+    if (!seed) return tl::unexpected<Error>(seed.error());
+    warn_of_open_secret(options.secret_file, driver.log);
+    driver.data_dir = directory_in_cluster(options.data_dir, *list);
+    if (file_exists(driver.data_dir + "/mesh.json")) {
+        return start_member(options, *list, std::nullopt, driver);
+    }
+    auto socket = first_start(options, *list, SigningKey(*seed), driver);
+    if (!socket) return tl::unexpected<Error>(std::move(socket.error()));
+    return start_member(options, *list, std::move(*socket), driver);
+}
+
+}  // namespace starling::io
+
+namespace starling {
+
+std::string make_cluster_secret() {
+    return io::new_cluster_secret();
+}
+
+Result<std::string> node_directory(const Options& options) {
+    if (options.peers.empty()) return options.data_dir;
+    return io::parse_peers(options.peers).map([&](const io::PeerList& list) {
+        return io::directory_in_cluster(options.data_dir, list);
+    });
+}
+
+}  // namespace starling

@@ -1,0 +1,106 @@
+#include "runtime/cluster/greeter.hpp"
+
+#include "node/calls/members.hpp"
+#include "runtime/identity/mesh_file.hpp"
+#include "runtime/os/clocks.hpp"
+#include "runtime/os/thread.hpp"
+
+#include <poll.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <future>
+#include <utility>
+
+namespace starling::io {
+namespace {
+
+constexpr std::uint32_t contacts_for_joiners = 5;
+constexpr Duration mesh_file_fresh_for = std::chrono::milliseconds{200};
+constexpr Duration greeter_call_timeout = std::chrono::seconds{1};
+
+// Nothing if the node is closed or too slow: the joining node asks again.
+template <class Ask>
+std::optional<Result<typename Ask::Answer>> call_and_wait(Driver& driver, const Ask& ask) {
+    const auto promise = std::make_shared<std::promise<Bytes>>();
+    auto response = promise->get_future();
+    const CallId call = driver.call(node::request_bytes(ask), [promise](ByteView body, bool last) {
+        if (last) promise->set_value(copy_of(body));
+    });
+    if (call == CallId{} || response.wait_for(greeter_call_timeout) != std::future_status::ready) {
+        return std::nullopt;
+    }
+    const Bytes body = response.get();
+    if (body.empty()) return std::nullopt;
+    Decoder decoder;
+    return node::answer_from<typename Ask::Answer>(decoder, body);
+}
+
+}  // namespace
+
+Greeter::Greeter(Driver& driver, ClusterPort port) : driver_(driver), port_(std::move(port)) {
+    thread_ = std::make_unique<std::thread>(start_thread("starling-greet", [this] { run(); }));
+}
+
+Greeter::~Greeter() {
+    if (driver_.is_in_child()) {  // the thread exists only in the parent
+        new std::unique_ptr<std::thread>(std::move(thread_));
+        return;
+    }
+    stop_.ring();
+    thread_->join();
+}
+
+void Greeter::run() {
+    while (true) {
+        std::array<pollfd, 2> inputs{{{stop_.fd(), POLLIN, 0}, {port_.socket.fd(), POLLIN, 0}}};
+        ::poll(inputs.data(), inputs.size(), -1);
+        if (inputs[0].revents != 0) return;
+        const auto datagram = port_.socket.receive();
+        if (!datagram) continue;
+        if (const auto bytes = respond(datagram->bytes)) port_.socket.send(datagram->from, *bytes);
+    }
+}
+
+std::optional<Bytes> Greeter::respond(ByteView datagram) {
+    const auto outer = message_in<SignedDatagram>(datagram);
+    if (!outer || outer->kind != DatagramKind::request) return std::nullopt;
+    const auto request = message_in<ClusterRequest>(outer->body);
+    if (!request || !refresh()) return std::nullopt;
+    if (!outer->is_signed_by(authority_)) return other_secret_datagram(request->query);
+    if (!request->certificate.empty()) return admit(*request);
+    // If the file shrank during a transfer, the new digest makes the peer start over.
+    const std::uint64_t offset = request->offset < mesh_file_.size() ? request->offset : 0;
+    const MeshPiece piece{
+        request->query, digest_, mesh_file_.size(), offset,
+        copy_of(view_of(std::string_view(mesh_file_).substr(offset, mesh_piece_bytes)))};
+    return signed_datagram(DatagramKind::piece, encoded(piece), port_.key);
+}
+
+bool Greeter::refresh() {
+    const BootTime now = read_clocks().boot_time;
+    if (refreshed_ && now - *refreshed_ < mesh_file_fresh_for) return true;
+    const auto answer = call_and_wait(driver_, node::MeshAsk{contacts_for_joiners});
+    if (!answer || !answer->has_value()) return false;
+    MeshFile mesh = mesh_file_of(**answer);
+    if (mesh.find(port_.key.id()) == nullptr) {
+        mesh.members.push_back({port_.certificate, driver_.addresses()});
+    }
+    authority_ = mesh.genesis.root;
+    mesh_file_ = text_of(mesh);
+    digest_ = digest_of_mesh_file(view_of(mesh_file_));
+    refreshed_ = now;
+    return true;
+}
+
+// The node announces its addresses itself when it connects.
+std::optional<Bytes> Greeter::admit(const ClusterRequest& request) {
+    const auto answer = call_and_wait(driver_, node::AdmitAsk{request.certificate, {}});
+    if (!answer) return std::nullopt;
+    const AdmissionVerdict verdict{request.query,
+                                   answer->has_value() ? "" : answer->error().message};
+    return signed_datagram(DatagramKind::verdict, encoded(verdict), port_.key);
+}
+
+}  // namespace starling::io

@@ -1,0 +1,40 @@
+// A node's place among its peers: its entry in the list, its port, its address and its name.
+//
+// These functions may wait for a name server. Thread safe.
+#pragma once
+
+#include "runtime/cluster/peer_list.hpp"
+#include "runtime/os/datagram_socket.hpp"
+#include <starling/error.hpp>
+#include <starling/options.hpp>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling::io {
+
+struct Placement {
+    DatagramSocket socket;  // the node binds its TCP port to the same address
+    std::string own;        // its entry; empty if that is not known yet, or there is none
+};
+
+// Binds the UDP port, if the TCP port is free too.
+// Errors: bad_address, address_in_use, cannot_listen.
+[[nodiscard]] Result<DatagramSocket> open_cluster_port(const std::string& bind);
+
+// `stored` is the entry of an earlier start. A member runs no founding protocol, in which it would
+// find its entry, so it compares the entries with the machine's addresses.
+// Errors: those of open_cluster_port().
+[[nodiscard]] Result<Placement> take_place(const Options& options, const PeerList& list,
+                                           const std::string& stored, bool is_member);
+
+// The address of a node that is not in the list; nothing if the driver's default is right.
+[[nodiscard]] std::optional<std::string> unlisted_address(const Endpoint& bound,
+                                                          const PeerList& list,
+                                                          std::optional<Endpoint> peer);
+
+[[nodiscard]] std::string name_in_cluster(const std::string& given, const PeerList& list,
+                                          const Placement& place);
+
+}  // namespace starling::io
