@@ -9,7 +9,7 @@
 //                     were asked about it alone say; the list of dead ones has just those, and that
 //                     of open ones none that ended in a mesh that had been calm for a while: a
 //                     custodian that missed both the end and the news of it looks for itself, but
-//                     after 10 s and more; a new voter asks about each unfinished task that it copies
+//                     after 10 s and more; a new voter asks about the tasks that it copies
 //
 // Not thread safe.
 #pragma once
