@@ -68,7 +68,7 @@ target_link_libraries(starling_runtime PRIVATE
   cppzmq ${STARLING_HASHES} fmt::fmt Threads::Threads)
 if(TARGET starling_cli)
   target_link_libraries(starling_server PRIVATE
-    Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads)
+    Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads OpenSSL::SSL)
   target_link_libraries(starling_cli PRIVATE
     Boost::program_options Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads
     PkgConfig::seccomp)

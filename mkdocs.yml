@@ -55,6 +55,7 @@ nav:
       - operations/nodes.md
       - operations/security.md
       - operations/tokens.md
+      - operations/remote.md
       - operations/monitoring.md
       - operations/backup.md
       - operations/export.md

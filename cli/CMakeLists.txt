@@ -3,12 +3,14 @@ target_sources(starling_cli PRIVATE
   acp/command.cpp
   acp/lenient_json.cpp
   acp/turn.cpp
+  api_port.cpp
   arguments.cpp
   bid_texts.cpp
   client/asking.cpp
   client/bid_options.cpp
   client/follow.cpp
   client/node_names.cpp
+  client/remote.cpp
   client/values.cpp
   commands.cpp
   commands/about.cpp
@@ -23,6 +25,7 @@ target_sources(starling_cli PRIVATE
   commands/conflicts.cpp
   commands/contracts.cpp
   commands/doctor.cpp
+  commands/endpoints.cpp
   commands/events.cpp
   commands/features.cpp
   commands/dead_events.cpp

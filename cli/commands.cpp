@@ -53,11 +53,19 @@ std::span<const Command> commands() {
         std::vector<Command> joined;
         for (const auto table :
              {dev_commands(),        dev_link_commands(),   node_commands(),
+<<<<<<< HEAD
               member_commands(),     state_commands(),      offer_commands(),
               ask_commands(),        task_commands(),       run_commands(),
               feature_commands(),    load_commands(),       lease_commands(),
               agreement_commands(),  vote_commands(),       watch_commands(),
               bench_commands(),      cluster_commands(),    invite_commands(),
+=======
+              member_commands(),     endpoint_commands(),   state_commands(),
+              offer_commands(),      ask_commands(),        task_commands(),
+              run_commands(),        feature_commands(),    load_commands(),
+              lease_commands(),      agreement_commands(),  vote_commands(),
+              watch_commands(),      bench_commands(),      invite_commands(),
+>>>>>>> 67acc61b (remote: serve and connect clients on other machines over TLS)
               join_commands(),       identity_commands(),   token_commands(),
               sim_run_commands(),    sim_sweep_commands(),  sim_shrink_commands(),
               sim_report_commands(), sim_replay_commands(), sim_bench_commands(),
@@ -76,7 +84,7 @@ std::span<const Command> commands() {
 }
 
 std::span<const Option> common_options() {
-    static const std::array<Option, 7> all{{
+    static const std::array<Option, 8> all{{
         {"help", "", "show help for the command", "", 'h'},
         {"json", "", "print the result as JSON (same as -o json)"},
         {"node", "NODE", "the node to connect to: a name, an id prefix, 2, 2@shop or unix:PATH"},
@@ -84,6 +92,7 @@ std::span<const Option> common_options() {
          "output format: text, json, jsonl (one item per line) or name (names only)", "text", 'o'},
         {"quiet", "", "print only results", "", 'q'},
         {"timeout", "TIME", "how long to wait for a response", "5s"},
+        {"url", "URL", "connect to other machines: a connection string, or a file that holds one"},
         {"verbose", "", "print more detail", "", 'v'},
     }};
     return all;

@@ -16,6 +16,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> node_commands();        // cli/commands/start.cpp
 [[nodiscard]] std::span<const Command> cluster_commands();     // cli/commands/cluster.cpp
 [[nodiscard]] std::span<const Command> backup_commands();      // cli/commands/backup.cpp
+[[nodiscard]] std::span<const Command> endpoint_commands();    // cli/commands/endpoints.cpp
 [[nodiscard]] std::span<const Command> member_commands();      // cli/commands/members.cpp
 [[nodiscard]] std::span<const Command> doctor_commands();      // cli/commands/doctor.cpp
 [[nodiscard]] std::span<const Command> state_commands();       // cli/commands/state.cpp

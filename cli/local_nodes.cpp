@@ -1,5 +1,6 @@
 #include "cli/local_nodes.hpp"
 
+#include "cli/client/remote.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
@@ -67,6 +68,7 @@ bool Announcement::is_lost() const {
 }
 
 Result<std::string> node_socket(const Invocation& call) {
+    if (const std::string url = url_option(call); !url.empty()) return open_url(url);
     return detail::find_node(call.text("node"), "--node");
 }
 

@@ -44,6 +44,7 @@ private:
 
 // The socket that --node or STARLING_NODE names: unix:PATH, a path, a name, the number of a node of
 // dev, or the beginning of an id.  Without any: the first node of dev, else the one that runs.
+// With a connection string, the path of a RemoteMesh.
 [[nodiscard]] Result<std::string> node_socket(const Invocation& call);
 
 }  // namespace starling::cli

@@ -1,5 +1,7 @@
 #include "cli/arguments.hpp"
+#include "cli/client/remote.hpp"
 #include "cli/terminal.hpp"
+#include "server/common/connection_string.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
 
@@ -10,6 +12,7 @@
 #include <csignal>
 #include <exception>
 #include <iostream>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -36,7 +39,7 @@ bool has_reader_left() {
 void note_options(const Invocation& call, Terminal& terminal) {
     for (const auto& [name, values] : call.options) {
         for (const std::string& value : values) {
-            terminal.note("option " + name + " = " + printable(value));
+            terminal.note("option " + name + " = " + printable(name == "url" ? "***" : value));
         }
     }
 }
@@ -45,11 +48,13 @@ int run(const std::vector<std::string>& arguments) {
     const Sink sink = ::isatty(STDOUT_FILENO) == 1 ? Sink::screen : Sink::pipe;
     Terminal terminal(std::cout, std::cerr, sink);
     terminal.set_format(format_asked(arguments), false);
-    const auto call = parse(arguments, environment_value);
+    auto call = parse(arguments, environment_value);
     if (!call) return failed(call.error(), terminal);
     terminal.set_format(call->format, call->quiet);
     if (!call->warning.empty()) terminal.note("warning: " + call->warning);
     if (call->verbose) note_options(*call, terminal);
+    if (const auto named = name_agent_by_token(*call); !named)
+        return failed(named.error(), terminal);
     const auto exit = carry_out(*call, terminal);
     if (!exit) return failed(exit.error(), terminal);
     if (std::cout.good() || has_reader_left()) return static_cast<int>(*exit);
@@ -58,13 +63,24 @@ int run(const std::vector<std::string>& arguments) {
         terminal);
 }
 
+// Copies the arguments, and overwrites the connection strings that `ps` would show.
+std::vector<std::string> take_arguments(std::span<char*> words) {
+    std::vector<std::string> arguments(words.begin(), words.end());
+    for (char* word : words) {
+        const std::string_view text(word);
+        const std::size_t url = std::min(text.find(url_scheme), text.size());
+        std::fill(word + url, word + text.size(), '*');
+    }
+    return arguments;
+}
+
 }  // namespace
 }  // namespace starling::cli
 
 int main(int count, char** words) {
     std::signal(SIGPIPE, SIG_IGN);
     try {
-        return starling::cli::run({words + 1, words + count});
+        return starling::cli::run(starling::cli::take_arguments({words + 1, words + count}));
     } catch (const std::exception& error) {  // memory ran out, most likely
         std::cerr << "error E703: " << error.what() << '\n';
         return static_cast<int>(starling::cli::Exit::failed);

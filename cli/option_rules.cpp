@@ -197,9 +197,13 @@ std::optional<Error> ineffective_option(const Invocation& call,
 std::string unused_node_warning(const Invocation& call, std::span<const std::string_view> flags) {
     const Command& command = *call.command;
     const bool describes_program = command.group == "about" || command.name == "openapi";
-    if (!describes_program || !is_listed_in(flags, "node")) return {};
-    return fmt::format("--node has no effect on starling {}; it sends no request to a node",
-                       command.name);
+    const std::string_view option = is_listed_in(flags, "node") ? "node" : "url";
+    if (describes_program && is_listed_in(flags, option)) {
+        return fmt::format("--{} has no effect on starling {}; it sends no request to a node",
+                           option, command.name);
+    }
+    const bool has_both = is_listed_in(flags, "node") && is_listed_in(flags, "url");
+    return has_both ? "--url has no effect with --node" : "";
 }
 
 }  // namespace starling::cli

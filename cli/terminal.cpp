@@ -1,6 +1,7 @@
 #include "cli/terminal.hpp"
 
 #include "server/common/catalogue.hpp"
+#include "server/common/connection_string.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 
@@ -100,18 +101,18 @@ void Terminal::verbatim(std::string_view text) {
 }
 
 void Terminal::note(std::string_view text) {
-    if (!quiet_) line(err_, text);
+    if (!quiet_) line(err_, without_tokens(text));
 }
 
 void Terminal::error(const Error& error) {
     if (format_ == Format::json || format_ == Format::jsonl) {
         Value::Map document = document_of(error);
         document["apiVersion"] = std::string(api_version);
-        return line(err_, json_text(document));
+        return line(err_, without_tokens(json_text(document)));
     }
     const CatalogueEntry& entry = entry_of(error);
-    line(err_, fmt::format("error {}: {}", entry.code, error.message));
-    line(err_, "  try: " + next_step(error));
+    line(err_, fmt::format("error {}: {}", entry.code, without_tokens(error.message)));
+    line(err_, "  try: " + without_tokens(next_step(error)));
     line(err_, fmt::format("  see: starling explain {}", entry.code));
 }
 

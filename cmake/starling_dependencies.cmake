@@ -14,6 +14,7 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
     list(APPEND starling_missing_packages libboost-program-options-dev)
   endif()
   starling_find_library(libseccomp-dev seccomp libseccomp)
+  starling_find(libssl-dev OpenSSL 3.0)  # TLS for clients on other machines
 endif()
 if(STARLING_BUILD_TESTS)
   starling_find(catch2 Catch2 CONFIG)

@@ -12,6 +12,7 @@ target_sources(starling_server PRIVATE
   documents/mail.cpp
   documents/metrics.cpp
   documents/policy.cpp
+  http/certificate.cpp
   http/channel.cpp
   http/client.cpp
   http/exchange.cpp
@@ -21,13 +22,18 @@ target_sources(starling_server PRIVATE
   http/paged_stream.cpp
   http/pool.cpp
   http/problem.cpp
+  http/remote_dial.cpp
+  http/remote_mesh.cpp
+  http/remote_peer.cpp
   http/server.cpp
+  http/tls.cpp
   routes/bids.cpp
   routes/cloud_events.cpp
   routes/fields.cpp
   routes/key_record_json.cpp
   routes/openapi.cpp
   routes/port.cpp
+  routes/portable_cursor.cpp
   routes/remote_access.cpp
   routes/request_headers.cpp
   routes/response_schemas.cpp
@@ -43,6 +49,7 @@ target_sources(starling_server PRIVATE
   routes/routes_doctor.cpp
   routes/routes_consults.cpp
   routes/routes_contracts.cpp
+  routes/routes_endpoints.cpp
   routes/routes_events.cpp
   routes/routes_features.cpp
   routes/routes_groups.cpp

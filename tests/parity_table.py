@@ -60,6 +60,8 @@ TABLE = [
         "GET /v1/doctor", "doctor", OPERATOR, NOT_FOR_MODELS),
     row("List members", "MembersAsk", "members",
         "GET /v1/members", "members", "members", "mesh_status"),
+    row("List the endpoints for remote clients", "MembersAsk", "members",
+        "GET /v1/endpoints", "endpoints", "members", NOT_FOR_MODELS),
     row("Watch members", "MemberEventsAsk", "watch_members",
         "GET /v1/events", "members --watch", "watch_members", NO_STREAMS),
     row("Attach an agent", "AgentAttachAsk", "attach", "GET /v1/session", "mcp --as",

@@ -8,6 +8,7 @@
 #include "server/common/descriptor.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/http/remote_mesh.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -169,11 +170,18 @@ Value::List mesh_tools(const Invocation& call) {
     std::error_code unknown;
     const auto program = std::filesystem::read_symlink("/proc/self/exe", unknown);
     if (!socket || unknown) return {};
-    const Value::List arguments{"mcp", "--as", call.text("as"), "--node", "unix:" + *socket};
+    Value::List arguments{"mcp", "--as", call.text("as")};
+    Value::List variables;
+    if (const RemoteMesh* remote = RemoteMesh::at_path(*socket)) {
+        variables.emplace_back(
+            Value::Map{{"name", "STARLING_NODE"}, {"value", remote->url().text()}});
+    } else {
+        arguments.insert(arguments.end(), {"--node", "unix:" + *socket});
+    }
     return {Value::Map{{"name", "starling"},
                        {"command", program.string()},
                        {"args", arguments},
-                       {"env", Value::List{}}}};
+                       {"env", variables}}};
 }
 
 Result<Exit> ask_agent(const Invocation& call, Terminal& terminal) {

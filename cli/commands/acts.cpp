@@ -66,7 +66,7 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
     const std::vector<std::string> words(call.words.begin() + 2, call.words.end());
     const auto end = run_tenant(
         words,
-        {"STARLING_FENCE=" + std::to_string(keeper.fence()), "STARLING_NODE=unix:" + client.path(),
+        {"STARLING_FENCE=" + std::to_string(keeper.fence()), node_variable(client.path()),
          "STARLING_RECORD=" + json_text(at(begun, "record"))},
         keeper, signals);
     if (end && end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());

@@ -78,9 +78,9 @@ Result<Exit> claim(const Invocation& call, Terminal& /*terminal*/) {
     const auto granted = wait_for_grant(keeper, *signals);
     if (!granted) return tl::unexpected(granted.error());
     if (!*granted) return Exit::interrupted;
-    const auto end = run_tenant(
-        *words, {std::string(claim_variable) + "=" + id, "STARLING_NODE=unix:" + client->path()},
-        keeper, *signals);
+    const auto end =
+        run_tenant(*words, {std::string(claim_variable) + "=" + id, node_variable(client->path())},
+                   keeper, *signals);
     static_cast<void>(client->remove("/v1/claims/" + id, {}));  // else it ends with the stream
     if (!end) return tl::unexpected(end.error());
     return verdict_of(*end, "claim/" + id, words->front());

@@ -1,6 +1,7 @@
 #include "server/documents/events.hpp"
 
 #include "cli/client/asking.hpp"
+#include "cli/client/remote.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
 #include "server/common/json.hpp"
@@ -47,18 +48,20 @@ Result<Exit> tail(const Invocation& call, Terminal& terminal) {
     const std::string wait = call.has("once") ? "" : std::to_string(call.timeout.count());
     std::string after;
     Pauses pauses;
+    SeenEvents seen;
     bool is_away = false;
     while (terminal.has_reader()) {
-        const auto page = client->get("/v1/events/list" + query_of({{"type", type},
-                                                                    {"from", call.text("from")},
-                                                                    {"after", after},
-                                                                    {"wait_ms", wait}}));
+        const auto page =
+            client->get("/v1/events/list" + query_of({{"type", type},
+                                                      {"from", call.text("from")},
+                                                      {"after", after},
+                                                      {"wait_ms", after.empty() ? "" : wait}}));
         if (!page && (call.has("once") || !passes(page.error()))) {
             return tl::unexpected(page.error());
         }
         if (!page) {
             if (!std::exchange(is_away, true)) {
-                terminal.note("lost the connection to the node at unix:" + client->path() +
+                terminal.note("lost the connection to the node at " + node_text(client->path()) +
                               "; reconnecting");
             }
             std::this_thread::sleep_for(pauses.next());
@@ -66,8 +69,10 @@ Result<Exit> tail(const Invocation& call, Terminal& terminal) {
         }
         if (std::exchange(is_away, false)) terminal.note("reconnected to the node");
         pauses.reset();
-        after = text_at(*page, "last");
+        const bool is_remote = !text_at(*page, "cursor").empty();
+        after = text_at(*page, is_remote ? "cursor" : "last");
         for (const Value& event : list_at(*page, "items")) {
+            if (is_remote && !seen.is_new(event, node_moves(client->path()))) continue;
             terminal.item(map_of(event), [&] { return event_text(event); });
         }
         if (call.has("once") && !flag_at(*page, "more")) return Exit::ok;

@@ -1,3 +1,4 @@
+#include "cli/api_port.hpp"
 #include "cli/commands.hpp"
 #include "cli/door.hpp"
 #include "cli/local_nodes.hpp"
@@ -152,6 +153,7 @@ Result<std::string> socket_path_of(const Invocation& call, const Node& node) {
 struct Doors {
     std::string socket;
     Value url;  // of the port, if there is one
+    Value api;  // the address for remote clients, if there is one
 };
 
 // What a starting node says about itself, once.
@@ -160,6 +162,7 @@ void introduce(const Invocation& call, Node& node, const Status& status, const D
     Value::Map document = document_of(status);
     document["socket"] = doors.socket;
     document["url"] = doors.url;
+    document["api"] = doors.api;
     const auto file = node.mesh_file().wait(call.timeout);
     const auto mesh = file ? read_mesh(*file) : Result<MeshSummary>(MeshSummary{});
     const bool alone = mesh && mesh->members.size() < 2 && !call.has("secret-file");
@@ -235,8 +238,17 @@ Result<std::chrono::milliseconds> drain_time_of(const Invocation& call) {
         "starling help node");
 }
 
-Result<Exit> serve(const Invocation& call, Node& node, const std::string& directory,
-                   const Signals& signals, Terminal& terminal) {
+// These exist before the node opens.
+struct NodeSurroundings {
+    const std::string& directory;
+    const Signals& signals;
+    ApiPort& api;
+};
+
+Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& around,
+                   Terminal& terminal) {
+    const std::string& directory = around.directory;
+    const Signals& signals = around.signals;
     const auto path = socket_path_of(call, node);
     if (!path) return tl::unexpected(path.error());
     const auto drain_within = drain_time_of(call);
@@ -256,6 +268,8 @@ Result<Exit> serve(const Invocation& call, Node& node, const std::string& direct
     if (auto shared = group->share(*path); !shared) return tl::unexpected(shared.error());
     const auto port = open_port(call, *server, directory, token, terminal);
     if (!port) return tl::unexpected(port.error());
+    const auto api = around.api.serve(*server, node, terminal);
+    if (!api) return tl::unexpected(api.error());
     server->watch(node.event_fd(), [&] { node.poll(0ms); });
     server->watch(signals.fd(), [&] {
         while (const auto number = signals.take()) stop.on_signal(*number);
@@ -263,7 +277,7 @@ Result<Exit> serve(const Invocation& call, Node& node, const std::string& direct
     const auto status = node.status().wait(call.timeout);
     if (!status) return tl::unexpected(status.error());
     Door door(*server, {status->name, status->id, *path}, terminal, *group);
-    introduce(call, node, *status, {*path, *port}, terminal);
+    introduce(call, node, *status, {*path, *port, *api}, terminal);
     SystemdNotifier systemd;
     while (!stop.is_due()) {
         server->turn(100ms);
@@ -300,10 +314,12 @@ Result<Exit> run_node(const Invocation& call, Terminal& terminal) {
         };
     }
     raise_descriptor_limit();
+    auto api = ApiPort::open(call, *options);
+    if (!api) return tl::unexpected(api.error());
     auto node = Node::open(std::move(*options));
     if (!node && is_interrupted) return Exit::ok;
     if (!node) return tl::unexpected(node.error());
-    return serve(call, *node, directory, *signals, terminal);
+    return serve(call, *node, {directory, *signals, *api}, terminal);
 }
 
 const std::vector<Command> node_table{
@@ -331,6 +347,12 @@ const std::vector<Command> node_table{
           {"socket-group", "NAME", "let the members of this Unix group use the socket"},
           {"tcp", "HOST:PORT",
            "also serve clients on a local TCP port; requires the token in DIR/http.token"},
+          {"api", "HOST:PORT", "serve clients on other machines over TLS; they need a token"},
+          {"api-advertise", "HOST:PORT",
+           "the address that those clients connect to (default that of --api)"},
+          {"tls-cert", "FILE",
+           "the certificate chain for --api (default DIR/api.crt, self-signed)"},
+          {"tls-key", "FILE", "the private key of that certificate (default DIR/api.key)"},
           {"trials", "", "allow clients to inject network faults, as starling dev cut does"},
           {"no-vote", "", "do not become a voter; if the node is one, a spare replaces it"},
           {"history-size", "SIZE",

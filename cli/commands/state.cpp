@@ -1,6 +1,7 @@
 #include "cli/client/asking.hpp"
 #include "cli/client/follow.hpp"
 #include "cli/client/node_names.hpp"
+#include "cli/client/remote.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
 #include "cli/texts.hpp"
@@ -204,9 +205,13 @@ Result<Exit> history(const Invocation& call, Terminal& terminal) {
     std::string after;
     do {
         const auto wanted = std::min<std::uint64_t>(*most - items.size(), changes_page_max);
+        const std::uint64_t moves = node_moves(client->path());
         const auto page =
             client->get(target + query_of({{"after", after}, {"max", std::to_string(wanted)}}));
         if (!page) return tl::unexpected(page.error());
+        const auto moved =
+            after.empty() ? std::nullopt : moved_during_listing(client->path(), moves);
+        if (moved) return tl::unexpected(*moved);
         const auto& changes = list_at(*page, "items");
         items.insert(items.end(), changes.begin(), changes.end());
         after = text_at(*page, "last");

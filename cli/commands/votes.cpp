@@ -112,7 +112,9 @@ Result<Value> closed_vote(const std::string& socket, const Value& motion, Termin
     terminal.note("still waiting for the vote " + printable(text_at(motion, "id")));
     std::error_code ignored;
     const auto folder = std::filesystem::path(socket).parent_path();
-    for (Pauses pauses; std::filesystem::exists(folder, ignored);) {  // `starling dev` removes it
+    // `starling dev` removes the folder when it ends.
+    const bool is_remote = RemoteMesh::at_path(socket) != nullptr;
+    for (Pauses pauses; is_remote || std::filesystem::exists(folder, ignored);) {
         std::this_thread::sleep_for(pauses.next());
         answer = client.post("/v1/votes", motion);
         if (answer || !(passes(answer.error()) || answer.error().name == "no_quorum"))

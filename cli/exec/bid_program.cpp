@@ -86,8 +86,8 @@ void BidProgram::answer(const Request& request) {
     const Value& job = request.document;
     const ProgramEnd end =
         programs_.run(json_text(at(job, "payload")) + "\n",
-                      {"STARLING_SKILL=" + text_at(job, "skill"),
-                       "STARLING_NODE=unix:" + client_.path(), "STARLING_SOCKET=" + client_.path()},
+                      {"STARLING_SKILL=" + text_at(job, "skill"), node_variable(client_.path()),
+                       socket_variable(client_.path())},
                       left);
     if (end.how == ProgramEnd::How::over_limit) return;  // I2
     const std::string target = "/v1/bids/" + percent_encoded(text_at(job, "id"));

@@ -207,7 +207,7 @@ bool EventRunner::is_blocked(const Delivery& delivery) const {
 }
 
 void EventRunner::serve(Slot& slot) {
-    KeptProgram kept(setup_.words, {"STARLING_NODE=unix:" + client_.path()}, printed_max, slot.halt,
+    KeptProgram kept(setup_.words, {node_variable(client_.path())}, printed_max, slot.halt,
                      is_killed_);
     const auto next = [this] {
         return std::ranges::find_if(waiting_,
@@ -243,8 +243,7 @@ ProgramEnd EventRunner::run(const Slot& slot, KeptProgram& kept) {
         return programs_.run(
             json_text(event) + "\n",
             {"TRACEPARENT=" + traceparent_of(event), "STARLING_EVENT_ID=" + text_at(event, "id"),
-             "STARLING_EVENT_SOURCE=" + text_at(event, "source"),
-             "STARLING_NODE=unix:" + client_.path()},
+             "STARLING_EVENT_SOURCE=" + text_at(event, "source"), node_variable(client_.path())},
             limit, &slot.halt);
     }
     ProgramEnd end = kept.ask(json_text(event), limit);

@@ -142,6 +142,9 @@ Result<void> LeaseKeeper::listen() {
 void LeaseKeeper::keep() {
     while (true) {
         const auto ended = listen();
+        // A remote lock cannot be resumed, but its node keeps it until the expiry that it sent.
+        const bool lapses = !ended && held() && RemoteMesh::at_path(client_.path()) != nullptr;
+        if (lapses && stopped_within(remaining() + 1ms)) return;
         if (ended || !goes_on(ended.error()) || stopped_within(dial_again_after)) return;
     }
 }

@@ -40,8 +40,8 @@ Result<Exit> lease_run(const Invocation& call, Terminal& terminal) {
     if (!*granted) return Exit::interrupted;
     const std::uint64_t fence = keeper.fence();
     const auto end = run_tenant(
-        *words, {"STARLING_FENCE=" + std::to_string(fence), "STARLING_NODE=unix:" + client->path()},
-        keeper, *signals);
+        *words, {"STARLING_FENCE=" + std::to_string(fence), node_variable(client->path())}, keeper,
+        *signals);
     // The node also releases it when the stream ends, but the next command must find it free.
     static_cast<void>(
         client->post("/v1/leases/" + name + "/release", Value::Map{{"fence", fence}}));

@@ -64,8 +64,8 @@ private:
             fields["behind"] = at(job.request, "behind");
             data = std::move(fields);
         }
-        return programs_.run(json_text(data) + "\n", {"STARLING_NODE=unix:" + client_.path()},
-                             setup_.limit, &job.halt);
+        return programs_.run(json_text(data) + "\n", {node_variable(client_.path())}, setup_.limit,
+                             &job.halt);
     }
 
     // Returns what became of the request, for people.

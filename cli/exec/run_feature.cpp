@@ -96,7 +96,7 @@ private:
         const std::string subject = text_at(job.request, "subject");
         std::vector<std::string> variables{
             "STARLING_FEATURE=" + name_, "STARLING_SUBJECT=" + subject,
-            "STARLING_COMPUTATION=" + id, "STARLING_NODE=unix:" + client_.path()};
+            "STARLING_COMPUTATION=" + id, node_variable(client_.path())};
         if (flag_at(job.request, "behind")) variables.emplace_back("STARLING_BEHIND=1");
         const std::string outcome =
             report(id, programs_.run(subject + "\n", variables, {}, &job.halt));

@@ -57,8 +57,8 @@ private:
     // Says once that the node has accepted the worker.
     void announce() {
         if (unannounced_skills_.empty()) return;
-        runner_.note(fmt::format("serving {} at unix:{}", printable(unannounced_skills_),
-                                 impatient_.path()));
+        runner_.note(fmt::format("serving {} at {}", printable(unannounced_skills_),
+                                 node_text(impatient_.path())));
         unannounced_skills_.clear();
     }
 
@@ -101,7 +101,7 @@ private:
 
     void on_away() {
         runner_.on_node_lost();
-        runner_.note("lost the connection to the node at unix:" + impatient_.path() +
+        runner_.note("lost the connection to the node at " + node_text(impatient_.path()) +
                      "; reconnecting");
     }
 

@@ -148,7 +148,7 @@ Report Worker::report_on(Run& run) {
     const Value& task = run.task;
     std::vector<std::string> variables{
         "STARLING_TASK_ID=" + run.id, "STARLING_SKILL=" + text_at(task, "skill"),
-        "STARLING_NODE=unix:" + client_.path(), "STARLING_SOCKET=" + client_.path()};
+        node_variable(client_.path()), socket_variable(client_.path())};
     const auto* behind = at(task, "behind").as<bool>();
     if (behind != nullptr && *behind) variables.emplace_back("STARLING_BEHIND=1");
     std::chrono::milliseconds limit(number_at(task, "run_limit_ms"));
@@ -230,7 +230,10 @@ bool Worker::was_accepted(const Run& run, const std::string& epoch) {
     while (ReportClock::now() < until) {
         const auto task = client_.get("/v1/tasks/" + run.id);
         const std::string state = task ? text_at(*task, "state") : "";
-        if (state == "done") return text_at(*task, "winner") == work_.node;
+        const std::string winner = task ? text_at(*task, "winner") : "";
+        const RemoteMesh* remote = RemoteMesh::at_path(client_.path());
+        if (state == "done")
+            return remote != nullptr ? remote->has_used(winner) : winner == work_.node;
         if (state == "dead" || state == "cancelled") return false;
         std::unique_lock held(lock_);
         if (ending_ || run.epoch != epoch) return false;

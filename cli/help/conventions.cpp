@@ -21,6 +21,7 @@ constexpr auto exits = std::to_array<ExitMeaning>({
 
 constexpr auto read_variables = std::to_array<Variable>({
     {"STARLING_NODE", "the node to connect to, like --node"},
+    {"STARLING_URL", "the connection string of a mesh on other machines, like --url"},
     {"STARLING_DEV", "the name of the dev mesh to use, as given to starling dev --name"},
     {"STARLING_TIMEOUT", "how long to wait for a response, like --timeout"},
     {"STARLING_OPTION",
@@ -40,7 +41,7 @@ constexpr auto set_variables = std::to_array<Variable>({
     {"STARLING_EVENT_ID", "the id of the event or message, with starling run --on or --on-mail"},
     {"STARLING_EVENT_SOURCE", "the source of that event; source and id together identify it"},
     {"STARLING_NODE", "the node that the command uses, so that the program uses the same one"},
-    {"STARLING_SOCKET", "the path of that node's socket"},
+    {"STARLING_SOCKET", "the path of that node's socket; empty if the node is remote"},
     {"STARLING_TASK_ID", "the current task; tasks that the program offers become its subtasks"},
     {"STARLING_SKILL", "the skill that the task needs"},
     {"STARLING_FEATURE", "the feature to compute, with starling feature serve"},

@@ -30,7 +30,7 @@ Result<milliseconds> time_of(const Invocation& call, std::string_view option, mi
 
 // All nodes of a running dev mesh, or the one that --node names.
 Result<void> find_nodes(const Invocation& call, BenchSetup& setup) {
-    const auto mesh = call.has("node") ? std::nullopt : running_dev();
+    const auto mesh = call.has("node") || call.has("url") ? std::nullopt : running_dev();
     if (mesh) {
         setup.control = mesh->control;
         setup.nodes = mesh->nodes;

@@ -35,7 +35,7 @@ Result<nanoseconds> duration_of(const Invocation& call, std::string_view option,
 
 // All nodes of a running dev mesh, or the one that --node names.
 Result<void> find_targets(const Invocation& call, LoadSetup& setup) {
-    const auto mesh = call.has("node") ? std::nullopt : running_dev();
+    const auto mesh = call.has("node") || call.has("url") ? std::nullopt : running_dev();
     if (mesh && mesh->nodes.size() <= targets_max) {
         setup.control = mesh->control;
         for (const DevNode& node : mesh->nodes) setup.targets.push_back({node.name, node.socket});

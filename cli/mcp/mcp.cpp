@@ -1,3 +1,4 @@
+#include "cli/client/remote.hpp"
 #include "cli/commands.hpp"
 #include "cli/local_nodes.hpp"
 #include "cli/mcp/serve.hpp"
@@ -40,7 +41,7 @@ constexpr auto clients = std::to_array<Client>({
 std::vector<std::string> server_arguments(const Invocation& call) {
     std::vector<std::string> arguments{"mcp"};
     for (const std::string_view option : {"http", "as", "node"}) {
-        if (!call.has(option)) continue;
+        if (!call.has(option) || (option == "node" && !url_option(call).empty())) continue;
         arguments.push_back("--" + std::string(option));
         arguments.push_back(call.text(option));
     }
@@ -83,6 +84,12 @@ Result<Value::Map> entry_for(const Client& client, const Invocation& call) {
     // Editors hand on few variables; this one says where `starling dev` keeps its sockets.
     const auto runtime = environment_value("XDG_RUNTIME_DIR");
     if (runtime) entry["env"] = Value::Map{{"XDG_RUNTIME_DIR", *runtime}};
+    const std::string url = url_option(call);
+    const bool is_file = url.find("://") == std::string::npos;
+    if (!url.empty()) {
+        entry["env"] = Value::Map{
+            {"STARLING_URL", is_file ? std::filesystem::absolute(url, cause).string() : url}};
+    }
     return entry;
 }
 

@@ -60,6 +60,10 @@ struct Member {
     bool vacant = false;
 
     bool spare = false;  // it is no voter, and may become one
+
+    // The host:port where it serves remote clients, and the pin of its certificate; or empty.
+    std::string api{};
+    std::string api_pin{};
 };
 
 // The part of a stream that an item belongs to: first the current state, then its changes.

@@ -93,6 +93,12 @@ struct Options {
     // as "waiting for b:7847 (no answer)". If it returns false, the wait ends like a timeout. The
     // log gets the same text as a warning, also in that thread.
     std::function<bool(const std::string& waiting_for)> on_waiting{};
+
+    // The node announces these to the mesh as Member::api and Member::api_pin. The command
+    // `starling node --api` sets them; Node::open itself opens no such port. The host 0.0.0.0 or
+    // [::] stands for the host of the node's own address.
+    std::string api{};
+    std::string api_pin{};
 };
 
 }  // namespace starling

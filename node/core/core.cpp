@@ -5,6 +5,7 @@
 #include "node/core/frames.hpp"
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
+#include "node/kit/api_endpoint.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/voting.hpp"
 #include "node/links/envelope.hpp"
@@ -39,7 +40,7 @@ gossip::Setup gossip_setup(const Setup& setup) {
             .seeds = setup.seeds,
             .random_seed = setup.random_seed,
             .commons = setup.commons,
-            .attributes = attributes_of(setup.voting)};
+            .attributes = with_api_endpoint(attributes_of(setup.voting), setup.api_endpoint)};
 }
 
 // Those that all cores of this process share, if they share any.

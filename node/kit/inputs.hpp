@@ -47,6 +47,7 @@ struct Setup {
     Duration events_age = limits::events_kept;  // for so long; 0: their age does not matter
     std::uint64_t events_bytes = 0;  // the size of the event log; 0: a quarter of history_bytes
     Voting voting = Voting::spare;
+    std::string api_endpoint{};  // see api_endpoint.hpp; empty: it serves no remote clients
 };
 
 // What happened to an outgoing connection or a probe.  `link` is the one of the command.

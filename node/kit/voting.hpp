@@ -19,8 +19,8 @@ namespace starling::node {
 [[nodiscard]] inline Voting voting_of(const gossip::MemberView& member) {
     if (member.claim == nullptr) return Voting::keep;
     const Bytes& attributes = member.claim->attributes;
-    if (attributes.empty()) return Voting::spare;
-    return attributes == attributes_of(Voting::decline) ? Voting::decline : Voting::keep;
+    const auto said = attributes.empty() ? Voting::spare : static_cast<Voting>(attributes.front());
+    return said == Voting::spare || said == Voting::decline ? said : Voting::keep;
 }
 
 // Whether the member could be given a seat now.

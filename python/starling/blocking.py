@@ -23,6 +23,7 @@ from .blocking_features import SyncFeatures
 from .blocking_holds import SyncHolds
 from .blocking_parts import SyncMessage
 from .conflicts import ConflictHandler
+from .connection_string import selected_node
 from .consults import SLOTS
 from .errors import Failed
 from .generics import UNTYPED, T, TypeOf
@@ -471,14 +472,19 @@ for _name in (*_OVERLOADED, "on_conflict", "run", "tools", "trace"):
 
 
 def connect_sync(
-    agent: str = "", *, node: str | int | None = None, timeout: float = 5.0, grace: float = GRACE
+    agent: str = "",
+    *,
+    node: str | int | None = None,
+    url: str | None = None,
+    timeout: float = 5.0,
+    grace: float = GRACE,
 ) -> SyncMesh:
     """Connects an agent with the blocking client: `with starling.connect_sync() as mesh:`.
 
     Without `with`, as in a notebook, the connection lasts until close() or until the program exits.
 
     Args:
-        agent, node, timeout, grace: As for connect().
+        agent, node, url, timeout, grace: As for connect().
 
     Returns:
         The connected client.
@@ -487,4 +493,4 @@ def connect_sync(
         NoNode: None of your nodes is running on this machine.
         NodeUnreachable: No node is listening on the socket.
     """
-    return SyncMesh(Mesh(agent, node, timeout, grace))
+    return SyncMesh(Mesh(agent, selected_node(node, url), timeout, grace))

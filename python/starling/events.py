@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from base64 import b64decode
+from collections import OrderedDict
 from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -26,6 +27,7 @@ from .wire import given, milliseconds, query_of
 Since: TypeAlias = str | float | datetime | None  # "start", "10:00", seconds since 1970
 
 _TRACE_BYTES = 256  # a node refuses writes with a longer trace
+_SEEN_MAX = 100_000  # events that a remote subscriber recognizes when another node replays them
 
 
 @dataclass(slots=True, repr=False)
@@ -223,17 +225,35 @@ class _Stream:
 
     def __init__(self, session: Session, type: str, since: Since) -> None:
         self._fields = {"type": type, "from": moment(since), "after": ""}
-        self._events = session._node.events(lambda: "/v1/events/stream" + query_of(self._fields))
+        self._node = session._node
+        self._seen: OrderedDict[int, None] = OrderedDict()
+        self._opened = 0
+        self._events = self._node.events(lambda: "/v1/events/stream" + query_of(self._fields))
 
     async def next(self) -> Event | None:
         """None: all that was there has come."""
         async for name, document in self._events:
             if name == "error":
                 raise error_of(400, document)
-            if name in ("event", "caught_up"):
-                self._fields["after"] = document["place"]
+            self._opened += name == "opened"
+            if name == "cursor":  # unlike an offset, it is valid at every node
+                self._fields["after"] = document["cursor"]
+            elif name in ("event", "caught_up"):
+                if not self._node.is_remote:
+                    self._fields["after"] = document["place"]
+                elif name == "event" and self._was_seen(document):
+                    continue
                 return Event.of(document) if name == "event" else None
         raise AssertionError("the node closed the event stream")
+
+    def _was_seen(self, document: Document) -> bool:
+        key = hash(tuple(_text_in(document, each) for each in ("source", "type", "id", "time")))
+        if key in self._seen:
+            return self._opened > 1
+        self._seen[key] = None
+        if len(self._seen) > _SEEN_MAX:
+            self._seen.popitem(last=False)
+        return False
 
     async def close(self) -> None:
         await self._events.aclose()

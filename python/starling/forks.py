@@ -10,6 +10,10 @@ import os
 import socket
 import threading
 import weakref
+from collections.abc import Callable
+from typing import TypeVar
+
+S = TypeVar("S", bound=socket.socket)
 
 count = 0  # forks between the first process and this one
 
@@ -17,11 +21,21 @@ _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 _lock = threading.RLock()  # no fork between the creation of a socket and its registration
 
 
+def guarded(make: Callable[[], S]) -> S:
+    """Returns the socket of `make`, which forked children do not share."""
+    with _lock:
+        made = make()
+        _sockets.add(made)
+    return made
+
+
+def new_socket(family: int) -> socket.socket:
+    return guarded(lambda: socket.socket(family))
+
+
 def connect(path: str) -> socket.socket:
     """Returns a non-blocking connection to a Unix socket that forked children do not share."""
-    with _lock:
-        connection = socket.socket(socket.AF_UNIX)
-        _sockets.add(connection)
+    connection = new_socket(socket.AF_UNIX)
     try:
         connection.setblocking(False)
         connection.connect(path)
@@ -45,6 +59,10 @@ def _drop_connections() -> None:
     _lock.release()
 
 
-os.register_at_fork(
-    before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_drop_connections
-)
+def on_fork(**hooks: Callable[[], object]) -> None:
+    """os.register_at_fork(), which Windows lacks."""
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(**hooks)
+
+
+on_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_drop_connections)

@@ -5,17 +5,20 @@
 
 The node renews the lease while this client keeps a stream open, so a client that dies releases it
 at once. Acts and claims are held in the same way, on streams of their own routes.
+
+A remote client cannot resume a stream. Its node keeps the lease until the expiry that it sent last,
+so the block runs until then.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
-import time
 from contextlib import suppress
 from types import TracebackType
 from typing import Any
 
+from .clock import since_boot as _now
 from .errors import Error, Invalid, error_of, timeout_of
 from .named_errors import (
     LeaseLost,
@@ -32,11 +35,6 @@ from .wire import Broken, EventStream, milliseconds, path_of, query_of
 
 LOOK = 0.25  # seconds between two attempts to reach the node
 PASSES = 4  # event loop iterations that take an event from the socket to its reader
-
-
-def _now() -> float:
-    """Time that goes on while the machine sleeps, as it does for the node."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 class Lease:
@@ -61,6 +59,7 @@ class Lease:
         self._block: asyncio.Task[Any] | None = None
         self._cancelled_before = 0
         self._reports_loss = True
+        self._is_cut_off = False  # from the remote node that renewed it
         self._is_entered = False  # from begin() until end() returns
         self._process = os.getpid()
 
@@ -99,7 +98,7 @@ class Lease:
         self.check_unused()
         timeout = self._session._node.timeout
         self.fence, self.why, self._block, self._is_entered = 0, None, None, True
-        self._reports_loss, self._process = True, os.getpid()
+        self._reports_loss, self._is_cut_off, self._process = True, False, os.getpid()
         self._until = _now() + self._within + timeout + LOOK
         self._cancelled_before = block.cancelling() if block else 0
         self._granted = asyncio.get_running_loop().create_future()
@@ -175,7 +174,8 @@ class Lease:
             for _ in range(PASSES):
                 await asyncio.sleep(0)
             if self._until == until:
-                self._over(TimedOut("no quorum responded in time"))
+                lost = "the connection to its node was lost" if self._is_cut_off else ""
+                self._over(TimedOut(lost or "no quorum responded in time"))
 
     def _over(self, cause: Error) -> None:
         """The lease was refused, or it is lost."""
@@ -204,9 +204,13 @@ class Lease:
                     stream = await self._open(session, wait_ms)
                     try:
                         while True:
-                            self._take(*await stream.next())
+                            self._take(stream, *await stream.next())
                     finally:
+                        stream.say_goodbye()
                         stream.close()
+                if self.fence and self._session._node.is_remote:
+                    self._is_cut_off = True
+                    return
                 await asyncio.sleep(LOOK)
         except Error as error:
             self._over(error)
@@ -215,14 +219,16 @@ class Lease:
                 raise
             self._granted.set_exception(error)  # such as an argument that cannot be encoded
 
-    def _take(self, name: str, document: Document) -> None:
+    def _take(self, stream: EventStream, name: str, document: Document) -> None:
         if name == "over":
             raise self._error_of_over(document)
         if name == "error":
             raise error_of(400, document)
         if name != "held" or self._granted is None or self._until == 0.0:
             return
-        self.fence, self._until = document["fence"], document["until_boot_ms"] / 1000
+        until = document["until_boot_ms"] / 1000
+        self.fence = document["fence"]
+        self._until = until if stream.remote is None else stream.remote.local_time(until)
         if not self._granted.done():
             self._granted.set_result(document)
             self._watch_expiry()

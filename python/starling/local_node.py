@@ -11,11 +11,14 @@ forked child, is refused before anything is sent.
 from __future__ import annotations
 
 import asyncio
+import http.client
 import logging
 import math
+import socket
+import time
 from collections import deque
 from collections.abc import AsyncGenerator, Callable
-from typing import Any
+from typing import Any, TypeVar
 
 from . import forks
 from .errors import Error, Invalid, Overloaded
@@ -40,15 +43,21 @@ from .wire import (
 
 log = logging.getLogger("starling")
 
+Dialled = TypeVar("Dialled", bound=Connection | EventStream)
+
 CONNECTIONS_MAX = 64  # for short requests; the node has 256 for all programs
 IDLE_SECONDS = 20.0  # the node closes a connection that is idle for 60 s
 FIRST_PAUSE = 0.01  # between two looks for a node that is gone; it doubles up to LAST_PAUSE
 LAST_PAUSE = 0.25
+BLOCKING_PAUSE = 0.05
 LOOK = 0.1  # between two looks at deadlines
 GRACE = 0.5  # more than the node takes for a call that has this timeout
 
 
 class LocalNode:
+    is_remote = False
+    moves = 0  # from one node to another, which only a remote client makes
+
     def __init__(self, path: str, timeout: float, parent: LocalNode | None = None) -> None:
         """`parent` is the object that a forked child inherited. The child needs no loop yet."""
         self.path = path
@@ -69,6 +78,15 @@ class LocalNode:
         self._connections: set[Connection] = set()
         self._streams: set[EventStream] = set()
         self._looks: asyncio.TimerHandle | None = None  # the next look at deadlines
+
+    @property
+    def address(self) -> str:
+        """The node that is in use, for messages."""
+        return self.path
+
+    def for_child(self) -> LocalNode:
+        """Returns the object that a forked child uses instead of this one."""
+        return LocalNode(self.path, self.timeout, self)
 
     @property
     def is_inherited(self) -> bool:
@@ -158,7 +176,7 @@ class LocalNode:
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])
         return ConnectionLost(
-            f"the node at {self.path} closed the connection before it answered {method} {path}",
+            f"the node at {self.address} closed the connection before it answered {method} {path}",
             "it may have happened; check before you repeat it",
             code="E215",
             changed="unknown",
@@ -203,7 +221,7 @@ class LocalNode:
             reply = await connection.ask(request)
         except Broken:
             if self._loop.time() >= end:
-                raise timed_out(self.path, seconds) from None
+                raise timed_out(self.address, seconds) from None
             raise
         except BaseException:
             connection.close()  # its answer is still to come
@@ -238,16 +256,41 @@ class LocalNode:
         if self.is_closed:
             raise self.closed()
         try:
-            _, connection = await self._loop.create_unix_connection(
-                lambda: Connection(self._loop, self._connections.discard),
-                sock=forks.connect(self.path),
+            connection = await self._dial(lambda: Connection(self._loop, self._connections.discard))
+        except NodeUnreachable:
+            self.is_down = True
+            raise
+        self.is_down = False
+        if connection.is_open:
+            self._connections.add(connection)
+        return connection
+
+    async def _dial(self, protocol: Callable[[], Dialled]) -> Dialled:
+        try:
+            _, made = await self._loop.create_unix_connection(
+                protocol, sock=forks.connect(self.path)
             )
         except OSError as cause:
-            self.is_down = True
             raise unreachable(self.path, cause) from None
-        self.is_down = False
-        self._connections.add(connection)
-        return connection
+        return made
+
+    def get_blocking(self, path: str) -> Any:
+        """A GET without an event loop. Waits for a node that restarts."""
+        end = time.monotonic() + self.timeout
+        while True:
+            try:
+                with socket.socket(socket.AF_UNIX) as connection:
+                    connection.settimeout(self.timeout)
+                    connection.connect(self.path)
+                    connection.sendall(request_bytes("GET", path))
+                    answer = http.client.HTTPResponse(connection)
+                    answer.begin()
+                    return document_in((answer.status, answer.read()))
+            except (OSError, http.client.HTTPException) as cause:
+                if time.monotonic() + BLOCKING_PAUSE > end:
+                    why = cause if isinstance(cause, OSError) else OSError(str(cause))
+                    raise unreachable(self.path, why) from None
+            time.sleep(BLOCKING_PAUSE)
 
     async def events(self, path: str | Callable[[], str]) -> AsyncGenerator[Event, None]:
         """Every event of a stream, for ever: when the node restarts it is opened again.
@@ -281,13 +324,7 @@ class LocalNode:
         request = request_bytes("GET" if fields is None else "POST", path, fields)
         if self.is_closed:
             raise self.closed()
-        try:
-            _, stream = await self._loop.create_unix_connection(
-                lambda: EventStream(self._loop, self._streams.discard),
-                sock=forks.connect(self.path),
-            )
-        except OSError as cause:
-            raise unreachable(self.path, cause) from None
+        stream = await self._dial(lambda: EventStream(self._loop, self._streams.discard))
         self._streams.add(stream)
         stream.open(request)
         return stream

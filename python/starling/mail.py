@@ -158,9 +158,10 @@ class _Receipts:
         events = self._node.events(lambda: "/v1/mail/receipts" + query_of(self._query))
         try:
             async for name, document in events:
-                if name not in ("event", "caught_up"):
-                    continue
-                self._query["after"] = document["place"]
+                if name == "cursor":  # unlike an offset, it is valid at every node
+                    self._query["after"] = document["cursor"]
+                elif name in ("event", "caught_up") and not self._node.is_remote:
+                    self._query["after"] = document["place"]
                 if name == "caught_up" and not self.listening.done():
                     self.listening.set_result(None)
                 if name == "event":

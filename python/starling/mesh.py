@@ -14,6 +14,7 @@ from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .claims import Claim
 from .conflicts import Conflicts
+from .connection_string import selected_node, wanted_url
 from .contracts import Contracts
 from .errors import Invalid
 from .events import Events
@@ -26,10 +27,12 @@ from .limits import Limits
 from .local_node import LocalNode
 from .mail import Mail
 from .mail_handler import MailHandlers
+from .named_errors import AgentMismatch
 from .places import node_place
 from .policy import Policy
 from .questions import Questions
 from .records import AgentInfo, Member, Status
+from .remote_node import RemoteNode
 from .session import GRACE
 from .signatures import SkillHandler, SkillOptions
 from .skills import Skill
@@ -79,22 +82,37 @@ class Mesh(
         self._attached: asyncio.Task[None] | None = None
 
     def __repr__(self) -> str:
-        place = self._connected.path if self._connected else "not connected"
+        place = self._connected.address if self._connected else "not connected"
         return f"<mesh for {self.agent or 'an agent without a name'} at {place}>"
 
     # ---- connecting
 
     async def __aenter__(self) -> Mesh:
-        place = node_place(self._where)
-        node = LocalNode(place.path, self._timeout)
+        node: LocalNode
+        if url := wanted_url(self._where):
+            node, patience = RemoteNode(url, self._timeout), 0.0
+        else:
+            place = node_place(self._where)
+            node = LocalNode(place.path, self._timeout)
+            patience = self._timeout if place.is_dev else 0.0
         try:
-            await node.meet(patience=self._timeout if place.is_dev else 0.0)
+            await node.meet(patience)
+            if node.is_remote:
+                self._take_name((await node.call("GET", "/v1/token"))["agent"])
         except BaseException:
             await node.close()
             raise
         self._connected = node
         self._attached = asyncio.get_running_loop().create_task(self._attach())
         return self
+
+    def _take_name(self, agent: str) -> None:
+        if self.agent and agent and self.agent != agent:
+            raise AgentMismatch(
+                f"the token belongs to the agent {agent!r}, not to {self.agent!r}",
+                f"use that name, or run starling token create --agent {self.agent}",
+            )
+        self.agent = agent or self.agent
 
     def __await__(self) -> Generator[Any, None, Mesh]:
         """mesh = await starling.connect(..), for who calls close() later."""
@@ -356,14 +374,21 @@ class Mesh(
 
 
 def connect(
-    agent: str = "", *, node: str | int | None = None, timeout: float = 5.0, grace: float = GRACE
+    agent: str = "",
+    *,
+    node: str | int | None = None,
+    url: str | None = None,
+    timeout: float = 5.0,
+    grace: float = GRACE,
 ) -> Mesh:
     """Connects an agent to the mesh: `async with starling.connect("sales") as mesh:`.
 
     Args:
-        agent: The name under which its actions are recorded.
-        node: A node's name, a prefix of its id, or unix:PATH; 2 stands for dev-2. It defaults to
-            STARLING_NODE, and then to the first node of the running `starling dev`.
+        agent: The name under which its actions are recorded. A remote client has its token's name.
+        node: A node's name, a prefix of its id, unix:PATH or a connection string; 2 stands for
+            dev-2. It defaults to STARLING_NODE, then to STARLING_URL, and then to the first node of
+            the running `starling dev`.
+        url: The connection string of a mesh on other machines, or a file that holds one.
         timeout: How many seconds a call waits for its response, including across a node restart.
         grace: How many seconds running handlers get to finish after SIGTERM, and to end after they
             were asked to stop.
@@ -373,6 +398,7 @@ def connect(
 
     Raises:
         NoNode: None of your nodes is running on this machine.
-        NodeUnreachable: No node is listening on the socket.
+        NodeUnreachable: No node is listening on the socket, or at any address of the string.
+        CertificateRefused: No node has a certificate that the connection string accepts.
     """
-    return Mesh(agent, node, timeout, grace)
+    return Mesh(agent, selected_node(node, url), timeout, grace)

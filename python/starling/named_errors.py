@@ -51,6 +51,14 @@ class AddressUnsupported(Invalid):
     """node= must be a node name, a node id prefix, unix:PATH or a path."""
 
 
+class CertificateRefused(Invalid):
+    """No node has a certificate that the connection string accepts. The token was not sent."""
+
+
+class TlsRequired(Invalid):
+    """A plain HTTP request was sent to the port of --api."""
+
+
 class NodeClosed(Failed):
     """The node was closed while the request was pending."""
 

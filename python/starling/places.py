@@ -42,6 +42,12 @@ class Place(NamedTuple):
 def node_place(node: str | int | None = None) -> Place:
     """Where the wanted node listens."""
     wanted = ("" if node is None else str(node)) or os.environ.get("STARLING_NODE") or ""
+    if not hasattr(socket, "AF_UNIX"):
+        raise NoNode(
+            "this operating system cannot run a local node",
+            "set STARLING_URL to the connection string that starling token create printed",
+            code="E201",
+        )
     if wanted.startswith("unix:"):
         return Place(wanted[5:])
     if "/" in wanted:
@@ -112,7 +118,7 @@ def _named(wanted: str, nodes: list[_LocalNode]) -> Place:
         )
     raise NodeNotFound(
         f"no node here is called {wanted!r}; there are {', '.join(map(str, nodes))}",
-        "pass one of these; for a node on another machine, run the client there",
+        "pass one of these; for a node on another machine, use STARLING_URL",
         code="E213",
     )
 

@@ -158,7 +158,7 @@ class Keys:
 
 
 keys = Keys()  # of the whole process, which may have several clients
-os.register_at_fork(after_in_child=keys.clear)
+forks.on_fork(after_in_child=keys.clear)
 
 
 def outcome_of(error: BaseException) -> Outcome:

@@ -8,6 +8,7 @@ from typing import Any
 
 from .errors import Error, Failed
 from .local_node import LocalNode, log
+from .named_errors import ConnectionLost
 from .tracing import current_trace
 from .wire import query_of
 
@@ -31,8 +32,7 @@ class Session:
                 "async with starling.connect() as mesh:, or mesh = await starling.connect()",
             )
         if self._connected.is_inherited:
-            parent = self._connected
-            self._connected = LocalNode(parent.path, parent.timeout, parent)
+            self._connected = self._connected.for_child()
             self._after_fork()
         return self._connected
 
@@ -74,9 +74,17 @@ class Session:
         `next_of` is the field of the last item that serves as the cursor with nodes of earlier
         releases, which send none with keys and members.
         """
-        after = ""
+        after, moves = "", 0
         while True:
             page = await self._node.call("GET", path + query_of({**query, "after": after}))
+            if after and moves != self._node.moves and path.startswith("/v1/history/"):
+                raise ConnectionLost(
+                    f"the node was lost during the listing of {path}, and its cursor is not valid "
+                    "at another",
+                    "repeat the call",
+                    code="E215",
+                )
+            moves = self._node.moves
             if page.get("partial"):
                 log.warning("the listing of %s may be incomplete: a node did not respond", path)
             yield page

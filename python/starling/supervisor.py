@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import os
 import signal
 import sys
 import threading
@@ -19,6 +18,7 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
+from . import forks
 from .errors import NotFound
 from .handlers import name_of
 from .local_node import log
@@ -39,7 +39,7 @@ def _restore_signals() -> None:
         signal.signal(number, signal.SIG_DFL if handler is None else handler)
 
 
-os.register_at_fork(after_in_child=_restore_signals)  # SIGTERM must end a pool's child as usual
+forks.on_fork(after_in_child=_restore_signals)  # SIGTERM must end a pool's child as usual
 
 _listeners: list[Callable[[int], None]] = []  # one for each mesh whose run() waits
 

@@ -8,20 +8,16 @@ The same tools come from `starling mcp`, for programs that speak the Model Conte
 
 from __future__ import annotations
 
-import http.client
 import json
-import socket
-import time
 from typing import Any, Literal
 
 from .errors import Error, Invalid
 from .session import Session
 from .tracing import current_trace
 from .values import from_json
-from .wire import document_in, path_of, request_bytes, unreachable
+from .wire import path_of
 
 ANSWER_WITHIN = 90.0  # seconds; a tool waits for 50 at most
-PAUSE = 0.05  # between two looks for a node that restarts
 
 
 class Tools(Session):
@@ -42,7 +38,7 @@ class Tools(Session):
         if form not in ("anthropic", "openai"):
             raise Invalid(f"tools({form!r})", "tools('anthropic') or tools('openai')")
         if not self._described:
-            self._described = _ask(self._node.path, self._node.timeout)["items"]
+            self._described = self._node.get_blocking(path_of("tools"))["items"]
         if form == "anthropic":
             names = ("name", "description", "input_schema")
             return [{name: tool[name] for name in names} for tool in self._described]
@@ -124,22 +120,3 @@ def _said(thing: Any, name: str) -> Any:
 def _refusal(name: str, message: str, hint: str = "", changed: str = "no") -> str:
     said = {"error": name, "message": message, "next": hint or "call it again"}
     return json.dumps(said if changed == "no" else {**said, "changed": changed})
-
-
-def _ask(path: str, timeout: float) -> Any:
-    """The descriptions, without an event loop. Waits for a node that restarts."""
-    end = time.monotonic() + timeout
-    while True:
-        try:
-            with socket.socket(socket.AF_UNIX) as connection:
-                connection.settimeout(timeout)
-                connection.connect(path)
-                connection.sendall(request_bytes("GET", path_of("tools")))
-                answer = http.client.HTTPResponse(connection)
-                answer.begin()
-                return document_in((answer.status, answer.read()))
-        except (OSError, http.client.HTTPException) as cause:
-            if time.monotonic() + PAUSE > end:
-                why = cause if isinstance(cause, OSError) else OSError(str(cause))
-                raise unreachable(path, why) from None
-        time.sleep(PAUSE)

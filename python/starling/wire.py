@@ -1,4 +1,4 @@
-"""HTTP/1.1 over a Unix socket: one connection that is kept, and one stream of events.
+"""HTTP/1.1 over a Unix socket or TLS: one connection that is kept, and one stream of events.
 
     Connection   idle ──ask──> waiting ──answer──> idle | lost
     EventStream  opening ──200──> streaming ──> ended
@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
-from typing import Any, TypeAlias, cast
+from typing import Any, Protocol, TypeAlias, cast
 from urllib.parse import quote
 
 from .errors import Error, Invalid, error_of
@@ -27,6 +27,7 @@ Event: TypeAlias = tuple[str, Any]  # its name and its document
 
 READ_BYTES = 64 * 1024
 EVENTS_MAX = 256  # that wait for whoever takes them; then the node waits
+HOST_HEADER = b"Host: localhost\r\n"  # a remote session puts its own headers in its place
 
 _NOUNS = {
     **dict.fromkeys(("state", "history", "acts"), "key"),
@@ -35,6 +36,14 @@ _NOUNS = {
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 _EVENT = re.compile(rb"event: (\w+)\ndata: ").match
 _PLAIN = re.compile(r"[\w.~-]*", re.ASCII).fullmatch  # quote() would change nothing
+
+
+class Remote(Protocol):
+    """The session of a connection to another machine."""
+
+    headers: bytes
+
+    def local_time(self, node_seconds: float) -> float: ...
 
 
 class Broken(Exception):
@@ -139,6 +148,7 @@ class Connection(asyncio.Protocol):
         "_transport",
         "deadline",
         "is_open",
+        "remote",
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop, lost: Callable[[Connection], None]) -> None:
@@ -150,6 +160,7 @@ class Connection(asyncio.Protocol):
         self._begin = self._end = 0  # of the body, once the head is there
         self._early: Reply | None = None  # a node with too many connections does not wait
         self.is_open = False
+        self.remote: Remote | None = None
         self.deadline = math.inf  # of the answer; whoever owns the connection looks at it
 
     def ask(self, request: bytes) -> asyncio.Future[Reply]:
@@ -161,6 +172,8 @@ class Connection(asyncio.Protocol):
             answer.set_exception(Unsent())
         else:
             self._answer = answer
+            if self.remote is not None:
+                request = request.replace(HOST_HEADER, self.remote.headers, 1)
             self._transport.write(request)
         return answer
 
@@ -203,7 +216,17 @@ class Connection(asyncio.Protocol):
 class EventStream(asyncio.Protocol):
     """The events of a stream, no faster than they are taken."""
 
-    __slots__ = ("_events", "_input", "_loop", "_lost", "_over", "_status", "_transport", "_wake")
+    __slots__ = (
+        "_events",
+        "_input",
+        "_loop",
+        "_lost",
+        "_over",
+        "_status",
+        "_transport",
+        "_wake",
+        "remote",
+    )
 
     def __init__(
         self, loop: asyncio.AbstractEventLoop, lost: Callable[[EventStream], None]
@@ -216,11 +239,19 @@ class EventStream(asyncio.Protocol):
         self._events: deque[Event] = deque()
         self._over: Exception | None = None
         self._wake: asyncio.Future[None] | None = None
+        self.remote: Remote | None = None
 
     def open(self, request: bytes) -> None:
         """Requests the stream. Its first event, "opened", comes from this package."""
         assert self._transport is not None
+        if self.remote is not None:
+            request = request.replace(HOST_HEADER, self.remote.headers, 1)
         self._transport.write(request.replace(b"\r\n", b"\r\nConnection: close\r\n", 1))
+
+    def say_goodbye(self) -> None:
+        """Lets a remote node release the stream's lock at once, instead of at its expiry."""
+        if self.remote is not None and self._transport and not self._transport.is_closing():
+            self._transport.write(b"\n")
 
     async def next(self) -> Event:
         """The next event; Broken or the node's error when the stream is over."""

@@ -72,6 +72,8 @@ io::DriverOptions driver_options(const Options& options) {
     driver.history_age = options.history_age;
     driver.events_age = options.events_age;
     driver.voting = options.voting;
+    driver.api = options.api;
+    driver.api_pin = options.api_pin;
     driver.on_closed = options.on_closed;
     if (!options.bind.empty()) {
         driver.bind = options.bind;

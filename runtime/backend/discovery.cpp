@@ -352,6 +352,11 @@ void forget_killed_nodes() {
 
 Result<std::string> find_node(const std::string& wanted, const std::string& option) {
     if (wanted.starts_with("unix:")) return wanted.substr(5);
+    if (wanted.starts_with("starling://")) {  // not quoted, because it holds a token
+        return failure(ErrorCode::invalid, "address_unsupported",
+                       option + " is a connection string, but a C++ client needs a local node",
+                       "run a node on this machine, or embed one with Node::open");
+    }
     if (wanted.find('/') != std::string::npos) return wanted;
     if (wanted.find(':') != std::string::npos) {
         return failure(ErrorCode::invalid, "address_unsupported",

@@ -107,6 +107,9 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     auto addresses = addresses_of(options, (*transport)->address(), ground->mesh);
     if (!addresses) return tl::unexpected<Error>(std::move(addresses.error()));
     setup.addresses = *addresses;
+    auto api = api_endpoint_of(options, *addresses);
+    if (!api) return tl::unexpected<Error>(std::move(api.error()));
+    setup.api_endpoint = std::move(*api);
 
     auto parts = std::make_shared<Parts>();
     parts->id = setup.key.id();

@@ -1,6 +1,7 @@
 #include "runtime/driver/startup.hpp"
 
 #include "base/limits.hpp"
+#include "gossip/claim.hpp"
 #include "runtime/identity/key_file.hpp"
 #include "runtime/os/address.hpp"
 
@@ -111,6 +112,25 @@ Result<std::vector<std::string>> addresses_of(const DriverOptions& options,
         if (host) return std::vector{Address{*host, port}.text()};
     }
     return std::vector{Address{"127.0.0.1", port}.text()};
+}
+
+Result<std::string> api_endpoint_of(const DriverOptions& options,
+                                    const std::vector<std::string>& addresses) {
+    if (options.api.empty()) return std::string();
+    auto api = parse_address(options.api);
+    if (!api) return tl::unexpected<Error>(std::move(api.error()));
+    if (const auto bound = lookup(*api, Names::numeric_only); bound && bound->is_unspecified()) {
+        const Address own = parse_address(addresses.front()).value_or(Address{"127.0.0.1"});
+        // A mesh on the loopback interface can still have clients on other machines.
+        const auto outside = lookup({"192.0.2.1", 9}, Names::numeric_only);
+        const auto routed = outside ? source_host_towards(*outside) : std::nullopt;
+        api->host = is_loopback(own) ? routed.value_or("127.0.0.1") : own.host;
+    }
+    std::string endpoint = api->text() + " " + options.api_pin;
+    if (endpoint.size() < gossip::Claim::attributes_bytes) return endpoint;
+    return failure(ErrorCode::invalid, "bad_address",
+                   "the address for remote clients is too long: " + options.api,
+                   "use a host name of at most 200 bytes");
 }
 
 node::Setup setup_of(const Ground& ground, const DriverOptions& options) {

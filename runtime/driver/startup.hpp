@@ -34,6 +34,8 @@ struct DriverOptions {
     Duration history_age{};
     Duration events_age = limits::events_kept;
     Voting voting = Voting::keep;
+    std::string api{};  // as in Options
+    std::string api_pin{};
 };
 
 struct Ground {
@@ -53,6 +55,10 @@ struct Ground {
                                                             const MeshFile& mesh);
 
 // Everything but boot and addresses, which come later.
+// Setup::api_endpoint of a node with these addresses. Error: bad_address.
+[[nodiscard]] Result<std::string> api_endpoint_of(const DriverOptions& options,
+                                                  const std::vector<std::string>& addresses);
+
 [[nodiscard]] node::Setup setup_of(const Ground& ground, const DriverOptions& options);
 
 }  // namespace starling::io

@@ -1,10 +1,12 @@
 #include "server/common/descriptor.hpp"
 
+#include "server/common/connection_string.hpp"
 #include "server/common/words.hpp"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -75,17 +77,11 @@ std::optional<Error> make_parent(const std::string& path) {
     return system_error("mkdir", parent.string(), errno);
 }
 
-// An address of this machine alone.
-struct Loopback {
-    sockaddr_storage address{};
-    socklen_t size = 0;
-};
-
-std::optional<Loopback> loopback_of(std::string host, std::uint16_t port) {
+std::optional<SocketAddress> loopback_of(std::string host, std::uint16_t port) {
     constexpr std::uint32_t first_byte = 127;
-    Loopback found;
-    auto* v4 = reinterpret_cast<sockaddr_in*>(&found.address);
-    auto* v6 = reinterpret_cast<sockaddr_in6*>(&found.address);
+    SocketAddress found;
+    auto* v4 = reinterpret_cast<sockaddr_in*>(&found.storage);
+    auto* v6 = reinterpret_cast<sockaddr_in6*>(&found.storage);
     if (host == "localhost") host = "127.0.0.1";
     if (::inet_pton(AF_INET, host.c_str(), &v4->sin_addr) == 1) {
         v4->sin_family = AF_INET;
@@ -102,10 +98,25 @@ std::optional<Loopback> loopback_of(std::string host, std::uint16_t port) {
     return found;
 }
 
-std::uint16_t port_of(const Loopback& where) {
-    const auto* v4 = reinterpret_cast<const sockaddr_in*>(&where.address);
-    const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&where.address);
-    return ntohs(where.address.ss_family == AF_INET ? v4->sin_port : v6->sin6_port);
+std::uint16_t port_of(const SocketAddress& where) {
+    const auto* v4 = reinterpret_cast<const sockaddr_in*>(&where.storage);
+    const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&where.storage);
+    return ntohs(where.storage.ss_family == AF_INET ? v4->sin_port : v6->sin6_port);
+}
+
+Result<TcpListener> listen_at(SocketAddress where, const std::string& address) {
+    Descriptor fd(::socket(where.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!fd.is_open()) return tl::unexpected(system_error("socket", address, errno));
+    const int yes = 1;
+    ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    if (::bind(fd.get(), where.get(), where.size) != 0 || ::listen(fd.get(), SOMAXCONN) != 0) {
+        if (errno != EADDRINUSE) return tl::unexpected(system_error("bind", address, errno));
+        return failure(ErrorCode::failed, "address_in_use", "another process listens on " + address,
+                       "choose another port, or 0");
+    }
+    ::getsockname(fd.get(), reinterpret_cast<sockaddr*>(&where.storage), &where.size);
+    const std::string host = address.substr(0, address.rfind(':'));
+    return TcpListener{std::move(fd), fmt::format("{}:{}", host, port_of(where))};
 }
 
 constexpr int table_reads_max = 3;  // a read can miss a row while other sockets come and go
@@ -177,12 +188,6 @@ Error system_error(const std::string& call, const std::string& what, int number)
                  Changed::no};
 }
 
-Error connection_lost(const std::string& path) {
-    return Error{ErrorCode::unknown, "connection_lost",
-                 "the node at unix:" + path + " closed the connection before it responded",
-                 "starling --node unix:" + path + " status", Changed::unknown};
-}
-
 Result<Descriptor> listen_unix(const std::string& path) {
     const auto address = address_of(path);
     if (!address) return tl::unexpected(address.error());
@@ -199,7 +204,7 @@ Result<Descriptor> listen_unix(const std::string& path) {
     return fd;
 }
 
-Result<LoopbackListener> listen_loopback(const std::string& address) {
+Result<TcpListener> listen_loopback(const std::string& address) {
     const std::size_t colon = std::min(address.rfind(':'), address.size());
     const std::string host = address.substr(0, colon);
     const auto port =
@@ -216,19 +221,34 @@ Result<LoopbackListener> listen_loopback(const std::string& address) {
             printable(address) + " is not a loopback address, so other machines could reach it",
             fmt::format("127.0.0.1:{}", *port));
     }
-    Descriptor fd(
-        ::socket(where->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-    if (!fd.is_open()) return tl::unexpected(system_error("socket", address, errno));
-    const int yes = 1;
-    ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    auto* raw = reinterpret_cast<sockaddr*>(&where->address);
-    if (::bind(fd.get(), raw, where->size) != 0 || ::listen(fd.get(), SOMAXCONN) != 0) {
-        if (errno != EADDRINUSE) return tl::unexpected(system_error("bind", address, errno));
-        return failure(ErrorCode::failed, "address_in_use", "another process listens on " + address,
-                       "choose another port, or 0");
+    return listen_at(*where, address);
+}
+
+Result<std::vector<SocketAddress>> resolve_address(const std::string& address) {
+    const HostAndPort parts = host_and_port(address).value_or(HostAndPort{});
+    addrinfo hints{};
+    hints.ai_socktype = SOCK_STREAM;
+    addrinfo* first = nullptr;
+    const std::string port = std::to_string(parts.port);
+    if (const int cause = ::getaddrinfo(parts.host.c_str(), port.c_str(), &hints, &first)) {
+        return failure(
+            ErrorCode::invalid, "bad_address",
+            fmt::format("cannot resolve {}: {}", printable(address), ::gai_strerror(cause)),
+            "check the host name");
     }
-    ::getsockname(fd.get(), raw, &where->size);
-    return LoopbackListener{std::move(fd), fmt::format("{}:{}", host, port_of(*where))};
+    std::vector<SocketAddress> found;
+    for (const addrinfo* each = first; each != nullptr; each = each->ai_next) {
+        found.push_back({{}, each->ai_addrlen});
+        std::memcpy(&found.back().storage, each->ai_addr, each->ai_addrlen);
+    }
+    ::freeaddrinfo(first);
+    return found;
+}
+
+Result<TcpListener> listen_anywhere(const std::string& address) {
+    const auto found = resolve_address(address);
+    if (!found) return tl::unexpected(found.error());
+    return listen_at(found->front(), address);
 }
 
 // TCP has no SO_PEERCRED, so the peer is looked up in the socket tables of the kernel.
@@ -249,6 +269,12 @@ std::optional<std::uint32_t> loopback_peer_user(int socket) {
         if (const auto user = owner_in("/proc/net/tcp6", client.v6, server.v6)) return user;
     }
     return std::nullopt;
+}
+
+std::optional<std::size_t> send_some(int socket, std::string_view bytes) {
+    const auto count = ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    if (count >= 0) return static_cast<std::size_t>(count);
+    return errno == EAGAIN || errno == EINTR ? std::optional<std::size_t>(0) : std::nullopt;
 }
 
 Result<Descriptor> connect_unix(const std::string& path) {

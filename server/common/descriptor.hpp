@@ -1,4 +1,4 @@
-// Pipes, Unix sockets and loopback TCP sockets, each owned by a Descriptor.
+// Pipes, Unix sockets and TCP sockets, each owned by a Descriptor.
 //
 // Not thread safe.
 #pragma once
@@ -6,10 +6,14 @@
 #include "base/descriptor.hpp"
 #include <starling/error.hpp>
 
+#include <sys/socket.h>
+
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 namespace starling::cli {
 
@@ -35,26 +39,41 @@ struct Pipe {
 // The error of a failed system call: "bind /run/x.sock: Permission denied".
 [[nodiscard]] Error system_error(const std::string& call, const std::string& what, int number);
 
-// The node at `path` closed the connection before its answer; the request may have been done.
-[[nodiscard]] Error connection_lost(const std::string& path);
-
 // Listens on a new Unix socket of mode 0600; makes its directory (0700) when it is missing and
 // replaces a socket that nobody listens on.  socket_path_too_long, socket_in_use: nothing changed.
 [[nodiscard]] Result<Descriptor> listen_unix(const std::string& path);
 
-// A listener on a loopback address, and the address it has: "127.0.0.1:7900".
-struct LoopbackListener {
+// A TCP listener, and the address it has: "127.0.0.1:7900".
+struct TcpListener {
     Descriptor fd;
     std::string address;
 };
 
 // Listens on HOST:PORT, where HOST is 127.x.y.z, [::1] or localhost; port 0 takes a free one.
 // address_not_local: others could reach it; bad_address, address_in_use: nothing changed.
-[[nodiscard]] Result<LoopbackListener> listen_loopback(const std::string& address);
+[[nodiscard]] Result<TcpListener> listen_loopback(const std::string& address);
+
+struct SocketAddress {
+    sockaddr_storage storage{};
+    socklen_t size = 0;
+
+    [[nodiscard]] const sockaddr* get() const {
+        return reinterpret_cast<const sockaddr*>(&storage);
+    }
+};
+
+// The addresses of HOST:PORT, at least one. It may wait for a name server. Error: bad_address.
+[[nodiscard]] Result<std::vector<SocketAddress>> resolve_address(const std::string& address);
+
+// Listens on any HOST:PORT, for a server with TLS. Errors: bad_address, address_in_use.
+[[nodiscard]] Result<TcpListener> listen_anywhere(const std::string& address);
 
 // The user id that owns the other end of a loopback TCP connection. Nothing if the peer has closed
 // its socket or /proc/net/tcp cannot be read: callers must treat that as another user.
 [[nodiscard]] std::optional<std::uint32_t> loopback_peer_user(int socket);
+
+// Sends without waiting. Returns the number of bytes, or nothing once the connection is over.
+[[nodiscard]] std::optional<std::size_t> send_some(int socket, std::string_view bytes);
 
 // node_unreachable names the path and the cause.  The socket is non-blocking.
 [[nodiscard]] Result<Descriptor> connect_unix(const std::string& path);

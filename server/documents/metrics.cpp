@@ -24,6 +24,10 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"agent_decision",
      "Time from an agent's strict write, act, vote or ask to its response, or from the storage of "
      "its task to the award."},
+    {"api_certificate_expiry_seconds", "Unix time at which the certificate of --api expires."},
+    {"api_connections", "Open connections to the port of --api."},
+    {"api_handshakes_failed", "TLS handshakes that failed, timed out or found no room."},
+    {"api_sessions_expired", "Sessions of remote clients that were silent for their term."},
     {"award", "Time from the submission of a task to its assignment."},
     {"calls_open", "Client requests that are waiting for a response."},
     {"clock_seconds", "The time of day on this node, in seconds since 1970."},

@@ -16,15 +16,27 @@ namespace {
 
 constexpr unsigned first_error = 300;
 
+std::string status_hint(const std::string& path) {
+    const bool is_remote = RemoteMesh::at_path(path) != nullptr;
+    return is_remote ? "starling status" : "starling --node unix:" + path + " status";
+}
+
+Error connection_lost(const std::string& path) {
+    return Error{ErrorCode::unknown, "connection_lost",
+                 "the node at " + node_text(path) + " closed the connection before it responded",
+                 status_hint(path), Changed::unknown};
+}
+
 Error late(const std::string& path) {
     return Error{ErrorCode::unknown, "timed_out",
-                 "the node at unix:" + path + " did not respond in time",
-                 "starling --node unix:" + path + " status", Changed::unknown};
+                 "the node at " + node_text(path) + " did not respond in time", status_hint(path),
+                 Changed::unknown};
 }
 
 Error malformed_answer(const std::string& path) {
     return Error{ErrorCode::failed, "answer_malformed",
-                 "the server at unix:" + path + " does not speak HTTP/1.1", "", Changed::unknown};
+                 "the server at " + node_text(path) + " does not speak HTTP/1.1", "",
+                 Changed::unknown};
 }
 
 // The text of a field of one server-sent event, its lines joined.
@@ -69,18 +81,33 @@ void poll_once(const std::vector<Pollable*>& all, std::chrono::milliseconds time
 
 Result<void> Wire::connect(const std::string& path) {
     close();
+    if (RemoteMesh* mesh = RemoteMesh::at_path(path)) {
+        return mesh->connect().map([this](auto made) { remote_ = std::move(made); });
+    }
     auto fd = connect_unix(path);
     if (!fd) return tl::unexpected(fd.error());
     fd_ = std::move(*fd);
     return {};
 }
 
+void Wire::put(std::string_view request) {
+    if (remote_) {
+        output_ += remote_->authorized(request);
+    } else {
+        output_ += request;
+    }
+}
+
+void Wire::say_goodbye() {
+    if (remote_ && !has_output()) static_cast<void>(remote_->tls().send("\n"));
+}
+
 Wire::State Wire::flush() {
     while (has_output()) {
-        const auto count =
-            ::send(fd_.get(), output_.data() + sent_, output_.size() - sent_, MSG_NOSIGNAL);
-        if (count < 0) return errno == EAGAIN || errno == EINTR ? State::open : State::lost;
-        sent_ += static_cast<std::size_t>(count);
+        const std::string_view rest = std::string_view(output_).substr(sent_);
+        const auto count = remote_ ? remote_->tls().send(rest) : send_some(fd_.get(), rest);
+        if (!count || *count == 0) return count ? State::open : State::lost;
+        sent_ += *count;
     }
     output_.clear();
     sent_ = 0;
@@ -88,6 +115,10 @@ Wire::State Wire::flush() {
 }
 
 Wire::State Wire::fill() {
+    while (remote_) {
+        const auto count = remote_->tls().receive(input_);
+        if (!count || *count == 0) return count ? State::open : State::lost;
+    }
     std::array<char, http_read_bytes> buffer;
     while (true) {
         const auto count = ::recv(fd_.get(), buffer.data(), buffer.size(), 0);
@@ -161,6 +192,7 @@ void EventStream::open() {
 }
 
 void EventStream::close() {
+    wire_.say_goodbye();
     wire_.close();
 }
 
@@ -201,10 +233,22 @@ void EventStream::take_events() {
          end = text_.find("\n\n", begin)) {
         const std::string_view event = std::string_view(text_).substr(begin, end + 1 - begin);
         begin = end + 2;
-        const auto document = json_value(field_of(event, "data: "));
-        if (document) take_(field_of(event, "event: "), *document);
+        auto document = json_value(field_of(event, "data: "));
+        if (document) take_(field_of(event, "event: "), with_local_expiry(std::move(*document)));
     }
     text_.erase(0, begin);
+}
+
+// The expiry of a lock is a time of the node's machine.
+Value EventStream::with_local_expiry(Value document) const {
+    const auto* fields = document.as<Value::Map>();
+    if (wire_.remote() == nullptr || fields == nullptr || !fields->contains("fence") ||
+        !fields->contains("until_boot_ms")) {
+        return document;
+    }
+    Value::Map local = *fields;
+    local["until_boot_ms"] = wire_.remote()->local_boot_ms(number_at(document, "until_boot_ms"));
+    return local;
 }
 
 }  // namespace starling::cli

@@ -13,6 +13,7 @@
 
 #include "server/common/descriptor.hpp"
 #include "server/http/message.hpp"
+#include "server/http/remote_mesh.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
@@ -69,7 +70,7 @@ private:
 // Turns a poll() once over what these have to say.
 void poll_once(const std::vector<Pollable*>& all, std::chrono::milliseconds timeout);
 
-// Bytes to and from a Unix socket.
+// Bytes to and from a Unix socket, or a remote node (remote_mesh.hpp).
 class Wire {
 public:
     enum class State : std::uint8_t { open, lost };
@@ -78,13 +79,19 @@ public:
 
     void close() { *this = Wire{}; }
 
-    [[nodiscard]] bool is_open() const { return fd_.is_open(); }
+    [[nodiscard]] bool is_open() const { return fd() >= 0; }
 
-    [[nodiscard]] int fd() const { return fd_.get(); }
+    [[nodiscard]] int fd() const { return remote_ ? remote_->fd() : fd_.get(); }
+
+    // Null for a local node.
+    [[nodiscard]] const RemoteConnection* remote() const { return remote_.get(); }
 
     [[nodiscard]] bool has_output() const { return sent_ < output_.size(); }
 
-    void put(std::string_view bytes) { output_ += bytes; }
+    void put(std::string_view request);
+
+    // Tells a remote node that this client has finished with its stream (Exchange::promise_for).
+    void say_goodbye();
 
     [[nodiscard]] State flush();
     [[nodiscard]] State fill();  // all there is, into input()
@@ -93,6 +100,7 @@ public:
 
 private:
     Descriptor fd_;
+    std::unique_ptr<RemoteConnection> remote_;
     std::string output_;
     std::size_t sent_ = 0;
     std::string input_;
@@ -162,6 +170,7 @@ public:
 private:
     void fail(const Error& error);
     void take_events();
+    [[nodiscard]] Value with_local_expiry(Value document) const;
 
     std::string path_;
     std::string target_;

@@ -15,11 +15,11 @@ namespace starling::cli {
 
 Result<HttpReply> HttpClient::exchange(const std::string& request) const {
     using Clock = HttpChannel::Clock;
-    const auto deadline = Clock::now() + timeout_;
     std::optional<Result<HttpReply>> answer;
     HttpChannel channel(path_);
     channel.begin(
-        request, [&](const Result<HttpReply>& reply) { answer = reply; }, deadline);
+        request, [&](const Result<HttpReply>& reply) { answer = reply; }, Clock::time_point::max());
+    const auto deadline = Clock::now() + timeout_;  // the choice of a remote node does not count
     while (!answer) {
         const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
         if (left.count() <= 0) return tl::unexpected(timed_out());
@@ -29,10 +29,11 @@ Result<HttpReply> HttpClient::exchange(const std::string& request) const {
 }
 
 Error HttpClient::timed_out() const {
-    return Error{
-        ErrorCode::unknown, "timed_out",
-        fmt::format("the node at unix:{} did not respond within {} ms", path_, timeout_.count()),
-        "retry with --timeout 30s, and check that its process is not paused", Changed::unknown};
+    return Error{ErrorCode::unknown, "timed_out",
+                 fmt::format("the node at {} did not respond within {} ms", node_text(path_),
+                             timeout_.count()),
+                 "retry with --timeout 30s, and check that its process is not paused",
+                 Changed::unknown};
 }
 
 Result<Value> HttpClient::get(std::string_view target) const {

@@ -1,4 +1,5 @@
-// Requests to a local node over its Unix socket; blocking, with one deadline for each.
+// Requests to a node over its Unix socket or TLS (remote_mesh.hpp);
+// blocking, with one deadline for each.
 //
 // A node that is not there is an error within milliseconds: node_unreachable with path and cause.
 // Not thread safe.

@@ -52,7 +52,7 @@ void Exchange::reply_stream_head() const {
 bool Exchange::be_patient() const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->patient) return true;
-    client->patient = server_->is_free(HttpServer::Seat::waiting);
+    client->patient = server_->is_free(HttpServer::Seat::waiting, client->place);
     if (!client->patient) fail(HttpServer::full("1024 requests are waiting for responses"));
     return client->patient;
 }
@@ -66,7 +66,7 @@ void Exchange::when_abandoned(std::function<void()> then) const {
 void Exchange::begin_stream(std::function<void()> ended) const {
     auto* client = server_->client(connection_, request_);
     if (client == nullptr || client->state != HttpServer::State::handling) return ended();
-    if (!server_->is_free(HttpServer::Seat::streaming)) {
+    if (!server_->is_free(HttpServer::Seat::streaming, client->place)) {
         fail(HttpServer::full("1024 streams are open"));
         return ended();
     }

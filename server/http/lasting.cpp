@@ -33,8 +33,8 @@ LastingStream::LastingStream(const std::string& path, std::string target,
 
 void LastingStream::open() {
     state_ = State::opening;
-    due_ = Clock::now() + patience_;
-    stream_.open();
+    stream_.open();  // it may take seconds to choose a remote node
+    if (state_ == State::opening) due_ = Clock::now() + patience_;
 }
 
 void LastingStream::close() {
@@ -64,7 +64,8 @@ void LastingStream::on_lost(const Error& why) {
     if (state_ == State::closed) return;  // I1
     std::error_code ignored;
     const auto home = std::filesystem::path(path_).parent_path();
-    const bool comes_back = home.empty() || std::filesystem::exists(home, ignored);
+    const bool comes_back = RemoteMesh::at_path(path_) != nullptr || home.empty() ||
+                            std::filesystem::exists(home, ignored);
     const bool final = lasts_ == Lasts::once || !accepted_ || !passes(why) || !comes_back;
     if (final) {
         close();

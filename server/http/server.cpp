@@ -152,8 +152,9 @@ std::vector<pollfd> HttpServer::polled() const {
     for (const auto& [id, client] : clients_) {
         int events = (may_read(client) ? POLLIN : 0) | (client.output.empty() ? 0 : POLLOUT);
         // A client that leaves a Unix socket is noticed without asking.
-        const bool waits = client.place == Place::tcp_port && client.state == State::handling;
+        const bool waits = client.place != Place::unix_socket && client.state == State::handling;
         if (waits) events |= POLLRDHUP;
+        if (is_shaking_hands(client)) events = client.remote->tls.events();
         fds.push_back({client.fd.get(), static_cast<short>(events), 0});
     }
     return fds;
@@ -220,12 +221,14 @@ void HttpServer::accept_all(const Door& door) {
 }
 
 void HttpServer::admit(Descriptor fd, Place place) {
+    if (place == Place::tls_port) return admit_remote(std::move(fd));
     const bool spare = fd.get() < descriptors_max_;  // the system gives the lowest that is free
     const bool is_turned_away = place == Place::tcp_port && is_port_full();
-    const bool fits = !is_turned_away && ((spare && is_free(Seat::asking)) || drop_silent());
+    const bool fits =
+        !is_turned_away && ((spare && is_free(Seat::asking, place)) || drop_silent(place));
     Client client{std::move(fd), place};
     client.since = Clock::now();
-    client.is_writing = !fits && spare && is_free(Seat::parting);
+    client.is_writing = !fits && spare && is_free(Seat::parting, place);
     Client& kept = clients_.emplace(next_++, std::move(client)).first->second;
     if (fits) return;
     kept.keep_alive = false;  // I1
@@ -241,31 +244,39 @@ bool HttpServer::is_port_full() const {
         const Client& client = each.second;
         return !client.gone && client.place == Place::tcp_port && client.state != State::parting;
     });
-    return doors_.size() > 1 && static_cast<std::size_t>(taken) >= http_port_connections;
+    return doors_.front().place == Place::unix_socket &&
+           static_cast<std::size_t>(taken) >= http_port_connections;
 }
 
 HttpServer::Seat HttpServer::seat_of(const Client& client) {
     if (client.state == State::streaming) return Seat::streaming;
     if (client.state == State::parting) return Seat::parting;
+    if (client.remote && !client.remote->has_asked) return Seat::greeting;
     return client.state == State::handling && client.patient ? Seat::waiting : Seat::asking;
 }
 
-bool HttpServer::is_free(Seat seat) const {
-    const std::size_t most = seat == Seat::asking    ? http_connections
-                             : seat == Seat::waiting ? http_waiting
-                             : seat == Seat::parting ? http_parting
-                                                     : http_streams;
+bool HttpServer::is_free(Seat seat, Place place) const {
+    const bool is_remote = place == Place::tls_port;
+    const std::size_t asking = is_remote ? remote_connections_max : http_connections;
+    const std::size_t most = seat == Seat::asking     ? asking
+                             : seat == Seat::greeting ? remote_greeting_max
+                             : seat == Seat::waiting  ? http_waiting
+                             : seat == Seat::parting  ? http_parting
+                                                      : http_streams;
     if (clients_.size() < most) return true;
     const auto taken = std::ranges::count_if(clients_, [&](const auto& each) {
-        return !each.second.gone && seat_of(each.second) == seat;
+        const Client& client = each.second;
+        return !client.gone && (client.remote != nullptr) == is_remote && seat_of(client) == seat;
     });
     return static_cast<std::size_t>(taken) < most;
 }
 
 // Closes the connection that has been silent longest, if there is one.
-bool HttpServer::drop_silent() {
+bool HttpServer::drop_silent(Place place) {
     Client* longest = nullptr;
     for (auto& [id, client] : clients_) {
+        if ((client.remote != nullptr) != (place == Place::tls_port)) continue;
+        if (seat_of(client) == Seat::greeting) continue;
         const bool silent = !client.gone && client.state == State::reading && !client.in_request &&
                             client.input.empty() && client.output.empty();
         if (silent && (longest == nullptr || client.since < longest->since)) longest = &client;
@@ -278,12 +289,14 @@ bool HttpServer::drop_silent() {
 
 void HttpServer::serve(std::uint64_t id, Client& client, short events) {
     if (client.gone || events == 0) return;
+    if (is_shaking_hands(client)) return shake_hands(client);
     if ((events & POLLOUT) != 0) write_to(client);
     if ((events & POLLIN) != 0) return read_from(id, client);
     if ((events & (POLLHUP | POLLERR | POLLRDHUP)) != 0) client.gone = true;
 }
 
 void HttpServer::read_from(std::uint64_t id, Client& client) {
+    if (tls_of(client) != nullptr) return read_encrypted(id, client);
     const bool is_heard = client.state == State::reading;  // others have nothing more to say
     const int fd = client.fd.get();
     if (!(is_heard ? receive(fd, client.input) : pass_over(fd))) {
@@ -312,9 +325,14 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
     if (reading == Reading::more) return;
     client.in_request = false;
     client.since = Clock::now();
-    if (reading != Reading::complete) return refuse(client, reading);
+    if (reading != Reading::complete) return turn_away(client, error_of(reading));
     HttpRequest request = client.reader.take();
-    request.is_from_port = client.place == Place::tcp_port;
+    request.is_from_port = client.place != Place::unix_socket;
+    request.is_remote = client.place == Place::tls_port;
+    if (const auto error =
+            request.is_remote ? take_remote_request(client, request) : std::nullopt) {
+        return turn_away(client, *error);
+    }
     client.state = State::handling;
     client.patient = false;
     client.keep_alive = request.keep_alive;
@@ -327,11 +345,11 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
                              "web pages may not use this API (the request has an Origin header)"));
 }
 
-void HttpServer::refuse(Client& client, Reading why) {
+void HttpServer::turn_away(Client& client, const Error& why) {
     client.body = Body::whole;
     client.keep_alive = false;
-    client.is_writing = is_free(Seat::parting);
-    send(client, problem(error_of(why)));
+    client.is_writing = is_free(Seat::parting, client.place);
+    send(client, problem(why));
 }
 
 void HttpServer::send(Client& client, const HttpResponse& response) {
@@ -355,6 +373,7 @@ void HttpServer::push(Client& client, std::string_view event, std::string_view t
 }
 
 // A heartbeat that does not fit into the socket is skipped, so that it never stalls a stream.
+// TLS cannot take back a record that it has begun to send.
 void HttpServer::send_heartbeats() {
     const auto now = Clock::now();
     for (auto& [id, client] : clients_) {
@@ -363,17 +382,18 @@ void HttpServer::send_heartbeats() {
         client.since = now;
         client.output = http_heartbeat;
         write_to(client);
-        if (client.output == http_heartbeat) client.output.clear();
+        if (client.output == http_heartbeat && !client.remote) client.output.clear();
     }
 }
 
 void HttpServer::write_to(Client& client) {
     if (client.output.empty()) return;
+    TlsStream* tls = tls_of(client);
     const auto count =
-        ::send(client.fd.get(), client.output.data(), client.output.size(), MSG_NOSIGNAL);
-    if (count < 0 && errno != EAGAIN && errno != EINTR) client.gone = true;
-    if (count <= 0) return;
-    client.output.erase(0, static_cast<std::size_t>(count));
+        tls != nullptr ? tls->send(client.output) : send_some(client.fd.get(), client.output);
+    if (!count) client.gone = true;
+    if (!count || *count == 0) return;
+    client.output.erase(0, *count);
     client.since = Clock::now();
     if (client.output.empty() && client.state == State::last_words) part_from(client);
     if (client.drained && client.output.size() < http_room_below) {
@@ -383,6 +403,7 @@ void HttpServer::write_to(Client& client) {
 
 // A connection that is closed while the other side writes fails there, before the answer is read.
 void HttpServer::part_from(Client& client) {
+    if (TlsStream* tls = tls_of(client)) tls->finish();
     client.gone = !client.is_writing || ::shutdown(client.fd.get(), SHUT_WR) != 0;
     if (!client.gone) client.state = State::parting;
 }
@@ -407,6 +428,7 @@ bool HttpServer::is_stalled(const Client& client, Clock::time_point now) const {
 void HttpServer::drop_stalled() {
     const auto now = Clock::now();
     for (auto& [id, client] : clients_) {
+        if (client.remote && !client.gone) drop_if_overdue(client, now);
         if (client.gone || !is_stalled(client, now)) continue;
         if (client.state == State::handling) {
             send(client, problem(http_error(ErrorCode::unknown, "timed_out",
@@ -420,13 +442,13 @@ void HttpServer::drop_stalled() {
 void HttpServer::drop_gone() {
     for (auto each = clients_.begin(); each != clients_.end();) {
         if (!each->second.gone && each->second.state == State::last_words && each->second.ended) {
-            std::exchange(each->second.ended, {})();
+            if (const auto ended = take_ended(each->second)) ended();
         }
         if (!each->second.gone) {
             ++each;
             continue;
         }
-        const auto ended = std::move(each->second.ended);
+        const auto ended = take_ended(each->second);
         each = clients_.erase(each);
         if (ended) ended();
     }

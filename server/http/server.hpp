@@ -1,5 +1,5 @@
-// HTTP/1.1 over a Unix socket, a loopback TCP port, or both: a loop that a thread turns, and
-// handlers called in that thread.
+// HTTP/1.1 over a Unix socket, a loopback TCP port and a TLS port (remote_peer.hpp): a loop that a
+// thread turns, and handlers called in that thread.
 //
 //   accept ──> reading ──request──> handling ──reply──> writing ──> reading (kept alive) | closed
 //                                      └──begin_stream──> streaming ──> closed
@@ -27,6 +27,7 @@
 
 #include "server/common/descriptor.hpp"
 #include "server/http/message.hpp"
+#include "server/http/remote_peer.hpp"
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
@@ -34,11 +35,16 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 struct pollfd;
+
+namespace starling {
+struct Metrics;
+}
 
 namespace starling::cli {
 
@@ -88,6 +94,13 @@ public:
     void end_stream() const;
     void end_stream(const Error& why) const;  // told by the event `error`
 
+    // A remote client may act on a lock for this long without noticing that its stream has ended,
+    // so the stream's `ended` is not called earlier. The client waives that by sending any byte.
+    void promise_for(std::chrono::nanoseconds time) const;
+
+    // Adds the metrics of the TLS port, if there is one.
+    void measure_server(Metrics& metrics) const;
+
     // Responds with 101 and takes the socket away from the server. Not open if the client is gone.
     [[nodiscard]] Descriptor upgrade(std::string_view protocol) const;
 
@@ -128,6 +141,9 @@ public:
     // Serves a loopback port as well; where it is.
     [[nodiscard]] Result<std::string> also_listen(const std::string& address);
 
+    // Serves a TLS port as well. Its requests have `is_remote`.
+    void listen_tls(Descriptor listener, RemotePort port);
+
     HttpServer(HttpServer&&) noexcept = default;
     HttpServer& operator=(HttpServer&&) = delete;
     ~HttpServer();  // closes everything and removes the socket
@@ -154,8 +170,9 @@ private:
     using Clock = std::chrono::steady_clock;
     // Parting: it was refused and may not have read that yet; what it still writes is dropped.
     enum class State : std::uint8_t { reading, handling, streaming, last_words, parting };
-    enum class Seat : std::uint8_t { asking, waiting, streaming, parting };  // each has its bound
-    enum class Place : std::uint8_t { unix_socket, tcp_port };
+    // Each has its bound, once for local clients and once for remote ones.
+    enum class Seat : std::uint8_t { greeting, asking, waiting, streaming, parting };
+    enum class Place : std::uint8_t { unix_socket, tcp_port, tls_port };
 
     struct Door {
         Place place{};
@@ -180,6 +197,7 @@ private:
         Clock::time_point since{};  // of the first byte of a request, or of the last progress
         std::function<void()> ended{};
         std::function<void()> drained{};
+        std::unique_ptr<RemotePeer> remote{};  // on the TLS port
     };
 
     HttpServer(Place place, std::string path, Descriptor listener, Handler handler,
@@ -187,15 +205,15 @@ private:
 
     void accept_all(const Door& door);
     void admit(Descriptor fd, Place place);
-    [[nodiscard]] bool drop_silent();
+    [[nodiscard]] bool drop_silent(Place place);
     [[nodiscard]] bool is_port_full() const;
     [[nodiscard]] static Seat seat_of(const Client& client);
-    [[nodiscard]] bool is_free(Seat seat) const;
+    [[nodiscard]] bool is_free(Seat seat, Place place) const;
     void serve(std::uint64_t id, Client& client, short events);
     void read_from(std::uint64_t id, Client& client);
     void read_request(std::uint64_t id, Client& client);
     void read_waiting();
-    void refuse(Client& client, Reading why);
+    void turn_away(Client& client, const Error& why);
     void write_to(Client& client);
     static void part_from(Client& client);
     [[nodiscard]] static Error full(std::string_view what);
@@ -211,9 +229,24 @@ private:
     [[nodiscard]] static bool may_read(const Client& client);
     [[nodiscard]] std::vector<pollfd> polled() const;
 
+    // In remote_peer.cpp.
+    void admit_remote(Descriptor fd);
+    [[nodiscard]] bool drop_greeting();
+    [[nodiscard]] static bool is_shaking_hands(const Client& client);
+    [[nodiscard]] static TlsStream* tls_of(Client& client);  // null if it is not encrypted
+    void shake_hands(Client& client);
+    void read_encrypted(std::uint64_t id, Client& client);
+    [[nodiscard]] std::size_t buffered_bytes() const;
+    [[nodiscard]] std::optional<Error> take_remote_request(Client& client,
+                                                           const HttpRequest& request);
+    [[nodiscard]] std::shared_ptr<RemoteSession> session_named(const std::string& header) const;
+    void drop_if_overdue(Client& client, Clock::time_point now);
+    [[nodiscard]] std::function<void()> take_ended(Client& client);  // empty if it must wait
+
     std::string path_;
     std::optional<FileMark> mark_;  // of the Unix socket
     std::vector<Door> doors_;
+    RemotePort remote_port_;
     Handler handler_;
     HttpPatience patience_;
     std::map<std::uint64_t, Client> clients_;  // by a number that is never used again

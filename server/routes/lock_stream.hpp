@@ -45,6 +45,7 @@ void push_lock(Node& node, calls::Stream<State> stream, const Exchange& exchange
             exchange.push("over", json_text(shown));
             return exchange.end_stream();
         }
+        exchange.promise_for(state->remaining);
         shown["until_boot_ms"] = until_boot_value(state->remaining);
         exchange.push("held", json_text(shown));
     });

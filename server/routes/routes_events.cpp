@@ -7,6 +7,7 @@
 #include "server/routes/cloud_events.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
+#include "server/routes/portable_cursor.hpp"
 #include "server/routes/read_into.hpp"
 
 #include <fmt/format.h>
@@ -142,8 +143,19 @@ void list_events(Node& node, const HttpRequest& request, const Exchange& exchang
     query.by_time = in.flag("by_time");
     if (query.by_time && query.wait.count() != 0) in.fault("wait_ms has no effect with by_time");
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.events(query), exchange,
-                [](const EventPage& page) { return document_of(page); });
+    if (!request.is_remote || query.by_time) {
+        return answer_with(node.events(query), exchange,
+                           [](const EventPage& page) { return document_of(page); });
+    }
+    const PortableCursor before(node.id(), query);
+    before.apply_to(query);
+    answer_with(node.events(query), exchange, [before](const EventPage& page) {
+        PortableCursor cursor = before;
+        cursor.advance(page);
+        Value::Map document = document_of(page);
+        document["cursor"] = cursor.text();
+        return document;
+    });
 }
 
 // Events as fast as the client reads them; between two pages nothing waits here.
@@ -154,7 +166,13 @@ public:
         query_.max = stream_page;
     }
 
+    void send_cursors() { cursor_.emplace(node_.id(), query_); }
+
     void ask() {
+        if (cursor_) {
+            exchange_.push("cursor", json_text(Value::Map{{"cursor", cursor_->text()}}));
+            cursor_->apply_to(query_);
+        }
         node_.events(query_).then([self = shared_from_this()](Result<EventPage> page) {
             if (!self->exchange_.is_open()) return;
             if (page) return self->take(std::move(*page));
@@ -165,6 +183,7 @@ public:
 private:
     void take(EventPage page) {
         query_.after = page.last;
+        if (cursor_) cursor_->advance(page);
         std::ranges::move(page.events, std::back_inserter(waiting_));
         if (!page.more && !std::exchange(caught_up_, true)) {
             has_mark_ = true;
@@ -194,6 +213,7 @@ private:
     EventQuery query_;
     const Exchange exchange_;
     std::deque<CloudEvent> waiting_;
+    std::optional<PortableCursor> cursor_;
     bool caught_up_ = false;
     bool has_mark_ = false;
 };
@@ -262,6 +282,7 @@ void push_events(Node& node, EventQuery query, const HttpRequest& request,
     }
     const auto push = std::make_shared<EventPush>(node, std::move(query), exchange);
     exchange.begin_stream([] {});
+    if (request.is_remote) push->send_cursors();
     push->ask();
 }
 

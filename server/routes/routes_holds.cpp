@@ -33,7 +33,10 @@ void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange
     const auto kept = std::make_shared<std::optional<Watch>>();
     const auto told = [exchange](const Result<Lease>& lease) {
         if (!lease) return exchange.end_stream(lease.error());
-        if (lease->mine) return exchange.push("held", json_text(held_document(*lease)));
+        if (lease->mine) {
+            exchange.promise_for(lease->remaining);
+            return exchange.push("held", json_text(held_document(*lease)));
+        }
         exchange.push("over", json_text(document_of(*lease)));
         exchange.end_stream();
     };

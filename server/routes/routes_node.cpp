@@ -32,6 +32,7 @@ void metrics(Node& node, const HttpRequest& request, const Exchange& exchange) {
     if (const auto error = in.error()) return exchange.fail(*error);
     node.metrics().then([&node, exchange, names](Result<Metrics> result) {
         if (!result) return exchange.fail(result.error());
+        exchange.measure_server(*result);
         node.groups().then(
             [exchange, text = metrics_text(*result, names)](const Result<GroupList>& groups) {
                 exchange.reply({200,

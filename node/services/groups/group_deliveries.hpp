@@ -54,9 +54,14 @@ struct GroupContext {
     std::uint64_t last_work = 0;
     bool is_draining = false;
 
-    // The id of a delivery or a consumer, which no other boot uses.
+    // Two nodes can have the same boot, and a remote client may report to either.
+    [[nodiscard]] std::string id_prefix() const {
+        return self.brief() + "-" + std::to_string(boot.value) + ".";
+    }
+
+    // The id of a delivery or a consumer, which no other node or boot uses.
     [[nodiscard]] std::string id_of(std::uint64_t number) const {
-        return std::to_string(boot.value) + "." + std::to_string(number);
+        return id_prefix() + std::to_string(number);
     }
 };
 

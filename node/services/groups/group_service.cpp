@@ -97,8 +97,7 @@ std::optional<std::uint64_t> number_in(std::string_view text) {
 }
 
 // The number in the id of a delivery or a consumer; nothing: it is not of this boot.
-std::optional<std::uint64_t> work_in(const std::string& id, Boot boot) {
-    const std::string begin = std::to_string(boot.value) + ".";
+std::optional<std::uint64_t> work_in(const std::string& id, const std::string& begin) {
     return id.starts_with(begin) ? number_in(std::string_view(id).substr(begin.size()))
                                  : std::nullopt;
 }
@@ -130,7 +129,7 @@ void GroupService::on(CallId call, const GroupServeAsk& ask, const Turn& turn) {
 
 void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) {
     const WorkReport& report = ask.report;
-    const std::uint64_t work = work_in(report.id, context_.boot).value_or(0);
+    const std::uint64_t work = work_in(report.id, context_.id_prefix()).value_or(0);
     for (auto& [name, share] : shares_) {
         if (!share.deliveries().has(work)) continue;
         if (report.group.empty() || report.group == name) {
@@ -143,7 +142,7 @@ void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) 
 }
 
 void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
-    const CallId consumer{work_in(ask.consumer, context_.boot).value_or(0)};
+    const CallId consumer{work_in(ask.consumer, context_.id_prefix()).value_or(0)};
     for (auto& [name, share] : shares_) {
         if (!share.deliveries().consumers().contains(consumer)) continue;
         if (!ask.group.empty() && ask.group != name) {
@@ -156,7 +155,7 @@ void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
 }
 
 const std::string* GroupService::agent_of_delivery(const std::string& id) const {
-    const std::uint64_t work = work_in(id, context_.boot).value_or(0);
+    const std::uint64_t work = work_in(id, context_.id_prefix()).value_or(0);
     for (const auto& [name, share] : shares_) {
         if (!share.deliveries().has(work)) continue;
         return agent_of_consumer(context_.id_of(share.deliveries().consumer_of(work).value));
@@ -165,7 +164,7 @@ const std::string* GroupService::agent_of_delivery(const std::string& id) const 
 }
 
 const std::string* GroupService::agent_of_consumer(const std::string& id) const {
-    const CallId consumer{work_in(id, context_.boot).value_or(0)};
+    const CallId consumer{work_in(id, context_.id_prefix()).value_or(0)};
     for (const auto& [name, share] : shares_) {
         const auto& consumers = share.deliveries().consumers();
         const auto found = consumers.find(consumer);

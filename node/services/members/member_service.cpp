@@ -1,6 +1,7 @@
 #include "node/services/members/member_service.hpp"
 
 #include "base/limits.hpp"
+#include "node/kit/api_endpoint.hpp"
 #include "node/kit/voting.hpp"
 
 #include <algorithm>
@@ -275,6 +276,7 @@ Member MemberService::member_of(const gossip::MemberView& view, BootTime now) co
     record.state = shown_state(view.state);
     record.mode = shown_mode(view.mode());
     record.addresses = *view.addresses;
+    read_api_endpoint(view, record);
     record.boot = view.boot().value;
     record.incarnation = view.incarnation().value;
     record.accusers = static_cast<std::uint32_t>(view.accusers.size());

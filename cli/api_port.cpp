@@ -1,0 +1,86 @@
+#include "cli/api_port.hpp"
+
+#include "server/common/connection_string.hpp"
+#include "server/common/words.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace starling::cli {
+namespace {
+
+Result<void> check_api_options(const Invocation& call) {
+    const auto refused = [](const std::string& why) {
+        return failure(ErrorCode::invalid, "bad_option", why, "starling help node");
+    };
+    for (const char* option : {"api-advertise", "tls-cert", "tls-key"}) {
+        if (call.has(option) && !call.has("api")) {
+            return refused(fmt::format("--{} has no effect without --api", option));
+        }
+    }
+    if (call.has("tls-cert") != call.has("tls-key")) {
+        return refused("--tls-cert and --tls-key must be given together");
+    }
+    for (const char* option : {"api", "api-advertise"}) {
+        if (call.has(option) && !host_and_port(call.text(option))) {
+            return refused(fmt::format("--{} {}: expected HOST:PORT, such as 0.0.0.0:7900", option,
+                                       printable(call.text(option))));
+        }
+    }
+    return {};
+}
+
+Result<std::string> announced_api_address(Node& node, std::chrono::milliseconds timeout) {
+    for (std::string after;;) {
+        const auto page = node.members(after).wait(timeout);
+        if (!page) return tl::unexpected(page.error());
+        for (const Member& member : page->members) {
+            if (member.self) return member.api;
+        }
+        if (!page->more) return std::string();
+        after = page->last;
+    }
+}
+
+}  // namespace
+
+Result<ApiPort> ApiPort::open(const Invocation& call, Options& options) {
+    if (const auto checked = check_api_options(call); !checked) {
+        return tl::unexpected(checked.error());
+    }
+    ApiPort port;
+    if (!call.has("api")) return port;
+    auto listener = listen_anywhere(call.text("api"));
+    if (!listener) return tl::unexpected(listener.error());
+    auto certificate = call.has("tls-cert")
+                           ? ServerCertificate::given(call.text("tls-cert"), call.text("tls-key"))
+                           : ServerCertificate::own(options.data_dir);
+    if (!certificate) return tl::unexpected(certificate.error());
+    options.api = call.has("api-advertise") ? call.text("api-advertise") : listener->address;
+    if (options.api.ends_with(":0")) {
+        options.api.pop_back();
+        options.api += listener->address.substr(listener->address.rfind(':') + 1);
+    }
+    options.api_pin = certificate->pin();
+    port.listener_ = std::move(listener->fd);
+    port.certificate_ = std::move(*certificate);
+    port.timeout_ = call.timeout;
+    return port;
+}
+
+Result<Value> ApiPort::serve(HttpServer& server, Node& node, Terminal& terminal) {
+    if (!certificate_) return Value();
+    const auto address = announced_api_address(node, timeout_);
+    if (!address) return tl::unexpected(address.error());
+    const auto certified =
+        certificate_->certify(host_and_port(*address).value_or(HostAndPort{"localhost"}).host);
+    if (!certified) return tl::unexpected(certified.error());
+    server.listen_tls(std::move(listener_), {certificate_->context(), certificate_->expiry()});
+    terminal.note(fmt::format(
+        "serving remote clients at https://{}; starling token create makes a connection string",
+        *address));
+    return Value(*address);
+}
+
+}  // namespace starling::cli

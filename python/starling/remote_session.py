@@ -1,0 +1,207 @@
+"""A session with one node on another machine: the choice of that node, and the heartbeats.
+
+    the first node that responds ──> heartbeats ──one fails, or end()──> ended
+
+Everything here blocks. It runs in a thread of its own, so that a handler that blocks the event
+loop does not end the session. The token is sent only after the certificate was checked.
+"""
+
+from __future__ import annotations
+
+import http.client
+import math
+import socket
+import ssl
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from . import forks
+from .clock import since_boot
+from .connection_string import ConnectionString, host_and_port, pin_of
+from .errors import Error
+from .named_errors import CertificateRefused, NodeUnreachable, NotReady
+from .tracing import fresh_id
+from .wire import HOST_HEADER, document_in, request_bytes
+
+HEARTBEATS = 5  # in one term
+QUICK = 1.0  # seconds that a node gets in the first round
+DRIFT = 0.0005  # the most by which two clocks differ in speed
+
+_BROKEN = (OSError, http.client.HTTPException)
+
+
+class RemoteSession:
+    """It leads to one numeric address, so all connections reach the same node."""
+
+    def __init__(self, url: ConnectionString, address: str, family: int, peer: Any) -> None:
+        self.address = address
+        self.host = host_and_port(address)[0]
+        self.family = family
+        self.peer = peer
+        self.context = _context_for(url)
+        self.headers = (
+            f"Host: {address}\r\nAuthorization: Bearer {url.token}\r\n"
+            f"Starling-Session: {fresh_id()};term={url.term * 1000}\r\n"
+        ).encode()
+        self.node = ""
+        self.endpoints: list[dict[str, Any]] = []
+        self.has_ended = False
+        self._pins = url.pins
+        self._term = url.term
+        self._offset = -math.inf  # this machine's clock minus the node's, never too large
+        self._sampled = since_boot()
+        self._socket: ssl.SSLSocket | None = None
+        self._lock = threading.Lock()  # end() must not shut down a descriptor that was reused
+
+    def begin(self, patience: float, must_be_ready: bool) -> None:
+        try:
+            with forks.new_socket(self.family) as plain:
+                plain.settimeout(patience)
+                plain.connect(self.peer)
+                self._socket = forks.guarded(
+                    lambda: self.context.wrap_socket(
+                        plain, server_hostname=self.host, do_handshake_on_connect=False
+                    )
+                )
+            self._socket.do_handshake()
+            self.check_certificate(self._socket.getpeercert(binary_form=True))
+            greeting = self._heartbeat("/v1/endpoints")
+            if must_be_ready and not greeting["ready"]:
+                raise NotReady("it has not joined its mesh")
+        except BaseException:
+            self.close()
+            raise
+        self.node, self.endpoints = greeting["node"], greeting["items"]
+
+    def check_certificate(self, certificate: bytes | None) -> None:
+        """After the first connection, only that node's key is accepted."""
+        if not self._pins:
+            return
+        pin = pin_of(certificate) if certificate else ""
+        if pin not in self._pins:
+            raise CertificateRefused("its certificate matches no pin of the connection string")
+        self._pins = (pin,)
+
+    def local_time(self, node_seconds: float) -> float:
+        """Converts a time of the node's clock to one of since_boot() that is not later."""
+        return node_seconds + self._offset
+
+    def keep_alive(self, is_wanted: Callable[[], bool]) -> None:
+        """Sends heartbeats until the session is over, and closes it."""
+        beats = 0
+        with suppress(*_BROKEN):
+            while self._stays_quiet(self._term / HEARTBEATS) and is_wanted():
+                beats += 1
+                with suppress(Error):  # the node is alive; the client's own calls report the error
+                    if beats % HEARTBEATS:
+                        self._heartbeat("/v1/endpoints?max=0")
+                    else:
+                        self.endpoints = self._heartbeat("/v1/endpoints")["items"]
+        self.close()
+
+    def get(self, path: str) -> Any:
+        assert self._socket is not None
+        self._socket.sendall(request_bytes("GET", path).replace(HOST_HEADER, self.headers, 1))
+        with http.client.HTTPResponse(self._socket) as response:
+            response.begin()
+            return document_in((response.status, response.read()))
+
+    def end(self) -> None:
+        """Makes keep_alive() return. Any thread may call it."""
+        with self._lock, suppress(OSError):
+            self.has_ended = True
+            if self._socket is not None:
+                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        with self._lock:
+            self.has_ended = True
+            if self._socket is not None:
+                self._socket.close()
+
+    def _stays_quiet(self, seconds: float) -> bool:
+        """The node sends nothing between two heartbeats, unless it closes the connection."""
+        assert self._socket is not None
+        self._socket.settimeout(seconds)
+        try:
+            self._socket.recv(1)
+        except TimeoutError:
+            self._socket.settimeout(patience_of(self._term))
+            return not self.has_ended
+        return False
+
+    def _heartbeat(self, path: str) -> dict[str, Any]:
+        """The node reads its clock after this machine, so each sample is a lower bound."""
+        sent = since_boot()
+        document = self.get(path)
+        if not isinstance(document, dict) or "boot_ms" not in document:
+            raise OSError("it is not a Starling node")
+        earlier = self._offset - (sent - self._sampled) * DRIFT
+        self._offset, self._sampled = max(earlier, sent - (document["boot_ms"] + 1) / 1000), sent
+        return document
+
+
+def patience_of(term: float) -> float:
+    """How long a node may take for a connection or a heartbeat."""
+    return term / 4
+
+
+def begin_session(url: ConnectionString, failed: str = "") -> RemoteSession:
+    """Returns a session with the first node that responds. The address that `failed` comes last.
+
+    The first round passes over nodes that are slow or still joining. After a failure, a wrong
+    certificate counts as one more unreachable node: a new machine may have an old address.
+    """
+    causes: dict[str, Exception] = {}
+    for is_quick in (True, False):
+        patience = min(patience_of(url.term), QUICK if is_quick else math.inf)
+        for address in sorted(url.addresses, key=lambda each: each == failed):
+            try:
+                return _begin_at(url, address, patience, is_quick)
+            except (Error, UnicodeError, *_BROKEN) as cause:
+                causes[address] = cause
+    for each in causes.values():
+        if isinstance(each, Error) and each.name.startswith("token_"):
+            raise each
+    listed = "; ".join(f"{address}: {_cause_text(each)}" for address, each in causes.items())
+    untrusted = CertificateRefused | ssl.SSLCertVerificationError
+    if not failed and any(isinstance(each, untrusted) for each in causes.values()):
+        raise CertificateRefused(
+            f"no node could be verified, so the token was not sent: {listed}",
+            "compare the pins with starling endpoints, run on a node",
+            code="E240",
+        )
+    raise NodeUnreachable(
+        f"no node of the connection string is reachable: {listed}",
+        "check the network, and that the nodes run with --api",
+        code="E202",
+    )
+
+
+def _begin_at(url: ConnectionString, address: str, patience: float, quick: bool) -> RemoteSession:
+    causes: list[Exception] = []
+    for family, *_, peer in socket.getaddrinfo(*host_and_port(address), type=socket.SOCK_STREAM):
+        session = RemoteSession(url, address, family, peer)
+        try:
+            session.begin(patience, must_be_ready=quick)
+            return session
+        except (Error, *_BROKEN) as cause:
+            causes.append(cause)
+    raise max(causes, key=lambda each: isinstance(each, Error | ssl.SSLError))
+
+
+def _cause_text(cause: Exception) -> str:
+    if isinstance(cause, TimeoutError) and not isinstance(cause, Error):
+        return "no response in time"
+    return str(getattr(cause, "message", "") or getattr(cause, "strerror", "") or cause)
+
+
+def _context_for(url: ConnectionString) -> ssl.SSLContext:
+    if not url.pins:
+        return ssl.create_default_context()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE  # check_certificate() compares the pin instead
+    return context

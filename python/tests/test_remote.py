@@ -1,0 +1,291 @@
+"""Clients on other machines: TLS, connection strings, and moving to another node."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, aclosing, suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import starling
+from starling.connection_string import ConnectionString, host_and_port
+from starling.testing.private_mesh import _find_program
+
+SECRET = "st1_" + "s3cr3t" * 6
+
+
+class Cluster:
+    """Three voters, each with a TLS port."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.program = _find_program()
+        self.variables = {k: v for k, v in os.environ.items() if not k.startswith("STARLING_")}
+        self.variables |= {"XDG_RUNTIME_DIR": str(folder), "XDG_STATE_HOME": str(folder)}
+        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        with ExitStack() as stack:
+            held = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(6)]
+            self.addresses = [f"127.0.0.1:{each.getsockname()[1]}" for each in held]
+
+    def found(self) -> None:
+        members = [
+            self.must("id", "new", "--dir", f"n{n}", "--address", self.addresses[3 + n]).split()[-1]
+            for n in range(3)
+        ]
+        mesh = self.must("mesh", "init", "--members", ",".join(members), "--root-key", "root")
+        (self.folder / "mesh").write_text(mesh)
+        for n in range(3):
+            self.start(n)
+        until(lambda: self.run("endpoints", "--node", "./0.sock").stdout.count("alive") == 3)
+        self.must("status", "--wait", "--node", "./0.sock")
+        scopes = ["--agent", "pricing", "--allow", "read,write:,work,events,metrics"]
+        made = self.must("token", "create", *scopes, "--node", "./0.sock", "--json")
+        self.url = ConnectionString.parse(json.loads(made)["url"])
+
+    def start(self, n: int) -> None:
+        options = ["--mesh=mesh", f"--dir=n{n}", f"--http=./{n}.sock", "--log=error"]
+        self.processes[n] = subprocess.Popen(
+            [self.program, "node", *options, "--api", self.addresses[n]],
+            cwd=self.folder,
+            env=self.variables,
+            stdout=subprocess.DEVNULL,
+        )
+
+    def kill(self, n: int) -> None:
+        self.processes[n].kill()
+        self.processes[n].wait()
+
+    def text(self, *nodes: int, term: int = 10, pins: str = "", token: str = "") -> str:
+        addresses = ",".join(self.addresses[n] for n in nodes)
+        pins = pins or ",".join(self.url.pins)
+        return f"starling://{token or self.url.token}@{addresses}?pin={pins}&term={term}"
+
+    def run(self, *words: str, url: str = "") -> subprocess.CompletedProcess[str]:
+        return subprocess.run(
+            [self.program, *words],
+            cwd=self.folder,
+            env=self.variables | {"STARLING_URL": url},
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
+
+    def must(self, *words: str, url: str = "") -> str:
+        done = self.run(*words, url=url)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def https(self, n: int, path: str, headers: str = "") -> ssl.SSLSocket:
+        """Sends a GET as a plain client does, which trusts the node's certificate file."""
+        context = ssl.create_default_context(cafile=self.folder / f"n{n}/api.crt")
+        plain = socket.create_connection(host_and_port(self.addresses[n]), timeout=60)
+        secured = context.wrap_socket(plain, server_hostname="127.0.0.1")
+        headers += f"Authorization: Bearer {self.url.token}\r\n"
+        secured.sendall(f"GET {path} HTTP/1.1\r\nHost: x\r\n{headers}\r\n".encode())
+        return secured
+
+
+def until(condition: Callable[[], Any]) -> None:
+    end = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.02)
+
+
+def read_all(connection: socket.socket) -> bytes:
+    data = b""
+    with suppress(ConnectionError):
+        while more := connection.recv(65536):
+            data += more
+    return data
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    made = Cluster(tmp_path_factory.mktemp("tls"))
+    try:
+        made.found()
+        yield made
+    finally:
+        for n in made.processes:
+            made.kill(n)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"https://{SECRET}@127.0.0.1:1",
+        f"starling://{SECRET}",
+        f"starling://{SECRET}@127.0.0.1",
+        f"starling://{SECRET}@127.0.0.1:1?pin=short",
+        f"starling://{SECRET}@127.0.0.1:1?pin=",
+        f"starling://{SECRET}@127.0.0.1:1?term=0",
+        f"starling://{SECRET}@127.0.0.1:1?{SECRET}",
+        SECRET,
+    ],
+)
+def test_a_malformed_string_is_refused_without_showing_the_token(
+    cluster: Cluster, text: str
+) -> None:
+    with pytest.raises(starling.Invalid, match="connection string") as refused:
+        starling.connect(url=text)
+    assert SECRET not in str(refused.value)
+    assert refused.value.__context__ is None
+    done = cluster.run("status", "--verbose", url=text)
+    assert done.returncode == 2
+    assert "connection string" in done.stderr
+    assert SECRET not in done.stderr
+
+
+def test_one_token_lists_every_node_and_names_the_agent(cluster: Cluster) -> None:
+    assert set(cluster.url.addresses) == set(cluster.addresses[:3])
+    assert len(set(cluster.url.pins)) == 3
+    assert (cluster.folder / "n0/api.key").stat().st_mode & 0o077 == 0
+    cluster.must("set", "greeting", "hello", url=cluster.text(0))
+    with starling.connect_sync(url=cluster.text(0)) as mesh:
+        assert mesh.agent == mesh.get("greeting").agent == "pricing"
+        assert mesh.tools()
+        assert cluster.url.token not in repr(mesh) + repr(cluster.url)
+    with pytest.raises(starling.AgentMismatch):
+        starling.connect_sync("sales", url=cluster.text(0))
+    with pytest.raises(starling.TokenRefused):
+        starling.connect_sync(url=cluster.text(0, token=SECRET))
+
+
+def test_a_node_without_a_pinned_key_gets_no_request(cluster: Cluster) -> None:
+    def refusals() -> list[str]:
+        lines = cluster.must("metrics", "--node", "./0.sock").splitlines()
+        return [each for each in lines if each.startswith("starling_token_refusals")]
+
+    before = refusals()
+    wrong = cluster.text(0, pins="A" * 43, token=SECRET)
+    for text in (wrong, wrong.partition("?")[0]):  # no authority has signed the certificate either
+        with pytest.raises(starling.CertificateRefused):
+            starling.connect_sync(url=text)
+        assert "E240" in cluster.run("status", url=text).stderr
+    assert before
+    assert refusals() == before
+
+
+def test_a_given_certificate_is_verified_by_its_authority(cluster: Cluster) -> None:
+    files = ["--tls-cert", "n0/api.crt", "--tls-key", "n1/api.key"]
+    mismatch = cluster.run("node", "--dir", "other", "--api", "127.0.0.1:0", *files)
+    assert "belongs to another key" in mismatch.stderr
+    assert "without --api" in cluster.run("node", "--dir", "other", *files).stderr
+    cluster.variables["SSL_CERT_FILE"] = str(cluster.folder / "n0/api.crt")
+    try:
+        cluster.must("status", url=cluster.text(0).partition("?")[0])
+    finally:
+        del cluster.variables["SSL_CERT_FILE"]
+
+
+def test_idle_handshakes_do_not_block_others_and_plain_http_is_answered(cluster: Cluster) -> None:
+    address = host_and_port(cluster.addresses[0])
+    with ExitStack() as stack:
+        idle = [stack.enter_context(socket.create_connection(address, 60)) for _ in range(300)]
+        idle[-1].sendall(b"\x16\x03\x01")
+        with cluster.https(0, "/v1/status", "Connection: close\r\n") as secured:
+            assert read_all(secured).startswith(b"HTTP/1.1 200")
+        assert read_all(idle[0]) == b""
+    with socket.create_connection(address, 60) as plain:
+        plain.sendall(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
+        assert b"tls_required" in read_all(plain)
+
+
+def test_a_silent_session_ends_after_its_term(cluster: Cluster) -> None:
+    header = "Starling-Session: 0123456789abcdef;term=1000\r\n"
+    with cluster.https(0, "/v1/session", header) as secured:
+        assert read_all(secured).startswith(b"HTTP/1.1 200")
+    assert "starling_api_sessions_expired_total 0" not in cluster.must(
+        "metrics", url=cluster.text(0)
+    )
+
+
+def test_a_lock_outlives_its_broken_connection_but_not_its_block(cluster: Cluster) -> None:
+    with cluster.https(0, "/v1/holds/broken?term_ms=60000") as secured:
+        data = b""
+        while b"event: held" not in data:
+            data += secured.recv(65536)
+    cluster.must("lease", "run", "ended", "--term", "60s", "--", "true", url=cluster.text(0))
+    with starling.connect_sync(url=cluster.text(0)) as mesh:
+        with mesh.lease("ended", within=30):
+            assert mesh.lease_info("broken").held
+
+
+def test_the_package_works_without_unix_calls(cluster: Cluster) -> None:
+    program = """
+import asyncio, os, signal, socket, sys, time
+loop = asyncio.new_event_loop()
+for module, names in {
+    os: "fork register_at_fork geteuid getuid killpg", signal: "SIGHUP SIGKILL", socket: "AF_UNIX",
+    time: "CLOCK_BOOTTIME CLOCK_MONOTONIC clock_gettime",
+}.items():
+    for name in names.split():
+        delattr(module, name)
+sys.modules.update(dict.fromkeys("fcntl grp pwd resource termios".split()))
+import starling
+async def main():
+    async with starling.connect() as mesh, mesh.lease("portable") as lease:
+        print(mesh.agent, lease.is_held, bool(mesh.tools()))
+loop.run_until_complete(main())
+"""
+    variables = cluster.variables | {"STARLING_URL": cluster.text(0)}
+    done = subprocess.run(
+        [sys.executable, "-c", program], env=variables, capture_output=True, text=True, timeout=60
+    )
+    assert done.stdout == "pricing True True\n", done.stderr
+
+
+async def test_a_client_leaves_a_node_that_is_silent(cluster: Cluster) -> None:
+    async with starling.connect(url=cluster.text(1, 2, term=2), timeout=30) as mesh:
+        first = (await mesh.status()).id
+        paused = cluster.processes[cluster.addresses.index(mesh._node.address)]
+        paused.send_signal(signal.SIGSTOP)
+        try:
+            os.waitpid(paused.pid, os.WUNTRACED)
+            assert (await mesh.status()).id != first
+        finally:
+            paused.send_signal(signal.SIGCONT)
+
+
+async def test_agents_go_on_when_their_node_is_killed(cluster: Cluster) -> None:
+    """Their string lists only that node, so they must have learned of the others."""
+    text = cluster.text(0, pins=cluster.url.pins[0])
+    worker = await asyncio.create_subprocess_exec(
+        *(cluster.program, "run", "--url", text, "--skill", "echo", "--", "cat"),
+        env=cluster.variables,
+        stdout=subprocess.DEVNULL,
+    )
+    try:
+        async with (
+            starling.connect(url=text, timeout=30) as mesh,
+            starling.connect(url=cluster.text(2), timeout=30) as other,
+            aclosing(mesh.events("tick", since="start")) as ticks,
+        ):
+            mesh.skill("double")(lambda number: 2 * number)
+            await other.publish("tick", 1)
+            assert (await anext(ticks)).data == 1
+            assert await other.offer("double", 1) == await other.offer("echo", 2) == 2
+            assert cluster.url.token not in Path(f"/proc/{worker.pid}/cmdline").read_text()
+            with pytest.raises(starling.LeaseLost, match="connection to its node was lost"):
+                async with mesh.lease("tied", term=2):
+                    cluster.kill(0)
+                    await other.publish("tick", 2)
+                    await asyncio.Event().wait()
+            assert (await anext(ticks)).data == 2
+            assert await mesh.offer("double", 2) == await mesh.offer("echo", 4) == 4
+            assert mesh._node.moves == 1
+    finally:
+        worker.kill()
+        await worker.wait()
