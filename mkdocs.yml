@@ -52,6 +52,7 @@ nav:
   - Operations:
       - operations/install.md
       - operations/deploy.md
+      - operations/ssh.md
       - operations/nodes.md
       - operations/security.md
       - operations/tokens.md

@@ -128,6 +128,10 @@ target_sources(starling_cli PRIVATE
   simulate/sweep_command.cpp
   simulate/trace.cpp
   simulate/verdict.cpp
+  ssh/commands.cpp
+  ssh/host_list.cpp
+  ssh/host_script.cpp
+  ssh/remote_shell.cpp
   transfer/commands.cpp
   transfer/text_lines.cpp
   systemd_notifier.cpp
