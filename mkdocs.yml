@@ -87,6 +87,7 @@ nav:
           - internals/design/state.md
           - internals/design/agreement.md
           - internals/design/voters.md
+          - internals/design/recovery.md
           - internals/design/tasks.md
           - internals/design/bids.md
           - internals/design/events.md

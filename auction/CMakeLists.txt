@@ -35,6 +35,7 @@ target_sources(starling_auction PRIVATE
   quote_messages.cpp
   quote_round.cpp
   quoter.cpp
+  recovery.cpp
   retry.cpp
   roster.cpp
   round.cpp

@@ -31,6 +31,7 @@
 #include "auction/news.hpp"
 #include "auction/participant.hpp"
 #include "auction/pickups.hpp"
+#include "auction/recovery.hpp"
 #include "auction/timing.hpp"
 #include "auction/verdict.hpp"
 #include "base/effects.hpp"
@@ -127,6 +128,13 @@ public:
 
     // In the turn in which this node stores another electorate, or takes another journal.
     void on_seats(Seats seats, Moment now, Effects& out);
+
+    // This node becomes the only voter, with its own tasks and these.  on_seats() must follow in
+    // the same turn, with the same number and memory.
+    void recover(const Seats& seats, SalvagedTasks salvaged, Moment now, Effects& out);
+
+    // Writes the records of the tasks with a key again.
+    void store_keyed(BootTime now, Effects& out) const { custodian_.store_keyed(now, out); }
 
     [[nodiscard]] const Seats& seats() const { return members_.seats(); }
 

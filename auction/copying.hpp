@@ -48,6 +48,9 @@ public:
     // Members has new seats.
     void on_seats(Effects& out);
 
+    // After a forced recovery, the stored tasks belong to the memory that the next seats name.
+    void begin_complete(const JournalId& memory, std::uint64_t electorate, Effects& out);
+
     // I3.  The record comes back through take_ready() when the task is here.
     Verdict request(const NodeId& from, const RecordTask& message, BootTime now, Effects& out);
 

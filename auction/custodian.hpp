@@ -122,6 +122,10 @@ public:
 
     void sort_finished();
 
+    // ---- forced recovery (recovery.hpp)
+    void store_keyed(BootTime now, Effects& out) const;
+    void skip_rounds(BootTime now, Effects& out);
+
     [[nodiscard]] Tombstones& tombstones() { return tombstones_; }
 
     [[nodiscard]] const Tombstones& tombstones() const { return tombstones_; }

@@ -1,6 +1,7 @@
 #include "auction/bid_archive.hpp"
 #include "auction/custodian.hpp"
 #include "auction/encoding.hpp"
+#include "auction/recovery.hpp"
 #include "base/assert.hpp"
 #include "base/buggify.hpp"
 #include "base/limits.hpp"
@@ -60,6 +61,17 @@ std::optional<BootTime> deadline_after(BootTime now, Duration left) {
 }
 
 }  // namespace
+
+std::optional<SalvagedTask> SalvagedTask::of(ByteView record, ByteView state) {
+    Decoder decoder;
+    auto task = decoded<Record>(decoder, record);
+    if (!task || task->spec.key.empty()) return std::nullopt;
+    auto rest = decoded<CustodyState>(decoder, state);
+    if (!rest || (rest->accepted && !rest->held)) return std::nullopt;
+    return SalvagedTask{{std::move(*task), rest->highest, std::move(rest->held), rest->accepted,
+                         std::move(rest->attempts), rest->finished_ms, rest->deadline_left},
+                        rest->contents};
+}
 
 // ------------------------------------------------------------------------- finished tasks, journal
 

@@ -126,6 +126,13 @@ public:
     // A body that is encoded already (a stored batch on its way to another node).
     void send_encoded(const NodeId& to, Kind kind, ByteView body);
 
+    // This turn's frames of a kind that usually leaves at once wait for the disk.
+    void hold_until_durable(Kind kind) {
+        for (Outgoing& each : outgoing_) {
+            if (each.kind == kind) each.gate = Gate::durable;
+        }
+    }
+
     void persist(Table table, ByteView key, ByteView value);
 
     template <Encodable M>

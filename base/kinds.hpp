@@ -113,6 +113,10 @@ enum class Kind : std::uint8_t {
     tasks_ended = 112,  // confirm that none of these is unfinished at your replica
     ends_confirmed = 113,
 
+    // backups and forced recovery
+    salvage_wanted = 116,  // a page of the agreed data that you store
+    salvage_given = 117,
+
     // consumer groups
     consumers_cut_off = 85,  // the sender cannot reach a quorum: take its partitions
 
@@ -145,7 +149,7 @@ enum class Kind : std::uint8_t {
         // what a majority keeps, or will
         Kind::edit_asked, Kind::edit_ended,
         // questions, and an electorate that a quorum has chosen
-        Kind::names_asked, Kind::compare, Kind::electorate,
+        Kind::names_asked, Kind::salvage_wanted, Kind::compare, Kind::electorate,
         // auction: bids, and what a runner says under an epoch that others granted
         Kind::cfp, Kind::propose, Kind::refuse, Kind::accept_proposal, Kind::reject_proposal,
         Kind::agree, Kind::failure, Kind::renew, Kind::renewed, Kind::query, Kind::digest,

@@ -24,6 +24,10 @@
     STARLING_EVENT(disk_low, "node.disk_low", error, "free_bytes")                                \
     STARLING_EVENT(key_refused, "node.key_refused", warn, "curve address")                        \
     STARLING_EVENT(disk_put_back, "node.disk_put_back", error, "peer mark mark_on_disk")          \
+    STARLING_EVENT(backup_restored, "node.backup_restored", warn, "taken_ms")                     \
+    STARLING_EVENT(mesh_recovered, "node.mesh_recovered", warn, "floor registers tasks")          \
+    STARLING_EVENT(recovery_refused, "node.recovery_refused", warn, "voters")                     \
+    STARLING_EVENT(recovery_adopted, "node.recovery_adopted", warn, "node floor")                 \
     STARLING_EVENT(node_failed, "node.failed", error, "free_bytes")                               \
     /* gossip */                                                                                  \
     STARLING_EVENT(member_joined, "gossip.member_joined", info, "node boot incarnation")          \

@@ -53,7 +53,7 @@ std::span<const Guess> guesses() {
          {},
          "starling node logs to standard error or --log-file; starling dev writes a log file for "
          "each node below its data directory; starling event tail prints events"},
-        {{"restore"}, {}, "starling help backup explains how to restore a backup"},
+        {{"recover"}, "mesh recover"},
     };
     return all;
 }

@@ -174,6 +174,15 @@ std::string status_text(const Value& status, const std::string& rules) {
         {"journal",
          "oldest unsynced batch " + age_text(status, "oldest_batch_ms") + free_text(status)},
     };
+    if (flag_at(status, "needs_recovery")) {
+        rows.push_back({"advice",
+                        "too many voters lost or restored their disks: run starling "
+                        "mesh recover"});
+    } else if (number_at(status, "voters_available") < number_at(status, "voters_needed")) {
+        rows.push_back({"advice",
+                        "start the missing voters; if they are lost for good, run "
+                        "starling mesh recover"});
+    }
     if (flag_at(status, "unreached")) rows.push_back({"advice", advice_text(status)});
     if (could_have_more_voters(status)) {
         rows.push_back({"advice", R"(to survive more failures, add "voters": {"count": "auto"} )"

@@ -93,9 +93,9 @@ std::vector<OptionRule> common_rules() {
          OptionRule::unused,
          {},
          "--name selects the dev mesh"},
-        {{"id new", "id show", "mesh init", "journal check", "bench check", "new", "sim check",
-          "sim replay", "sim diff", "sim shrink", "sim report", "sim bench", "hook claude-code",
-          "dev ls", "cluster secret"},
+        {{"id new", "id show", "mesh init", "restore", "journal check", "bench check", "new",
+          "sim check", "sim replay", "sim diff", "sim shrink", "sim report", "sim bench",
+          "hook claude-code", "dev ls", "cluster secret"},
          {"node", "timeout"},
          OptionRule::unused,
          {},
@@ -112,7 +112,7 @@ std::vector<OptionRule> common_rules() {
 bool is_nameless(const Invocation& call) {
     constexpr auto nameless = std::to_array<std::string_view>(
         {"apply", "policy show", "export", "import", "act", "claim", "invite", "new", "openapi",
-         "backup", "journal check", "dev heal", "load", "acp", "mcp", "mcp config",
+         "backup", "restore", "journal check", "dev heal", "load", "acp", "mcp", "mcp config",
          "cluster secret"});
     const std::string_view name = call.command->name;
     const auto is_under = [&](std::string_view word) { return name.starts_with(word); };

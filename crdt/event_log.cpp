@@ -15,6 +15,7 @@ namespace {
 constexpr std::uint64_t end_record = ~0ULL;      // no volume has this number
 constexpr std::size_t number_record_bytes = 10;  // at most, in Table::event_times
 constexpr std::size_t event_tail_bytes = 8 + NodeId::size + 2 * 8;  // time, dot
+constexpr std::string_view event_skips_key = "event_skips";
 
 struct Numbers {
     std::uint64_t event = 0;
@@ -103,6 +104,28 @@ EventLog::EventLog(const RecordSource& records, const Budget& budget) : budget_(
         }
     });
     if (volumes_.empty()) volumes_.emplace_back();
+    skips_ = records.read(Table::meta, view_of(event_skips_key)).value_or(Bytes());
+}
+
+void EventLog::skip_to(std::uint64_t number, Effects& out) {
+    STARLING_ASSERT(number > end_);
+    if (end_ == 0) out.persist(Table::event_volumes, key_of(std::uint64_t{0}), Numbers{});
+    append(skips_, key_of(end_));
+    append(skips_, key_of(number));
+    out.persist(Table::meta, view_of(event_skips_key), ByteView(skips_));
+    end_ = number;
+    has_moved_ = true;
+    keep_end(out);
+}
+
+std::optional<std::uint64_t> EventLog::restored_before(std::uint64_t cursor) const {
+    for (ByteView rest = skips_; rest.size() >= 2 * number_bytes;
+         rest = rest.subspan(2 * number_bytes)) {
+        const std::uint64_t from = load_u64(rest.first(number_bytes));
+        const std::uint64_t to = load_u64(rest.subspan(number_bytes, number_bytes));
+        if (from < cursor && cursor < to) return from;
+    }
+    return std::nullopt;
 }
 
 void EventLog::add(const StoredEvent& event, Effects& out) {

@@ -67,6 +67,13 @@ public:
         mixed_end_ = end_;
     }
 
+    // After a restore: the next event gets this number.  The skipped ones may have been given to
+    // events that are lost.
+    void skip_to(std::uint64_t number, Effects& out);
+
+    // If this cursor lies among skipped numbers, the last valid one before it.
+    [[nodiscard]] std::optional<std::uint64_t> restored_before(std::uint64_t cursor) const;
+
     // Keeps how far the log goes.  Belongs into the commit of what was added.
     void keep_end(Effects& out);
 
@@ -147,6 +154,7 @@ private:
     std::deque<Volume> volumes_;  // the last one is current
     std::uint64_t end_ = 0;
     std::uint64_t mixed_end_ = 0;
+    Bytes skips_;  // as Table::meta has them: from which number to which, eight bytes each
     std::uint64_t indexed_from_ = 0;
     Indexer indexer_ = nullptr;
     std::uint64_t bytes_ = 0;  // of all events that ever came

@@ -252,6 +252,8 @@ public:
     void drop_events(std::span<const StoredEvent> kept, Effects& out);
 
     // As in EventLog.
+    void skip_events(std::uint64_t number, Effects& out) { events_.skip_to(number, out); }
+
     void keep_events_for(Duration age) { events_.keep_for(age); }
 
     void index_events_by(EventLog::Indexer indexer) { events_.index_by(indexer); }

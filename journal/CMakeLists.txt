@@ -8,5 +8,6 @@ target_sources(starling_journal PRIVATE
   mending.cpp
   permissions.cpp
   recent.cpp
+  shrinking.cpp
   vfs_shim.cpp
 )

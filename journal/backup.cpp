@@ -1,9 +1,12 @@
 #include "journal/backup.hpp"
 
+#include "journal/cursor.hpp"
+#include "journal/journal.hpp"
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <system_error>
@@ -12,14 +15,17 @@
 namespace starling::journal {
 namespace {
 
-constexpr int pages_per_step = 256;
+constexpr std::size_t bytes_per_step = 1024 * 1024;
+constexpr std::size_t bytes_per_record = 128;  // as if: many small records take longer
+constexpr std::size_t bytes_per_page = 64 * 1024;
+constexpr std::size_t longest_key = 4096;
+constexpr unsigned tables_end = 256;
 
-// The first page comes first: it says that all pages carry sums.  What a crash leaves is of no use
-// anyway, so the copy needs no log of its own.
+// What a crash leaves is of no use anyway, so the copy needs no log of its own.
 constexpr const char* prepare_sql =
     "PRAGMA journal_mode = OFF;"
-    "PRAGMA synchronous = FULL;"
-    "CREATE TABLE copy (number INTEGER);";
+    "PRAGMA locking_mode = EXCLUSIVE;"
+    "PRAGMA synchronous = FULL;";
 
 tl::unexpected<Error> unwritable(const std::string& path, const std::string& why) {
     return failure(ErrorCode::failed, "file_unwritable",
@@ -27,7 +33,15 @@ tl::unexpected<Error> unwritable(const std::string& path, const std::string& why
                    "choose another path, on a disk with enough free space");
 }
 
-// The name of a file is durable once its directory is.
+// With `immutable`, SQLite creates no file beside it.
+std::string immutable_uri(const std::string& path) {
+    std::string uri = "file:";
+    for (const char each : path) uri += '%' + to_hex(Bytes{static_cast<std::uint8_t>(each)});
+    return uri + "?immutable=1";
+}
+
+}  // namespace
+
 void sync_directory_of(const std::string& path) {
     const std::size_t slash = path.rfind('/');
     const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
@@ -37,26 +51,51 @@ void sync_directory_of(const std::string& path) {
     ::close(fd);
 }
 
-}  // namespace
+Result<std::optional<Bytes>> read_mark(const std::string& path, ByteView key) {
+    const CheckedVfs vfs("");
+    sqlite3* database = nullptr;
+    sqlite3_stmt* statement = nullptr;
+    constexpr int flags = SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
+    sqlite3_open_v2(immutable_uri(path).c_str(), &database, flags, vfs.name().c_str());
+    sqlite3_prepare_v2(database, "SELECT value FROM records WHERE place = ?1 AND key = ?2", -1,
+                       &statement, nullptr);
+    std::optional<Bytes> mark;
+    bool is_read = false;
+    if (statement != nullptr) {
+        Cursor cursor(statement, Table::meta);
+        if (cursor.with(2, key).next()) mark = copy_of(cursor.field(0));
+        is_read = mark || cursor.done();
+    }
+    const std::string why = is_read ? "" : sqlite3_errmsg(database);
+    sqlite3_finalize(statement);
+    sqlite3_close_v2(database);
+    if (is_read) return mark;
+    return failure(ErrorCode::failed, "journal_damaged", path + " is not a valid backup: " + why,
+                   "pass a file that starling backup has written");
+}
 
-Backup::Backup(std::string path) : path_(std::move(path)), part_(path_ + ".part"), vfs_("") {}
+Backup::Backup(Journal& source, std::string path)
+    : source_(source), path_(std::move(path)), part_(path_ + ".part"), vfs_("") {
+    STARLING_ASSERT(source_.copy_ == nullptr);
+    source_.copy_ = this;
+}
 
 Backup::~Backup() {
     close();
-    if (!part_.empty()) ::unlink(part_.c_str());
+    ::unlink(part_.c_str());
 }
 
-Result<std::unique_ptr<Backup>> Backup::begin(sqlite3* source, std::string path) {
+Result<std::unique_ptr<Backup>> Backup::begin(Journal& source, std::string path) {
     if (::access(path.c_str(), F_OK) == 0) {  // I2
         return failure(ErrorCode::invalid, "file_exists", path + " already exists",
                        "choose another path: files are never overwritten");
     }
-    std::unique_ptr<Backup> backup(new Backup(std::move(path)));
-    if (auto done = backup->connect(source); !done) return tl::unexpected<Error>(done.error());
+    std::unique_ptr<Backup> backup(new Backup(source, std::move(path)));
+    if (auto done = backup->connect(); !done) return tl::unexpected<Error>(done.error());
     return backup;
 }
 
-Result<void> Backup::connect(sqlite3* source) {
+Result<void> Backup::connect() {
     constexpr int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     // Only its owner may read what a node knows.
@@ -65,27 +104,82 @@ Result<void> Backup::connect(sqlite3* source) {
     if (made < 0) return unwritable(path_, std::generic_category().message(errno));
     ::close(made);
     if (sqlite3_open_v2(part_.c_str(), &copy_, flags, vfs_.name().c_str()) != SQLITE_OK) {
-        return failed();
+        note_failure();
     }
     int reserved = CheckedVfs::reserved_bytes;  // I3
-    sqlite3_file_control(copy_, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
-    if (sqlite3_exec(copy_, prepare_sql, nullptr, nullptr, nullptr) != SQLITE_OK) return failed();
-    running_ = sqlite3_backup_init(copy_, "main", source, "main");
-    if (running_ == nullptr) return failed();
+    if (!failure_) sqlite3_file_control(copy_, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+    run(prepare_sql);
+    run(Journal::schema_sql);
+    for (const auto& [statement, sql] :
+         {std::pair{&put_, "INSERT OR REPLACE INTO records VALUES (?1, ?2, ?3)"},
+          std::pair{&erase_, "DELETE FROM records WHERE place = ?1 AND key BETWEEN ?2 AND ?3"}}) {
+        if (sqlite3_prepare_v2(copy_, sql, -1, statement, nullptr) != SQLITE_OK) note_failure();
+    }
+    run("BEGIN");
+    if (failure_) return tl::unexpected<Error>(*failure_);
     return {};
 }
 
+bool Backup::is_copied(Table table, ByteView key) const {
+    const auto number = static_cast<unsigned>(table);
+    return number < table_ ||
+           (number == table_ && std::ranges::lexicographical_compare(key, next_));
+}
+
+// I1
+void Backup::follow(std::span<const Effects* const> turns) {
+    for (const Effects* turn : turns) {
+        for (const Stored& stored : turn->stored()) {
+            const ByteView key = turn->view(stored.key);
+            const ByteView value = turn->view(stored.value);
+            committed_bytes_ += key.size() + value.size() + bytes_per_record;
+            if (!is_copied(stored.table, key)) continue;
+            const bool is_single = stored.erase && !stored.trim;
+            change(stored.erase || stored.trim ? erase_ : put_, stored.table, key,
+                   is_single ? key : value);
+        }
+    }
+}
+
+// Each step is synced, so that no single sync holds up the journal's commits for long.
 Result<bool> Backup::step() {
-    const int code = sqlite3_backup_step(running_, pages_per_step);
-    if (code == SQLITE_OK || code == SQLITE_BUSY || code == SQLITE_LOCKED) return false;
-    if (code == SQLITE_DONE) return finish();
-    sqlite3_backup_finish(std::exchange(running_, nullptr));  // tells the copy what went wrong
-    return failed();
+    // More than was committed, so that the copy catches up with any rate of writes.
+    std::size_t budget = bytes_per_step + 2 * std::exchange(committed_bytes_, 0);
+    while (budget > 0 && table_ < tables_end && !failure_) {
+        const auto copied = copy_page(std::min(budget, bytes_per_page));
+        if (!copied) return tl::unexpected<Error>(copied.error());
+        budget -= std::min(budget, *copied);
+    }
+    if (table_ == tables_end) return finish();
+    run("COMMIT; BEGIN");
+    if (failure_) return tl::unexpected<Error>(*failure_);
+    return false;
+}
+
+Result<std::size_t> Backup::copy_page(std::size_t bytes) {
+    const auto table = static_cast<Table>(table_);
+    const auto entries = source_.range(table, next_, Bytes(longest_key, 0xff), bytes);
+    if (!entries) return tl::unexpected<Error>(entries.error());
+    std::size_t copied = 0;
+    for (const Entry& entry : *entries) {
+        change(put_, table, entry.key, entry.value);
+        copied += entry.key.size() + entry.value.size() + bytes_per_record;
+    }
+    if (entries->empty()) {
+        ++table_;
+        next_.clear();
+    } else {
+        next_ = entries->back().key;
+        next_.push_back(0);
+    }
+    return copied;
 }
 
 Result<bool> Backup::finish() {
-    if (sqlite3_backup_finish(std::exchange(running_, nullptr)) != SQLITE_OK) return failed();
+    if (mark_) change(put_, Table::meta, mark_->first, mark_->second);
+    run("COMMIT");
     close();
+    if (failure_) return tl::unexpected<Error>(*failure_);
     // A link refuses to take the place of a file, a rename does not.
     if (::link(part_.c_str(), path_.c_str()) != 0 &&
         (errno == EEXIST || std::rename(part_.c_str(), path_.c_str()) != 0)) {
@@ -96,16 +190,30 @@ Result<bool> Backup::finish() {
     return true;
 }
 
-tl::unexpected<Error> Backup::failed() const {
+void Backup::change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other) {
+    if (failure_) return;
+    Cursor cursor(statement, table);
+    cursor.with(2, key).with(3, other).next();
+    if (!cursor.done()) note_failure();
+}
+
+void Backup::run(const char* sql) {
+    if (failure_) return;
+    if (sqlite3_exec(copy_, sql, nullptr, nullptr, nullptr) != SQLITE_OK) note_failure();
+}
+
+void Backup::note_failure() {
+    if (failure_) return;
     const int system = copy_ == nullptr ? 0 : sqlite3_system_errno(copy_);
-    const char* why = copy_ == nullptr ? "out of memory" : sqlite3_errmsg(copy_);
-    return unwritable(
-        path_,
-        system == 0 ? why : std::string(why) + ", " + std::generic_category().message(system));
+    std::string why = copy_ == nullptr ? "out of memory" : sqlite3_errmsg(copy_);
+    if (system != 0) why += ", " + std::generic_category().message(system);
+    failure_ = unwritable(path_, why).value();
 }
 
 void Backup::close() {
-    if (running_ != nullptr) sqlite3_backup_finish(std::exchange(running_, nullptr));
+    if (source_.copy_ == this) source_.copy_ = nullptr;
+    sqlite3_finalize(std::exchange(put_, nullptr));
+    sqlite3_finalize(std::exchange(erase_, nullptr));
     sqlite3_close_v2(std::exchange(copy_, nullptr));
 }
 

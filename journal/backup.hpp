@@ -1,52 +1,87 @@
-// A copy of a journal that is written meanwhile.
+// A compact copy of a journal that is written meanwhile. It is a backup, or replaces a journal that
+// has much unused space.
 //
-//   begin() ──step() between commits──> PATH.part ──the last one: synced──> PATH
+//   begin ──step() between commits──> PATH.part ──the last one: synced──> PATH
+//              └ records in the order of their keys; a commit also changes those that were copied
 //
 // Invariants:
 //   I1  The copy is as the journal was when the last step began: commits made meanwhile are in it.
-//   I2  A file that is there is never touched, and nothing lies at the path before the copy is
-//       whole.
-//   I3  The copy carries sums of its own: a node opens it as its journal.
+//   I2  An existing file is never touched, and nothing is at the path before the copy is complete.
+//   I3  The copy has its own checksums: a node opens it as its journal.
+//   I4  The copy has only live records, and no free pages to speak of.
 //
 // Errors: file_exists, file_unwritable, which names path and cause.  After an error, or without the
-// last step, nothing is left of it.  Not thread safe; the source is used by each step.
+// last step, nothing is left of it.  Not thread safe; the journal outlives it.
 #pragma once
 
+#include "base/bytes.hpp"
+#include "base/effects.hpp"
+#include "base/tables.hpp"
 #include <starling/error.hpp>
 
 #include "journal/checked_vfs.hpp"
 
+#include <cstddef>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 
 struct sqlite3;
-struct sqlite3_backup;
+struct sqlite3_stmt;
 
 namespace starling::journal {
 
+class Journal;
+
 class Backup {
 public:
-    [[nodiscard]] static Result<std::unique_ptr<Backup>> begin(sqlite3* source, std::string path);
+    // REQUIRES: no other copy of this journal is under way.
+    [[nodiscard]] static Result<std::unique_ptr<Backup>> begin(Journal& source, std::string path);
     Backup(const Backup&) = delete;
     Backup& operator=(const Backup&) = delete;
     ~Backup();
 
-    // Copies a MiB, which takes some milliseconds.  True: that was the last one.
+    // Adds a record to Table::meta of the copy alone.
+    void add_mark(ByteView key, ByteView value) { mark_.emplace(copy_of(key), copy_of(value)); }
+
+    // Copies about a MiB, which takes some milliseconds.  True: that was the last one.
     [[nodiscard]] Result<bool> step();
 
-private:
-    explicit Backup(std::string path);
+    // The journal has committed these turns.
+    void follow(std::span<const Effects* const> turns);
 
-    [[nodiscard]] Result<void> connect(sqlite3* source);
+private:
+    Backup(Journal& source, std::string path);
+
+    [[nodiscard]] Result<void> connect();
+    [[nodiscard]] Result<std::size_t> copy_page(std::size_t bytes);
     [[nodiscard]] Result<bool> finish();
-    [[nodiscard]] tl::unexpected<Error> failed() const;
+    [[nodiscard]] bool is_copied(Table table, ByteView key) const;
+    void change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other);
+    void run(const char* sql);
+    void note_failure();
     void close();
 
+    Journal& source_;
     std::string path_;
     std::string part_;
     CheckedVfs vfs_;
     sqlite3* copy_ = nullptr;
-    sqlite3_backup* running_ = nullptr;
+    sqlite3_stmt* put_ = nullptr;
+    sqlite3_stmt* erase_ = nullptr;  // a range
+    unsigned table_ = 1;             // all records before this table and `next_` are copied
+    Bytes next_;
+    std::size_t committed_bytes_ = 0;  // by the journal, since the last step
+    std::optional<std::pair<Bytes, Bytes>> mark_;
+    std::optional<Error> failure_;
 };
+
+// Reads that record of Table::meta from a backup, which it does not change. Nothing: the file has
+// none. Errors: journal_damaged, if the file is not a journal.
+[[nodiscard]] Result<std::optional<Bytes>> read_mark(const std::string& path, ByteView key);
+
+// Makes the name of a file durable.
+void sync_directory_of(const std::string& path);
 
 }  // namespace starling::journal

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/bytes.hpp"
+#include "base/tables.hpp"
 
-#include "journal/journal.hpp"
 #include <sqlite3.h>
 
 #include <cstddef>
@@ -13,7 +13,7 @@
 
 namespace starling::journal {
 
-class Journal::Cursor {
+class Cursor {
 public:
     explicit Cursor(sqlite3_stmt* statement) : statement_(statement) {}
 

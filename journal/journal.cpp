@@ -2,6 +2,8 @@
 
 #include "base/assert.hpp"
 
+#include "journal/cursor.hpp"
+#include "journal/log_check.hpp"
 #include "journal/permissions.hpp"
 #include <sqlite3.h>
 #include <sys/statvfs.h>
@@ -30,19 +32,6 @@ constexpr const char* setup_sql =
     "PRAGMA wal_autocheckpoint = 0;"
     "PRAGMA temp_store = MEMORY;";
 
-constexpr const char* schema_sql =
-    "BEGIN IMMEDIATE;"
-    "CREATE TABLE IF NOT EXISTS records ("
-    " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
-    " PRIMARY KEY (place, key)) STRICT, WITHOUT ROWID;"
-    // With numbers for keys, whoever passes a row does not read all of it.
-    "CREATE TABLE IF NOT EXISTS recent (number INTEGER PRIMARY KEY, records BLOB NOT NULL) STRICT;"
-    "PRAGMA application_id = 1398035020;"
-    "PRAGMA user_version = 6;"
-    "COMMIT;";
-
-static_assert(application_id == 1398035020 && format_version == 6);
-
 std::string directory_of(const std::string& path) {
     const std::size_t slash = path.rfind('/');
     if (slash == std::string::npos) return ".";
@@ -61,7 +50,7 @@ std::string hint_for(int code, std::uint64_t free_bytes) {
         return "free disk space, then start the node again";
     if (is_damage(code)) {
         return "if another program such as sqlite3 opened the file, run starling journal check; "
-               "otherwise restore it from a backup, or move it and its -wal away to start the node "
+               "otherwise run starling restore, or move it and its -wal away to start the node "
                "as a new voter";
     }
     return "check the disk and the directory's permissions, then start the node again";
@@ -79,6 +68,19 @@ int keep_page_count(void* count, sqlite3* /*database*/, const char* /*schema*/, 
 }
 
 }  // namespace
+
+const char* const Journal::schema_sql =
+    "BEGIN IMMEDIATE;"
+    "CREATE TABLE IF NOT EXISTS records ("
+    " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
+    " PRIMARY KEY (place, key)) STRICT, WITHOUT ROWID;"
+    // With numbers for keys, whoever passes a row does not read all of it.
+    "CREATE TABLE IF NOT EXISTS recent (number INTEGER PRIMARY KEY, records BLOB NOT NULL) STRICT;"
+    "PRAGMA application_id = 1398035020;"
+    "PRAGMA user_version = 6;"
+    "COMMIT;";
+
+static_assert(application_id == 1398035020 && format_version == 6);
 
 void Journal::Closer::operator()(sqlite3* database) const {
     sqlite3_close_v2(database);
@@ -238,6 +240,15 @@ std::uint64_t Journal::file_bytes() const {
     if (file == nullptr || file->pMethods == nullptr) return 0;
     if (file->pMethods->xFileSize(file, &size) != SQLITE_OK) return 0;
     return static_cast<std::uint64_t>(size);
+}
+
+Result<void> Journal::measure() {
+    auto statement = compile("SELECT * FROM pragma_page_count, pragma_freelist_count");
+    if (!statement) return tl::unexpected<Error>(std::move(statement.error()));
+    Cursor cursor(statement->get());
+    if (!cursor.next()) return broken("read");
+    space_ = {(cursor.number(0) - cursor.number(1)) * page_bytes, cursor.number(1) * page_bytes};
+    return {};
 }
 
 std::uint64_t Journal::free_bytes() const {

@@ -66,6 +66,8 @@ struct Entry {
     Bytes value;
 };
 
+class Cursor;
+
 class Journal final : public RecordSource {
 public:
     // Creates the file when there is none, and empties the log of one that is there.  Errors:
@@ -99,12 +101,29 @@ public:
     // made the log long, its file is cut, too.
     [[nodiscard]] Result<void> checkpoint();
     [[nodiscard]] Result<void> checkpoint_if_due();
+    [[nodiscard]] Result<void> empty_log();
 
     // Begins to copy all that is committed, and will be until the copy is done.  Errors: those of
     // backup.hpp.
-    [[nodiscard]] Result<std::unique_ptr<Backup>> begin_backup(const std::string& path) const {
-        return Backup::begin(database_.get(), path);
+    [[nodiscard]] Result<std::unique_ptr<Backup>> begin_backup(const std::string& path) {
+        return Backup::begin(*this, path);
     }
+
+    // Bytes of the main file, as of the last measure().
+    struct Space {
+        std::uint64_t used = 0;
+        std::uint64_t unused = 0;
+    };
+
+    [[nodiscard]] Result<void> measure();
+
+    [[nodiscard]] const Space& space() const { return space_; }
+
+    // An erased record takes its space until a pass over the recent records, which only further
+    // writes would cause. begin_pass() makes that a chore.
+    [[nodiscard]] bool has_recent_erasures() const { return has_erased_; }
+
+    void begin_pass();
 
     // Pages in the write-ahead log since its last full checkpoint.
     [[nodiscard]] std::uint64_t log_pages() const { return log_pages_; }
@@ -120,8 +139,12 @@ public:
 
     [[nodiscard]] const std::string& path() const { return options_.path; }
 
+    [[nodiscard]] const Options& options() const { return options_; }
+
 private:
-    class Cursor;
+    friend class Backup;
+
+    static const char* const schema_sql;
 
     // Records that nobody reads any more.  Kept as a record itself, under its number.
     struct Trim {
@@ -143,7 +166,6 @@ private:
     [[nodiscard]] Result<void> connect();
     [[nodiscard]] Result<void> check_version();
     [[nodiscard]] tl::unexpected<Error> other_format(int version) const;
-    [[nodiscard]] Result<void> empty_log();
     [[nodiscard]] Result<void> checkpoint(int mode);
     [[nodiscard]] Result<void> prepare();
     [[nodiscard]] Result<void> run(const char* sql);
@@ -184,6 +206,9 @@ private:
     Statement trim_;
     std::deque<Trim> trims_;  // oldest first
     Recent recent_;
+    bool has_erased_ = false;  // since the last pass began
+    Space space_;
+    Backup* copy_ = nullptr;  // that is under way
     std::uint64_t log_pages_ = 0;
     mutable std::optional<Error> read_failure_;
 };

@@ -45,12 +45,14 @@ Result<void> Journal::commit(std::span<const Effects* const> turns) {
     for (const Effects* turn : turns) {
         if (done) done = note_trims(*turn);
         records += turn->stored().size();
+        has_erased_ = has_erased_ || std::ranges::any_of(turn->stored(), &Stored::erase);
     }
     // Twice as much, so that what is to be done does not grow while much is written.
     if (done) done = do_chores(2 * records);
     if (done) done = step(commit_.get(), "commit");
     if (!done) sqlite3_exec(database_.get(), "ROLLBACK", nullptr, nullptr, nullptr);
     if (done && !row.empty()) recent_.add(number, std::move(row));
+    if (done && copy_ != nullptr) copy_->follow(turns);
     return done;
 }
 
@@ -62,8 +64,14 @@ Result<void> Journal::do_chores() {
     return done;
 }
 
+void Journal::begin_pass() {
+    if (recent_.has_pass()) return;
+    has_erased_ = false;
+    recent_.begin_pass();
+}
+
 Result<void> Journal::do_chores(std::size_t work) {
-    if (!recent_.has_pass() && recent_.bytes() > options_.recent_bytes) recent_.begin_pass();
+    if (recent_.bytes() > options_.recent_bytes) begin_pass();
     if (auto done = pass_some(work); !done) return done;
     return trim_some(work);
 }

@@ -19,6 +19,7 @@ target_sources(starling_node PRIVATE
   client/public_types.cpp
   client/question_calls.cpp
   client/questions.cpp
+  client/recovery_calls.cpp
   client/state_calls.cpp
   client/task_calls.cpp
   client/token_calls.cpp
@@ -129,6 +130,10 @@ target_sources(starling_node PRIVATE
   services/questions/question_service.cpp
   services/questions/question_steps.cpp
   services/voters/voter_service.cpp
+  services/recovery/forced_recovery.cpp
+  services/recovery/gathering.cpp
+  services/recovery/recovery_service.cpp
+  services/recovery/salvage.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp

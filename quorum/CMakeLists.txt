@@ -19,6 +19,7 @@ target_sources(starling_quorum PRIVATE
   quorum.cpp
   reading.cpp
   record.cpp
+  recovery.cpp
   registers.cpp
   registers_names.cpp
   registers_seats.cpp

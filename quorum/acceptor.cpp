@@ -77,19 +77,7 @@ Duration known_for(const State& state, WallTime now) {
     return std::clamp(age, Duration{}, limits::decision_kept);
 }
 
-// A register as the journal keeps it.
-struct Kept {
-    Ballot accepted;
-    State state;
-
-    static bool decode(Reader& in, Kept& kept) {
-        Reader ballot = in.list();
-        if (!Ballot::decode(ballot, kept.accepted)) return false;
-        Reader state = in.list();
-        return State::decode(state, kept.state);
-    }
-};
-
+// Encodes as a StoredRegister.
 struct Keeping {
     const Ballot& accepted;
     const State& state;
@@ -155,7 +143,7 @@ void Acceptor::load(ByteView key, ByteView value, Moment now) {
         if (!results_.load(value, now.boot_time)) ++damaged_;
         return;
     }
-    auto kept = decoded<Kept>(decoder_, value);
+    auto kept = decoded<StoredRegister>(decoder_, value);
     if (!kept || kept->accepted.round > ceiling_) {
         ++damaged_;
         return;
@@ -175,6 +163,12 @@ void Acceptor::erase(Effects& out) const {
     out.erase(Table::meta, view_of(promise_ceiling_key));
     out.erase(Table::meta, view_of(freed_floor_key));
     out.erase(Table::meta, view_of(memory_key));
+}
+
+void Acceptor::store_all(Effects& out) const {
+    for (const auto& [name, record] : records_) {
+        out.persist(Table::registers, view_of(name), Keeping{record.accepted, record.state});
+    }
 }
 
 Ballot Acceptor::accepted(const std::string& name) const {

@@ -33,6 +33,7 @@
 #include "base/records.hpp"
 #include "quorum/kept_results.hpp"
 #include "quorum/messages.hpp"
+#include "quorum/recovery.hpp"
 #include "quorum/seat_messages.hpp"
 
 #include <cstdint>
@@ -112,6 +113,12 @@ public:
 
     // Its records are void: this turn erases them.
     void erase(Effects& out) const;
+
+    // For forced recovery (recovery.hpp).  restore() stores a state without a vote.
+    void store_all(Effects& out) const;
+    void add_newer_to(StoredRegisters& registers) const;
+
+    void restore(const Accept& message, BootTime now, Effects& out) { store(message, now, out); }
 
     [[nodiscard]] std::size_t size() const { return records_.size(); }
 

@@ -88,6 +88,7 @@ Electorate Electorate::grown(std::span<const Voter> newcomers) const {
         next.seats_.push_back({{newcomers.back().node, {}}, since});
         next.vacated_ = since;
     }
+    if (next.size() >= former_size_) next.former_size_ = 0;
     next.sort();
     return next;
 }
@@ -104,11 +105,25 @@ Electorate Electorate::paired(const Voter& successor) const {
 Electorate Electorate::shrunk(std::span<const NodeId> nodes) const {
     Electorate next = *this;
     ++next.epoch_;
+    next.former_size_ = 0;
     std::erase_if(next.seats_, [&](const Seat& seat) {
         return std::ranges::find(nodes, seat.voter.node) != nodes.end();
     });
     next.index();
     STARLING_ASSERT(next.size() + step() == size() && next.seated_.size() + 1 >= seated_.size());
+    return next;
+}
+
+Electorate Electorate::recovered(const Voter& self, std::uint64_t floor,
+                                 std::uint64_t wall_ms) const {
+    STARLING_ASSERT(floor > epoch_);
+    Electorate next;
+    next.epoch_ = floor;
+    next.recovery_ = {floor, self.node, wall_ms};
+    const std::size_t former = std::max(former_size_, size() - 1 + size() % 2);  // an odd number
+    next.former_size_ = former > 1 ? former : 0;
+    next.seats_.push_back({{self.node, memory_id(self.journal, floor)}, floor});
+    next.index();
     return next;
 }
 
@@ -119,7 +134,7 @@ std::size_t Electorate::sources_for(const Seat& seat) const {
 }
 
 void Electorate::encode(Writer& out) const {
-    out.list(3);
+    out.list(recovery_.floor == 0 ? 3 : 7);
     out.uint(epoch_);
     out.uint(vacated_);
     out.list(seats_.size());
@@ -129,6 +144,11 @@ void Electorate::encode(Writer& out) const {
         out.id(seat.voter.journal);
         out.uint(seat.since);
     }
+    if (recovery_.floor == 0) return;
+    out.uint(recovery_.floor);
+    out.id(recovery_.node);
+    out.uint(recovery_.wall_ms);
+    out.uint(former_size_);
 }
 
 bool Electorate::decode(Reader& in, Electorate& electorate) {
@@ -141,6 +161,11 @@ bool Electorate::decode(Reader& in, Electorate& electorate) {
         seat.voter.node = each.id<NodeId>();
         seat.voter.journal = each.id<JournalId>();
         seat.since = each.uint(electorate.epoch_);
+    }
+    if (in.remaining() > 0) {
+        electorate.recovery_ = {in.uint(electorate.epoch_), in.id<NodeId>(), in.uint()};
+        electorate.former_size_ = in.uint(limits::voters);
+        if (electorate.recovery_.floor == 0) in.fail();
     }
     electorate.index();
     const auto& nodes = electorate.nodes_;

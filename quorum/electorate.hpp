@@ -51,6 +51,15 @@ struct Seat {
 // Of the memory that takes a seat in this epoch, from this journal.
 [[nodiscard]] JournalId memory_id(const JournalId& journal, std::uint64_t since);
 
+// The forced recovery that an electorate descends from (recovery.hpp).  A later one wins.
+struct Recovery {
+    std::uint64_t floor = 0;  // also the first epoch; 0: there was none
+    NodeId node;
+    std::uint64_t wall_ms = 0;
+
+    friend auto operator<=>(const Recovery&, const Recovery&) = default;
+};
+
 class Electorate {
 public:
     Electorate() = default;  // of nobody: to decode into
@@ -110,6 +119,20 @@ public:
     // Removes the seats of step() nodes.  REQUIRES: at most one of them is seated.
     [[nodiscard]] Electorate shrunk(std::span<const NodeId> nodes) const;
 
+    // The electorate after a forced recovery: this node alone, with a new memory in its journal.
+    [[nodiscard]] Electorate recovered(const Voter& self, std::uint64_t floor,
+                                       std::uint64_t wall_ms) const;
+
+    [[nodiscard]] const Recovery& recovery() const { return recovery_; }
+
+    // Whether that node has made this very electorate.
+    [[nodiscard]] bool is_recovered_by(const NodeId& node) const {
+        return epoch_ != 0 && epoch_ == recovery_.floor && recovery_.node == node;
+    }
+
+    // The number of seats before the recovery, until there are as many again; else 0.
+    [[nodiscard]] std::size_t former_size() const { return former_size_; }
+
     // The distance to the nearest other odd size.
     [[nodiscard]] std::size_t step() const { return 1 + seats_.size() % 2; }
 
@@ -118,7 +141,8 @@ public:
     [[nodiscard]] std::size_t sources_for(const Seat& seat) const;
 
     [[nodiscard]] bool is_followed_by(const Electorate& other) const {
-        return other.epoch_ > epoch_;
+        if (other.recovery_ == recovery_) return other.epoch_ > epoch_;
+        return STARLING_MUTANT(360, other.recovery_ > recovery_, recovery_.floor == 0);
     }
 
     friend bool operator==(const Electorate&, const Electorate&) = default;
@@ -132,6 +156,8 @@ private:
 
     std::uint64_t epoch_ = 0;
     std::uint64_t vacated_ = 0;
+    Recovery recovery_;
+    std::size_t former_size_ = 0;
     std::vector<Seat> seats_;  // ascending by node
     std::vector<NodeId> nodes_;
     std::vector<NodeId> seated_;

@@ -111,6 +111,13 @@ public:
     // This node cannot know how it voted.  It begins again with a memory of its new journal.
     void abstain(const JournalId& journal, Effects& out) { registers_.abstain(journal, out); }
 
+    // See Registers.
+    void recover(const Electorate& electorate, std::uint64_t floor, StoredRegisters registers,
+                 Moment now, Effects& out) {
+        registers_.recover(electorate, floor, std::move(registers), now, out);
+        route(now, out);
+    }
+
     // The voters that the failure detector believes alive.  A hint.
     void on_reachable(std::span<const NodeId> alive) { registers_.on_reachable(alive); }
 

@@ -110,6 +110,17 @@ public:
     // This node cannot know how it voted: its memory is void, and it has another journal.
     void abstain(const JournalId& journal, Effects& out);
 
+    // This node becomes the only voter, with these registers (recovery.hpp).
+    // REQUIRES: the electorate seats it alone, and is this node's or follows it.
+    void recover(const Electorate& electorate, std::uint64_t floor, StoredRegisters registers,
+                 Moment now, Effects& out);
+
+    // Whether this node sits in the electorate without the votes that it cast there.
+    [[nodiscard]] bool has_lost_memory() const;
+
+    // Whether so many voters are known to have lost theirs that no quorum can ever return.
+    [[nodiscard]] bool needs_recovery() const;
+
     // The voters that the failure detector believes alive.  A node that gets a seat later counts
     // as alive until the next call.
     void on_reachable(std::span<const NodeId> alive);

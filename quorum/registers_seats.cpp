@@ -35,8 +35,8 @@ RequestVerdict Registers::judge(const NodeId& from, std::uint64_t epoch, Effects
         return RequestVerdict::outdated;
     }
     if (acceptor_) return RequestVerdict::handled;
-    const bool has_lost_memory = known.seat_of(desk_.self) != nullptr && own_memory() == nullptr;
-    if (has_lost_memory) out.send(from, seating_.report());
+    const bool is_without_memory = known.seat_of(desk_.self) != nullptr && own_memory() == nullptr;
+    if (is_without_memory) out.send(from, seating_.report());
     return RequestVerdict::not_a_voter;
 }
 
@@ -88,6 +88,10 @@ void Registers::adopt(const Electorate& electorate, Moment now, Effects& out) {
     out.persist(Table::meta, view_of(electorate_key), electorate);
     out.trace(Event::electorate_changed, electorate.epoch(), electorate.seated().size(),
               electorate.size());
+    const Recovery& recovery = electorate.recovery();
+    if (recovery != before.recovery() && recovery.node != desk_.self) {
+        out.trace(Event::recovery_adopted, recovery.node.prefix(), recovery.floor);
+    }
     if (before.seat_of(desk_.self) != nullptr) announce(before, out);
     if (acceptor_ && !electorate.index_of(acceptor_->self())) leave_seat(out);
     without_memory_.clear();

@@ -14,6 +14,7 @@ target_sources(starling_runtime PRIVATE
   api/node_state.cpp
   api/node_tasks.cpp
   api/pending.cpp
+  api/public_backup.cpp
   api/public_journal.cpp
   api/public_task.cpp
   api/subscription.cpp
@@ -33,6 +34,7 @@ target_sources(starling_runtime PRIVATE
   cluster/peer_list.cpp
   cluster/placement.cpp
   cluster/slurm.cpp
+  driver/backups.cpp
   driver/driver.cpp
   driver/driver_loop.cpp
   driver/journal_thread.cpp

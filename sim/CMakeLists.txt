@@ -57,6 +57,7 @@ target_sources(starling_sim PRIVATE
   clients/name_survey.cpp
   clients/question_load.cpp
   clients/record_load.cpp
+  clients/recovery_load.cpp
   clients/register_load.cpp
   report/page.cpp
   report/text.cpp

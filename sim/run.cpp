@@ -33,6 +33,7 @@
 #include "sim/clients/name_survey.hpp"
 #include "sim/clients/question_load.hpp"
 #include "sim/clients/record_load.hpp"
+#include "sim/clients/recovery_load.hpp"
 #include "sim/clients/register_load.hpp"
 #include "sim/clients/retry_load.hpp"
 #include "sim/clients/state_load.hpp"
@@ -47,6 +48,7 @@
 #include <array>
 #include <initializer_list>
 #include <map>
+#include <memory>
 #include <utility>
 
 namespace starling::sim {
@@ -346,6 +348,8 @@ struct Scene {
         programs.registers.compare_with(onlookers.ballots);
         for (Check* other : others) world.watch(*other);
         for (Workload* program : programs.all()) world.engage(*program);
+        if (std::ranges::count(plan.faults, FaultKind::recover, &Fault::kind) == 0) return;
+        recovery = std::make_unique<RecoveryScene>(world, findings);
     }
 
     // One step, at most to `end`.  False: somebody spins, and the end may never come.
@@ -357,7 +361,10 @@ struct Scene {
         return !spins.found();
     }
 
-    void conclude() { sim::conclude(world, programs, findings); }
+    void conclude() {
+        sim::conclude(world, programs, findings);
+        if (recovery) recovery->load.conclude(world.now());
+    }
 
     // The earliest, of this invariant or of any.
     [[nodiscard]] std::optional<Break> first_break(const std::string& invariant) const {
@@ -375,6 +382,7 @@ struct Scene {
     Onlookers onlookers;
     Programs programs;
     SpinCheck spins;
+    std::unique_ptr<RecoveryScene> recovery;  // only of a plan with a forced recovery
 };
 
 }  // namespace
@@ -396,7 +404,7 @@ std::optional<Break> first_break(const Plan& plan, const Trial& trial) {
 Report run(const Plan& plan, std::span<Check* const> others) {
     const auto probes_before = probe_hits();
     Scene scene(plan, others);
-    auto& [findings, world, onlookers, programs, spins] = scene;
+    auto& [findings, world, onlookers, programs, spins, recovery] = scene;
     while (world.now() < plan.duration && scene.step(plan.duration)) {
     }
     if (!spins.found()) scene.conclude();

@@ -32,6 +32,7 @@ PLACES = {                           # longest first: where a path belongs
 LAYERS = {
     "node": [["calls"], ["kit"], ["links", "policy", "client", "founding"],
              ["services/members", "services/agreement", "services/tasks", "services/voters"],
+             ["services/recovery"],
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],

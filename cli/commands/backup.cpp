@@ -1,9 +1,12 @@
-// `starling backup` and `starling journal check`: copies of a journal, and whether it is whole.
+// `starling backup`, `restore`, `mesh recover` and `journal check`.
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
+#include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include <starling/journal.hpp>
+#include <starling/recovery.hpp>
 
 #include <fmt/format.h>
 
@@ -16,19 +19,96 @@ namespace {
 // A disk may take its time for some gigabytes.
 constexpr std::chrono::hours copied_within{1};
 
+constexpr const char* incomplete_backup =
+    "warning: no quorum of voters contributed to this backup, so it may lack agreed data";
+
+constexpr std::string_view recovery_losses =
+    "Agreed changes that no surviving node or backup has are lost, even if they were\n"
+    "acknowledged. Finished tasks among them may run again. All leases end, and all versions\n"
+    "change.\n";
+
+HttpClient patient(const HttpClient& node, const Invocation& call) {
+    return {node.path(), std::max<std::chrono::milliseconds>(call.timeout, copied_within)};
+}
+
 Result<Exit> backup(const Invocation& call, Terminal& terminal) {
     const auto node = client_for(call);
     if (!node) return tl::unexpected(node.error());
-    const HttpClient client(node->path(),
-                            std::max<std::chrono::milliseconds>(call.timeout, copied_within));
     std::error_code ignored;
     const std::string file = std::filesystem::absolute(call.words[0], ignored).string();
-    const auto answer = client.post("/v1/backup", Value(Value::Map{{"file", file}}));
+    const auto answer = patient(*node, call).post("/v1/backup", Value(Value::Map{{"file", file}}));
+    if (answer && !flag_at(*answer, "complete")) terminal.note(incomplete_backup);
     return print(answer, terminal, [&](const Value&) {
-        return fmt::format(
-            "{}: to restore it, copy it to journal.db in the node's data directory\n",
-            printable(file));
+        return fmt::format("{}: it contains the node's keys; restore it with starling restore\n",
+                           printable(file));
     });
+}
+
+Result<Exit> restore(const Invocation& call, Terminal& terminal) {
+    const auto directory = call.has("dir") ? call.text("dir") : state_dir("node");
+    if (!directory) return tl::unexpected(directory.error());
+    const bool recovers = call.has("recover");
+    const auto info = restore_backup(call.words[0], *directory, recovers);
+    if (!info) return tl::unexpected(info.error());
+    if (recovers && !info->complete) terminal.note(incomplete_backup);
+    const Value taken = time_value(info->taken_ms);
+    const auto text = [&] {
+        const auto* when = taken.as<std::string>();
+        return fmt::format(
+            "restored the backup{} into {}\n{}next: starling node --dir {}\n",
+            when == nullptr ? "" : " of " + *when, printable(*directory),
+            recovers ? "Unless a quorum responds, the node will become the only voter.\n" +
+                           std::string(recovery_losses)
+                     : "Later changes are lost unless another node has them.\n",
+            shell_word(printable(*directory)));
+    };
+    terminal.result({{"directory", *directory},
+                     {"taken_at", taken},
+                     {"complete", info->complete},
+                     {"recover", recovers}},
+                    text);
+    return Exit::ok;
+}
+
+std::string recovery_nodes_text(const Value::List& ids, const Value::List& members) {
+    std::string text;
+    for (const Value& id : ids) {
+        const auto member =
+            std::ranges::find_if(members, [&](const Value& each) { return at(each, "id") == id; });
+        const std::string name = member == members.end() ? "" : text_at(*member, "name");
+        const auto* digits = id.as<std::string>();
+        text += text.empty() ? "" : ", ";
+        text += name.empty() && digits != nullptr ? digits->substr(0, 8) : printable(name);
+    }
+    return text;
+}
+
+std::string recovery_text(const Value& report, const Value::List& members) {
+    const Value::List& lost = list_at(report, "voters_lost");
+    const std::string found = fmt::format(
+        "{} of {} voters are offline or have lost their votes: {}\nsurviving nodes: {}\n{}",
+        lost.size(), number_at(report, "voters"), recovery_nodes_text(lost, members),
+        recovery_nodes_text(list_at(report, "survivors"), members), recovery_losses);
+    if (!flag_at(report, "recovered")) {
+        return found + "Nothing changed. If those voters cannot return, add --force.\n";
+    }
+    return found + fmt::format(
+                       "recovered: this node is the only voter, with {} registers and {} tasks\n"
+                       "versions and fencing tokens continue above {}\n",
+                       number_at(report, "registers"), number_at(report, "tasks"),
+                       number_at(report, "floor"));
+}
+
+Result<Exit> recover_mesh(const Invocation& call, Terminal& terminal) {
+    const auto node = client_for(call);
+    if (!node) return tl::unexpected(node.error());
+    const Value::List members = all_members(*node).value_or(Value::List{});
+    const auto answer =
+        patient(*node, call).post("/v1/recover", Value(Value::Map{{"force", call.has("force")}}));
+    auto printed = print(answer, terminal,
+                         [&](const Value& report) { return recovery_text(report, members); });
+    if (!printed || call.has("force")) return printed;
+    return Exit::usage;
 }
 
 std::string text_of(const JournalCheck& found, const std::string& directory) {
@@ -61,14 +141,37 @@ Result<Exit> check(const Invocation& call, Terminal& terminal) {
 const std::vector<Command> backup_table{
     {.name = "backup",
      .group = "run",
-     .summary = "back up a running node's journal to a new file",
+     .summary = "back up a running node and the mesh's agreed data to a new file",
      .usage = "FILE",
      .examples = {"starling backup ann.db", "starling backup /backups/monday.db --node ann"},
-     .notes = "The node writes a complete copy of journal.db. To restore it, stop the node, "
-              "replace journal.db in its data directory with the backup, delete journal.db-wal, "
-              "and start the node. It then fetches newer data from the other nodes. The keys in "
-              "the data directory never change, so back them up once.",
+     .notes = "The file has the node's live data, the registers and keyed tasks of a quorum of "
+              "the voters, the mesh file, and the keys in the node's data directory. Protect it "
+              "like that directory. Without a quorum the backup is still written, with a warning.",
      .run = backup},
+    {.name = "restore",
+     .group = "run",
+     .summary = "restore a backup into a stopped node's data directory",
+     .usage = "FILE",
+     .options = {{"dir", "DIR",
+                  "an empty directory, or that of the same node (default STATE/starling/node)"},
+                 {"recover", "", "when the node starts, recover the mesh from a lost majority"}},
+     .examples = {"starling restore monday.db --dir /var/lib/starling",
+                  "starling restore monday.db --dir /var/lib/starling --recover"},
+     .notes = "An existing journal is renamed to journal.db.replaced. A single-node mesh recovers "
+              "by itself when it starts. In a larger mesh the node catches up from the others, "
+              "and does not use its old votes. If the mesh has lost its quorum, add --recover at "
+              "one node.",
+     .run = restore},
+    {.name = "mesh recover",
+     .group = "run",
+     .summary = "make this node the only voter, after a majority of the voters is lost",
+     .options = {{"force", "", "recover, and accept the loss of data (default a dry run)"}},
+     .examples = {"starling mesh recover --node ann", "starling mesh recover --force --node ann"},
+     .notes = "Start all surviving nodes first, and make sure that the lost voters are stopped. "
+              "The node copies the newest agreed data from the survivors, and raises all versions "
+              "and fencing tokens. Spares then become voters again. The command fails while a "
+              "quorum responds. A dry run exits with code 2.",
+     .run = recover_mesh},
     {.name = "journal check",
      .group = "run",
      .summary = "check the integrity of a stopped node's journal",

@@ -41,6 +41,7 @@
 #include <starling/pending.hpp>
 #include <starling/policy.hpp>
 #include <starling/question.hpp>
+#include <starling/recovery.hpp>
 #include <starling/register.hpp>
 #include <starling/request.hpp>
 #include <starling/run_agent.hpp>

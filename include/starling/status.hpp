@@ -56,6 +56,10 @@ struct STARLING_EXPORT Status {
     std::uint32_t voters_needed = 0;       // a quorum
     std::uint32_t failures_tolerated = 0;  // so many more voters may fail
     std::uint32_t spares = 0;              // live nodes that may become voters
+
+    // So many voters lost or restored their disks that only calls::recover() brings a quorum back.
+    bool needs_recovery = false;
+    std::uint64_t recovered_ms = 0;  // Unix time of the latest forced recovery; 0: there was none
 };
 
 // One page of a listing, in the order of ids.

@@ -53,7 +53,8 @@ STARLING_DESCRIBE(AgentPage, agents, last, more, partial)
 STARLING_DESCRIBE(Status, id, name, mesh, mesh_name, bound, addresses, boot, mode, ready, voter,
                   alive, suspect, dead, left, absent, links, converged, as_of, oldest_batch,
                   last_turn, free_bytes, history_bytes, history_limit, vacant_seats, unreached,
-                  voters, voters_available, voters_needed, failures_tolerated, spares)
+                  voters, voters_available, voters_needed, failures_tolerated, spares,
+                  needs_recovery, recovered_ms)
 STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)

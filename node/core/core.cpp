@@ -108,6 +108,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
     }
     tell_reachable();
     out.trace(Event::node_started, self().prefix(), setup.boot.value, gossip.known_count());
+    if (the<RecoveryService>().start(records, turn(now, out))) discard_votes(out);
     settle(now, out);
 }
 
@@ -118,8 +119,13 @@ std::optional<Route> NodeCore::Parts::route_to(const NodeId& peer) const {
 }
 
 NodeFacts NodeCore::Parts::facts(BootTime now) const {
-    return {setup.boot,        setup.name,         ready, health, the<StateService>().as_of(now),
-            store.log_bytes(), setup.history_bytes};
+    return {setup.boot,
+            setup.name,
+            seems_ready(),
+            health,
+            the<StateService>().as_of(now),
+            store.log_bytes(),
+            setup.history_bytes};
 }
 
 void NodeCore::Parts::settle_voters(Moment now, Effects& out) {
@@ -482,7 +488,7 @@ std::optional<Boot> NodeCore::superseded() const {
 }
 
 bool NodeCore::ready() const {
-    return parts_->ready;
+    return parts_->seems_ready();
 }
 
 }  // namespace starling::node

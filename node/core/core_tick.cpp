@@ -1,4 +1,5 @@
 // Time: what a turn of the node ends with.
+#include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "node/core/core.hpp"
 #include "node/core/parts.hpp"
@@ -132,6 +133,9 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     if (quiet) parts.want_receivers(now, out);
     if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
     parts.decisions.on_answers(out, now.boot_time);
+    // Voters erase their votes when they hear of a recovery, so it must be durable here by then.
+    const bool has_recovered = parts.quorum.registers().electorate().is_recovered_by(id());
+    if (STARLING_MUTANT(361, has_recovered, false)) out.hold_until_durable(Kind::electorate);
     parts.deadline = earlier(parts.others_due, parts.gossip.next_beat());
     parts.gossip.on_sleep(*parts.deadline);
 }

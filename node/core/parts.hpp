@@ -72,6 +72,12 @@ struct NodeCore::Parts final : AddressBook {
 
     [[nodiscard]] NodeFacts facts(BootTime now) const;
 
+    // What operators and probes are told: a mesh that can agree on nothing is not ready.
+    [[nodiscard]] bool seems_ready() const {
+        return ready && !the<RecoveryService>().is_pending() &&
+               !quorum.registers().needs_recovery();
+    }
+
     // Carries the news of every core to the others, after each step.
     void settle(Moment now, Effects& out);
     void settle_voters(Moment now, Effects& out);
@@ -86,6 +92,7 @@ struct NodeCore::Parts final : AddressBook {
     // HELLO, and what this node remembers of the peer.
     void greet(const NodeId& peer, Effects& out);
     void on_recalled(const NodeId& peer, const Recalled& recalled, Effects& out);
+    void discard_votes(Effects& out);  // and grants: the disk counts as a lost one
     void look_for_vouchers(Moment now);
     // Dials whoever this turn's frames are for.
     void want_receivers(Moment now, Effects& out);

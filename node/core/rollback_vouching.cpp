@@ -21,6 +21,11 @@ void NodeCore::Parts::on_recalled(const NodeId& peer, const Recalled& recalled, 
         return;
     }
     out.trace(Event::disk_put_back, peer.prefix(), recalled.mark->number, marks.start());
+    the<RecoveryService>().salvage_own_votes(out);
+    discard_votes(out);
+}
+
+void NodeCore::Parts::discard_votes(Effects& out) {
     setup.journal = marks.replace_journal(out);
     quorum.abstain(setup.journal, out);
     auctions.forget_custody(out);

@@ -21,6 +21,7 @@
 #include "node/services/members/agent_service.hpp"
 #include "node/services/members/doctor_service.hpp"
 #include "node/services/questions/question_service.hpp"
+#include "node/services/recovery/recovery_service.hpp"
 #include "node/services/state/act_service.hpp"
 #include "node/services/state/contract_service.hpp"
 #include "node/services/state/history_service.hpp"
@@ -37,11 +38,11 @@
 namespace starling::node {
 
 using Services =
-    std::tuple<VoterService, StateService, HistoryService, ContractService, TokenService,
-               TransferService, EventService, EventExchange, EventSweeper, GroupService,
-               SurveyService, MailService, SeenByService, AgreementService, TaskService,
-               WorkerService, AskService, AgentService, ActService, ClaimService, FeatureService,
-               QuestionService, ConsultService, HandlerService, VoteService, LimitService,
-               DoctorService, LadderService>;
+    std::tuple<RecoveryService, VoterService, StateService, HistoryService, ContractService,
+               TokenService, TransferService, EventService, EventExchange, EventSweeper,
+               GroupService, SurveyService, MailService, SeenByService, AgreementService,
+               TaskService, WorkerService, AskService, AgentService, ActService, ClaimService,
+               FeatureService, QuestionService, ConsultService, HandlerService, VoteService,
+               LimitService, DoctorService, LadderService>;
 
 }  // namespace starling::node

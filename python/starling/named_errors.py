@@ -270,6 +270,10 @@ class EventGone(NotFound):
     """The event is no longer retained."""
 
 
+class CursorInvalid(NotFound):
+    """The node was restored from a backup that is older than the subscription's offset."""
+
+
 class NotSeen(Unknown, TimeoutError):
     """The event was published, but some consumer groups have not handled it yet."""
 

@@ -1,6 +1,7 @@
 #include "runtime/driver/driver.hpp"
 
 #include "base/limits.hpp"
+#include "runtime/driver/backups.hpp"
 #include "runtime/driver/driver_loop.hpp"
 #include "runtime/os/clocks.hpp"
 #include "runtime/os/thread.hpp"
@@ -41,6 +42,7 @@ struct Driver::Parts {
     std::string bound;
     std::vector<std::string> addresses;
     std::string directory;
+    std::string mesh_file;
 
     std::shared_ptr<Disturbances> disturbances;
     std::function<void()> on_failure;
@@ -118,6 +120,7 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     parts->bound = (*transport)->address();
     parts->addresses = std::move(*addresses);
     parts->directory = options.data_dir;
+    parts->mesh_file = options.mesh_file;
     parts->log = std::move(*log);
     parts->disturbances = (*transport)->disturbances();
     parts->on_failure = options.on_failure;
@@ -155,7 +158,8 @@ void Driver::end_call(CallId call) {
 }
 
 void Driver::copy_journal(std::string path, std::function<void(const Result<void>&)> done) {
-    parts_->loop->copy_journal(std::move(path), std::move(done));
+    back_up(*parts_->loop,
+            {std::move(path), parts_->directory, parts_->mesh_file, std::move(done)});
 }
 
 Result<void> Driver::close(Duration within) {

@@ -89,8 +89,8 @@ public:
     [[nodiscard]] const JournalThread& journal() const { return *journal_; }
 
     // See JournalThread::copy_to().
-    void copy_journal(std::string path, JournalThread::OnCopied done) {
-        journal_->copy_to(std::move(path), std::move(done));
+    void copy_journal(std::string path, JournalThread::OnCopied done, Bytes mark) {
+        journal_->copy_to(std::move(path), std::move(done), std::move(mark));
     }
 
 private:

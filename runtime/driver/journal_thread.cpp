@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/limits.hpp"
+#include "node/calls/recovery.hpp"
 #include "runtime/os/clocks.hpp"
 #include "runtime/os/thread.hpp"
 
@@ -12,6 +13,7 @@ namespace {
 
 constexpr std::chrono::milliseconds lingers{5};
 constexpr std::size_t lingering_max = 64;  // turns
+constexpr std::chrono::seconds idle_before_pass{1};
 
 tl::unexpected<Error> closed() {
     return failure(ErrorCode::failed, "node_closed",
@@ -24,6 +26,7 @@ tl::unexpected<Error> closed() {
 JournalThread::JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure)
     : journal_(std::move(journal)), on_failure_(std::move(on_failure)) {
     file_bytes_ = journal_->file_bytes();
+    journal::remove_partial_copies(*journal_);
     thread_ = start_thread("starling-disk", [this] { run(); });
 }
 
@@ -77,11 +80,11 @@ void JournalThread::close() {
     thread_.join();
 }
 
-void JournalThread::copy_to(std::string path, OnCopied done) {
+void JournalThread::copy_to(std::string path, OnCopied done, Bytes mark) {
     {
         const std::scoped_lock lock(mutex_);
         if (!closing_) {
-            copies_.push_back({std::move(path), std::move(done)});
+            copies_.push_back({std::move(path), std::move(done), std::move(mark)});
             changed_.notify_one();
             return;
         }
@@ -106,7 +109,13 @@ bool JournalThread::may_linger() const {
 }
 
 void JournalThread::await_work(std::unique_lock<std::mutex>& lock) {
-    changed_.wait(lock, [this] { return closing_ || !waiting_.empty() || !copies_.empty(); });
+    const auto has_work = [this] { return closing_ || !waiting_.empty() || !copies_.empty(); };
+    const bool may_shrink =
+        journal_->has_recent_erasures() && file_bytes_ >= journal::Shrinking::waste_min;
+    if (may_shrink && !changed_.wait_for(lock, idle_before_pass, has_work)) {
+        return journal_->begin_pass();
+    }
+    changed_.wait(lock, has_work);
     if (!copies_.empty()) return;  // there is something to do meanwhile
     changed_.wait_for(lock, lingers, [this] { return !may_linger(); });
 }
@@ -117,19 +126,22 @@ void JournalThread::run() {
         {
             std::unique_lock lock(mutex_);
             if (waiting_.empty()) end_work();
-            if (!journal_->has_chores()) await_work(lock);
+            const bool has_own_work =
+                journal_->has_chores() || !is_measured_ || shrinking_.is_due(*journal_);
+            if (!has_own_work) await_work(lock);
             if (waiting_.empty() && closing_) break;
             // Everything that waits goes into one commit.
             std::swap(work, waiting_);
             waiting_.last = work.last;
         }
-        if (const auto done = carry_out(work); !done) {
+        if (const auto done = carry_out(work).and_then([this] { return shrink_some(); }); !done) {
             on_failure_(done.error());  // I5
             break;
         }
         copy_some();
     }
     copying_.reset();
+    shrinking_.stop();
     std::size_t left = 0;
     {
         const std::scoped_lock lock(mutex_);
@@ -142,21 +154,34 @@ void JournalThread::run() {
 
 // Between two commits, so that nobody waits for long.
 void JournalThread::copy_some() {
-    std::string path;
+    Copy first;
     {
         const std::scoped_lock lock(mutex_);
         if (copies_.empty()) return;
-        path = copies_.front().path;
+        if (!copying_) first = copies_.front();
     }
     if (!copying_) {
-        auto begun = journal_->begin_backup(path);
+        shrinking_.stop();
+        auto begun = journal_->begin_backup(first.path);
         if (!begun) return end_copy(tl::unexpected<Error>(std::move(begun.error())));
         copying_ = std::move(*begun);
+        if (!first.mark.empty()) copying_->add_mark(view_of(node::backup_mark_key), first.mark);
     }
     const auto done = copying_->step();
     if (done && !*done) return;
     copying_.reset();
     end_copy(done ? Result<void>() : tl::unexpected<Error>(done.error()));
+}
+
+Result<void> JournalThread::shrink_some() {
+    if (!is_measured_ && !journal_->has_chores()) {
+        if (auto measured = journal_->measure(); !measured) return measured;
+        is_measured_ = true;
+    }
+    if (copying_ || !shrinking_.is_due(*journal_)) return {};
+    auto done = shrinking_.step(journal_);
+    if (done) file_bytes_ = journal_->file_bytes();
+    return done;
 }
 
 void JournalThread::end_copy(const Result<void>& result) {
@@ -168,6 +193,7 @@ void JournalThread::end_copy(const Result<void>& result) {
 }
 
 Result<void> JournalThread::carry_out(Work& work) {
+    if (journal_->has_chores()) is_measured_ = false;
     if (work.empty() && journal_->has_chores()) {
         if (auto done = journal_->do_chores(); !done) return done;
     }

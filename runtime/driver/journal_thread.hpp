@@ -24,6 +24,7 @@
 #include <starling/error.hpp>
 
 #include "journal/journal.hpp"
+#include "journal/shrinking.hpp"
 
 #include <atomic>
 #include <condition_variable>
@@ -69,9 +70,9 @@ public:
     void fetch(FetchOrder order);
 
     // Copies the journal while it is written; any thread may ask.  `done` hears once, on the
-    // journal's thread.
+    // journal's thread.  `mark`, unless empty, is stored in the copy alone: see node::BackupMark.
     using OnCopied = std::function<void(const Result<void>&)>;
-    void copy_to(std::string path, OnCopied done);
+    void copy_to(std::string path, OnCopied done, Bytes mark = {});
 
     // Readable after progress, until take_fetched().
     [[nodiscard]] int fd() const { return wake_.fd(); }
@@ -104,10 +105,12 @@ private:
     struct Copy {
         std::string path;
         OnCopied done;
+        Bytes mark;
     };
 
     [[nodiscard]] bool may_linger() const;
     void copy_some();
+    [[nodiscard]] Result<void> shrink_some();
     void end_copy(const Result<void>& result);
     void await_work(std::unique_lock<std::mutex>& lock);
     void begin_work();
@@ -134,6 +137,8 @@ private:
     bool closing_ = false;
 
     std::unique_ptr<journal::Backup> copying_;  // the first of them
+    journal::Shrinking shrinking_;
+    bool is_measured_ = false;  // since the last chore, which alone frees space
 
     std::thread thread_;  // last: it uses all of the above
 };

@@ -156,6 +156,11 @@ Result<std::optional<MeshId>> mesh_of(const std::string& directory) {
     return mesh ? MeshId::from_bytes(*mesh) : std::nullopt;
 }
 
+std::optional<NodeId> owner_of(const journal::Journal& journal) {
+    const auto node = journal.read(Table::meta, view_of(owner_key));
+    return node ? NodeId::from_bytes(*node) : std::nullopt;
+}
+
 Result<Boot> begin_boot(journal::Journal& journal, const JournalOwner& owner, WallTime wall) {
     const auto node = journal.read(Table::meta, view_of(owner_key));
     const auto mesh = journal.read(Table::meta, view_of(mesh_key));

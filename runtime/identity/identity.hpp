@@ -25,6 +25,7 @@
 
 #include "journal/journal.hpp"
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -79,6 +80,13 @@ struct OpenJournal {
 // The token of the identity in `directory`, which is made when it is missing.  Error journal_locked
 // while a node runs there.
 [[nodiscard]] Result<Token> token_of(const std::string& directory);
+
+// The files of a data directory that a backup carries, if they exist.
+inline constexpr std::array<std::string_view, 7> backed_up_files{
+    "node.key", "curve.key", "root.key", "mesh.json", "api.key", "api.crt", "cluster.state"};
+
+// The node that a journal belongs to; nothing before its first start.
+[[nodiscard]] std::optional<NodeId> owner_of(const journal::Journal& journal);
 
 // Whose a journal is, from its first start on.
 struct JournalOwner {

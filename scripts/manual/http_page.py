@@ -26,7 +26,7 @@ string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
 SECTIONS = {
     "Node and members": "status, ready, members, endpoints, GET /v1/events, "
     " mesh, leave, admit, backup, "
-    "disturb, connect, doctor, healthz, readyz, metrics",
+    "recover, disturb, connect, doctor, healthz, readyz, metrics",
     "Access tokens": "tokens, token",
     "State": "state, history, export, import, GET /v1/watch, policy",
     "Conflicts": "conflicts, escalations, resolutions",

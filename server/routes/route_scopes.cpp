@@ -26,6 +26,7 @@ const std::vector<AccessGroup> access_groups{
     {{RouteAccess::local},
      {
          "POST /v1/backup",
+         "POST /v1/recover",
          "POST /v1/connect",
          "POST /v1/disturb",
      }},

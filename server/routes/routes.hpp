@@ -87,6 +87,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> connect_routes();    // routes_connect.cpp
 [[nodiscard]] std::span<const Route> doctor_routes();     // routes_doctor.cpp
 [[nodiscard]] std::span<const Route> endpoint_routes();   // routes_endpoints.cpp
+[[nodiscard]] std::span<const Route> recovery_routes();   // routes_recovery.cpp
 [[nodiscard]] std::span<const Route> state_routes();      // routes_state.cpp
 [[nodiscard]] std::span<const Route> conflict_routes();   // routes_conflicts.cpp
 [[nodiscard]] std::span<const Route> policy_routes();     // routes_policy.cpp

@@ -23,7 +23,13 @@ void health(Node& node, const HttpRequest&, const Exchange& exchange) {
 }
 
 void readiness(Node& node, const HttpRequest&, const Exchange& exchange) {
-    exchange.reply(node.ready() ? plain(200, "ready\n") : plain(503, "joining\n"));
+    if (node.ready()) return exchange.reply(plain(200, "ready\n"));
+    if (!node.healthy()) return exchange.reply(plain(503, "joining\n"));
+    node.status().then([exchange](const Result<Status>& status) {
+        const bool is_stuck = status && status->needs_recovery;
+        exchange.reply(
+            plain(503, is_stuck ? "no quorum: run starling mesh recover\n" : "joining\n"));
+    });
 }
 
 void metrics(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -141,15 +147,6 @@ void disturb(const Served& served, const HttpRequest& request, const Exchange& e
     exchange.reply(Value(Value::Map{{"peer", peer}}));
 }
 
-void backup(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    Fields in = Fields::of_body(request);
-    const std::string file = in.required("file");
-    if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.backup(file), exchange, [file](const Unit&) {
-        return Value::Map{{"file", file}};
-    });
-}
-
 void admit(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const std::string certificate = in.required("certificate");
@@ -188,12 +185,6 @@ const std::vector<Route> node_route_table{
      {{"certificate", "the certificate in hexadecimal, signed by the root key", Field::text,
        Field::required},
       {"addresses", "a list of HOST:PORT addresses", Field::texts}}},
-    {"POST",
-     "/v1/backup",
-     "backs up the running node's journal to a new file",
-     backup,
-     {{"file", "an absolute path on the node's machine", Field::text, Field::required}},
-     Answer::late},
     {"POST",
      "/v1/disturb",
      "cuts or delays the link to a member; requires a node started with --trials",

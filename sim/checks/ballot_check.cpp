@@ -1,6 +1,7 @@
 #include "sim/checks/ballot_check.hpp"
 
 #include "quorum/names.hpp"
+#include "quorum/seat_messages.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -76,6 +77,11 @@ void BallotCheck::on_said(const Told& frame) {
     } else if (frame.kind == Kind::accept) {
         const auto message = decoded<quorum::Accept>(decoder_, frame.body);
         if (message) on_accept(frame, *message);
+    } else if (frame.kind == Kind::electorate) {  // no register holds that of a recovery
+        const auto news = decoded<quorum::ElectorateNews>(decoder_, frame.body);
+        if (news && news->electorate.is_recovered_by(ids_[frame.host])) {
+            on_electorate(encoded(news->electorate));
+        }
     }
 }
 

@@ -72,6 +72,7 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::outsider:
         case FaultKind::equivocate:
         case FaultKind::join:
+        case FaultKind::recover:
         case FaultKind::voters:
             return;
     }

@@ -90,6 +90,9 @@ enum class FaultKind : std::uint8_t {
     voters,
     // kill -9.  If the host has no seat at the end, it never starts again.  Else it starts then.
     retire,
+
+    // Not a fault: an operator forces a recovery at this host (sim/clients/recovery_load.hpp).
+    recover,
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -155,6 +158,7 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::join, "join", Target::host, Amount::none, false},
     {FaultKind::voters, "voters", Target::host, Amount::count, false},
     {FaultKind::retire, "retire", Target::host, Amount::none, true},
+    {FaultKind::recover, "recover", Target::host, Amount::none, false},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());

@@ -90,6 +90,8 @@ bool World::strike(const Fault& fault) {
         case FaultKind::step_clock:
             hosts_.at(fault.host)->step_wall(Duration{fault.amount});
             return true;
+        case FaultKind::recover:  // the operator is a client
+            return true;
         case FaultKind::join:
             newcomers_.admit(fault.host, now_);
             schedule_acts();
@@ -197,6 +199,7 @@ bool World::repair(const Fault& fault) {
             return true;
         case FaultKind::break_links:
         case FaultKind::step_clock:
+        case FaultKind::recover:
         case FaultKind::join:
         case FaultKind::voters:
             return false;

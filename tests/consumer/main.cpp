@@ -70,6 +70,9 @@ void use_all(starling::Node& node, starling::Task& task) {
     use_all_values();
     use(node.drain());
     use(node.backup("file"));
+    use(node.ask(starling::calls::recover(false)));
+    static_cast<void>(starling::inspect_backup("file"));
+    static_cast<void>(starling::restore_backup("file", "directory", true));
     static_cast<void>(starling::check_journal("directory"));
     use(node.contests());
     static_cast<void>(node.watch_register("register", {}));

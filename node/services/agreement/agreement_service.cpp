@@ -82,12 +82,16 @@ std::string why_closed(const quorum::Decision& decision) {
 
 Error quorum_error(const std::string& name, Outcome outcome, const quorum::Registers& registers) {
     const bool sent = outcome == Outcome::unknown;
+    const char* hint =
+        registers.needs_recovery()
+            ? "too many voters lost or restored their disks: run starling mesh recover"
+            : "check starling members, and retry when a quorum of voters is online; if they are "
+              "lost for good, run starling mesh recover";
     return {ErrorCode::no_quorum, "no_quorum",
             name + ": " + std::to_string(registers.able()) + " of " +
                 std::to_string(registers.voters()) + " voters are reachable, " +
                 std::to_string(registers.needed()) + " are needed",
-            "check starling members, and retry when a quorum of voters is online",
-            sent ? Changed::unknown : Changed::no};
+            hint, sent ? Changed::unknown : Changed::no};
 }
 
 // Why nothing can be shown, and what to do.

@@ -33,6 +33,19 @@ void mark_broken(CloudEvent& event, const StandingRules& rules) {
     event.attributes = std::move(attributes);
 }
 
+std::optional<Error> fault_in_event_cursor(const std::string& after, const crdt::EventLog& log) {
+    std::uint64_t cursor = 0;
+    std::from_chars(after.data(), after.data() + after.size(), cursor);
+    const auto valid = log.restored_before(cursor);
+    if (!valid) return std::nullopt;
+    return Error{
+        ErrorCode::not_found, "cursor_invalid",
+        "the offset " + after + " is from after the backup that this node was restored from",
+        "events may have been lost; resume after offset " + std::to_string(*valid) +
+            ", and expect to receive some events again",
+        Changed::no};
+}
+
 }  // namespace
 
 std::uint64_t EventService::beginning_of(const EventQuery& query) const {
@@ -55,6 +68,9 @@ void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
         return turn.out.answer(call, Failed{*fault});
     }
     if (ask.query.by_time) return times_.begin(call, ask.query, turn);
+    if (const auto fault = fault_in_event_cursor(ask.query.after, store_.events())) {
+        return turn.out.answer(call, Failed{*fault});
+    }
     Reader reader{.call = call, .query = ask.query};
     reader.query.max = std::clamp<std::uint32_t>(ask.query.max, 1, limits::page_items);
     reader.until = turn.now.boot_time + std::clamp(ask.query.wait, Duration{}, longest_wait);

@@ -61,9 +61,10 @@ std::optional<std::vector<crdt::Operation>> sets_with(AgreedCopy& copy, crdt::St
     const std::uint64_t last = known ? known->sets.commit : 0;
     if (STARLING_MUTANT(222, last >= sets.commit, false)) return operations;
     if (STARLING_MUTANT(223, last + 1 < sets.commit || sets.values.empty(), false)) {
-        // A reset lets the group go on after all disks with an earlier commit were lost.
+        // A reset or a recovery lets the group go on without the disks of an earlier commit.
         const auto group = agreed_record<GroupRecord>(store, group_key(place->group), out).first;
-        if (!group || group->reset <= record->reset) return std::nullopt;
+        const bool is_reset = group && group->reset > record->reset;
+        if (!is_reset && !copy.is_recovered) return std::nullopt;
     }
     const Ancestry ancestry{.slot = short_hash(view_of(copy.key), 0) | 1U,
                             .commit = sets.commit,

@@ -53,7 +53,13 @@ Error certificate_malformed() {
             "create one with starling mesh admit", Changed::no};
 }
 
-Error not_ready(const gossip::Gossip& gossip) {
+Error not_ready(const gossip::Gossip& gossip, const quorum::Registers& registers) {
+    if (registers.needs_recovery()) {
+        return {ErrorCode::overloaded, "not_ready",
+                "the mesh has no quorum, because too many voters lost or restored their disks",
+                "run starling mesh recover, unless this node is already recovering the mesh",
+                Changed::no};
+    }
     if (gossip.is_unreached()) {
         return {ErrorCode::overloaded, "not_ready",
                 "this node can connect to other nodes, but none of them can connect to it",
@@ -113,6 +119,8 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     answer.voters_needed = static_cast<std::uint32_t>(electorate.majority());
     answer.failures_tolerated =
         answer.voters_available - std::min(answer.voters_available, answer.voters_needed);
+    answer.needs_recovery = registers_.needs_recovery();
+    answer.recovered_ms = electorate.recovery().wall_ms;
     answer.links = static_cast<std::uint32_t>(turn.links.size());
     answer.unreached = gossip_.is_unreached();
     answer.converged = gossip_.converged();
@@ -229,7 +237,7 @@ void MemberService::tell_ready(const NodeFacts& facts, const Turn& turn) {
         if (facts.ready)
             turn.out.answer(call, Ok{status(facts, turn)});
         else
-            turn.out.answer(call, Failed{not_ready(gossip_)});
+            turn.out.answer(call, Failed{not_ready(gossip_, registers_)});
         wait = waiting_.erase(wait);
     }
 }

@@ -66,6 +66,16 @@ const Bytes* record_in(const quorum::Snapshot& snapshot) {
     return std::get_if<Bytes>(&snapshot.contents);
 }
 
+// Whether a copy that is ahead of a voter's own version may come from the other side of a recovery.
+bool may_be_void(std::uint64_t copy, std::uint64_t own, const quorum::Registers& registers) {
+    const quorum::Acceptor* acceptor = registers.acceptor();
+    if (acceptor == nullptr) return false;
+    if (registers.electorate().recovery().floor == 0) {
+        return copy > acceptor->ceiling() + quorum::floor_leap;
+    }
+    return own != 0 || copy > acceptor->ceiling();
+}
+
 // What is wrong with a write, whatever its key holds.
 std::optional<Failed> fault_in(const WriteAsk& ask) {
     const WriteStep& step = ask.steps.front();
@@ -262,8 +272,10 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
     const std::uint64_t here = store_.agreed_version(asked.key, turn.out);
     const std::uint64_t agreed = ended.snapshot.version;
     if (agreed > here) return spread(ended.snapshot, std::move(asked), turn);
-    if (agreed != 0 || here != asked.here || here == 0) return;
-    STARLING_PROBE(stale_copy_ended);  // it came after the removal had been forgotten
+    if (agreed == here || here != asked.here) return;
+    // It came after the removal had been forgotten, or from voters that a recovery has replaced.
+    STARLING_PROBE(stale_copy_ended);
+    if (agreed != 0) on_copy(asked.key, turn.now.boot_time);
     copies_.push_back({asked.key, 0, {}, true, std::nullopt, {}});
 }
 
@@ -302,6 +314,8 @@ void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked, const Tur
     const Bytes* record = record_in(snapshot);
     AgreedCopy copy{asked.key,     snapshot.version,         {},        false,
                     asked.program, std::move(asked.options), asked.made};
+    const std::uint64_t floor = quorum_.registers().electorate().recovery().floor;
+    copy.is_recovered = floor != 0 && snapshot.version == quorum::version_after(floor);
     // I5: a repeated edit is answered with the register's newest record, which may be another's.
     const bool is_own = asked.made == snapshot.version;
     if (!is_own) copy.options = {.copies = copy.options.copies, .within = copy.options.within};
@@ -378,7 +392,8 @@ void StrictKeys::look_after_copies(const Turn& turn) {
             if (!is_live(*name, turn.out)) removed_.set(*name, now + empty_copy_kept);
             continue;
         }
-        if (version < here && (version != 0 || !is_live(*name, turn.out))) continue;
+        const bool lags = version < here && (version != 0 || !is_live(*name, turn.out));
+        if (lags && !may_be_void(here, version, quorum_.registers())) continue;
         if (STARLING_MUTANT(151, false, true)) continue;
         ++looks;
         STARLING_PROBE(agreed_copy_looked_for);

@@ -48,7 +48,8 @@ struct AgreedCopy {
     bool is_last = false;           // nothing is agreed under this key: all copies go
     std::optional<CallId> program;  // who is told
     WriteOptions options;           // of the copy
-    std::uint64_t made = 0;  // the version that the program's write made: this or an older one
+    std::uint64_t made = 0;     // the version that the program's write made: this or an older one
+    bool is_recovered = false;  // a forced recovery made it, so earlier copies may never come
 };
 
 class StrictKeys {

@@ -127,8 +127,9 @@ void VoterService::update_wishes(const Turn& turn) {
     if (store_.agreed_version(policy_key, turn.out) != rules_.version()) {
         rules_.refresh(store_, turn.out);
     }
-    const VoterRules& rules = rules_.policy().voters();
+    VoterRules rules = rules_.policy().voters();
     const quorum::Registers& registers = quorum_.registers();
+    if (rules.count == 0) rules.count = registers.electorate().former_size();
     const BootTime now = turn.now.boot_time;
     if (search_at_ && now >= *search_at_) {
         wishes_.leaving.clear();

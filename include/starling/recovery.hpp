@@ -1,0 +1,57 @@
+// Backups, and forced recovery after a majority of the voters is lost.
+//
+//   node.backup("monday.db");                        on a running node
+//   restore_backup("monday.db", data_dir, true);     on a stopped one, which recovers at its start
+//   node.ask(calls::recover(true));                  on a node that has survived
+//
+// A recovery makes one node the only voter. Agreed changes that no survivor stores are lost, held
+// leases end, and all versions and fencing tokens jump. Values and thread-safe functions.
+#pragma once
+
+#include <starling/error.hpp>
+#include <starling/export.hpp>
+#include <starling/request.hpp>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace starling {
+
+struct RecoveryReport {
+    bool recovered = false;                // false: a dry run, which changed nothing
+    std::uint32_t voters = 0;              // before the recovery
+    std::vector<std::string> voters_lost;  // ids of those that are offline or lost their votes
+    std::vector<std::string> survivors;    // ids of the nodes whose data is used
+    std::uint64_t registers = 0;           // with strict keys, leases and decisions
+    std::uint64_t tasks = 0;               // that this node stores afterwards
+    std::uint64_t floor = 0;               // later versions and fencing tokens are above it
+};
+
+struct BackupInfo {
+    std::uint64_t taken_ms = 0;  // Unix time; 0: an earlier release wrote the file
+    bool complete = false;       // a quorum of the voters contributed the agreed data
+    bool has_keys = false;       // of its node
+};
+
+// Errors: file_missing, journal_damaged.
+[[nodiscard]] STARLING_EXPORT Result<BackupInfo> inspect_backup(const std::string& file);
+
+// Makes the backup the journal of a data directory, and adds the keys and the mesh file if they are
+// missing. An existing journal is renamed to journal.db.replaced. With `recover`, the node recovers
+// the mesh when it starts, unless a quorum of the voters responds. Errors: those above,
+// key_missing, journal_foreign (the directory is another node's), journal_locked, journal_newer,
+// file_unwritable.
+[[nodiscard]] STARLING_EXPORT Result<BackupInfo> restore_backup(const std::string& file,
+                                                                const std::string& data_dir,
+                                                                bool recover = false);
+
+namespace calls {
+
+// Without `force`, it only reports what a recovery would do. It waits 3 to 12 s for voters that may
+// be alive, and then copies the data of the survivors.
+// Errors: quorum_alive, recovery_running, not_ready.
+[[nodiscard]] STARLING_EXPORT Request<RecoveryReport> recover(bool force);
+
+}  // namespace calls
+}  // namespace starling

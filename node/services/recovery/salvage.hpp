@@ -1,0 +1,77 @@
+// Salvage: agreed data that this node stores without voting on it. It is the newest replica of each
+// register and keyed task that was found in other nodes' tables, or in a disk that was rolled back.
+// A backup carries it, and a forced recovery starts from it.
+//
+//   Table::salvage   the number of the original table, the original key -> the original value
+//
+// Invariants:
+//   I1  Nothing is served from it. Only a forced recovery makes it agreed data again.
+//   I2  It has nothing that this node's own votes had as new when it arrived, unless they are void.
+//
+// Not thread safe.
+#pragma once
+
+#include "auction/recovery.hpp"
+#include "base/effects.hpp"
+#include "base/records.hpp"
+#include "node/kit/service.hpp"
+#include "quorum/recovery.hpp"
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <utility>
+
+namespace starling::node {
+
+// The tables of a voter, in the order in which they must be read.
+inline constexpr std::array voter_tables{Table::registers, Table::tombstones, Table::tasks,
+                                         Table::contents};
+
+class Salvage {
+public:
+    // A recovery holds all long results in memory, and stores them in one commit.
+    static constexpr std::uint64_t contents_bytes_max = 256ULL * 1024 * 1024;
+
+    // One pass through the tables of one disk.
+    struct Pass {
+        bool is_own = false;  // these are this node's votes, which are about to be erased
+        Bytes task_key{};     // a task has two records, and these are of the first
+        Bytes task_record{};
+    };
+
+    explicit Salvage(const Cores& cores);
+
+    // Malformed records, and those of other tables, are ignored.
+    void add(Pass& pass, Table table, ByteView key, ByteView value, Effects& out);
+
+    // The first key of Table::contents, at or after `from`, that a salvaged task still lacks.
+    [[nodiscard]] std::optional<Bytes> lacking_contents(const Bytes& from) const;
+
+    [[nodiscard]] bool is_empty() const { return keys_.empty(); }
+
+    [[nodiscard]] std::size_t size() const { return keys_.size(); }
+
+    // Erases everything, and returns it.
+    std::pair<quorum::StoredRegisters, auction::SalvagedTasks> take(Effects& out);
+
+private:
+    // These return whether the record is new.
+    bool merge(Pass& pass, Table table, ByteView key, ByteView value);
+    bool merge_register(const Pass& pass, ByteView key, ByteView value);
+    bool merge_task(Pass& pass, ByteView key, ByteView value);
+    bool merge_contents(ByteView key, ByteView value);
+    void store(Table table, ByteView key, ByteView value, Effects& out);
+
+    const quorum::Quorum& quorum_;
+    const auction::Auctions& auctions_;
+    quorum::StoredRegisters registers_;
+    auction::SalvagedTasks tasks_;
+    std::set<Bytes> lacking_;  // keys of Table::contents
+    std::uint64_t contents_bytes_ = 0;
+    std::set<Bytes> keys_;  // in Table::salvage
+    Decoder decoder_;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,150 @@
+// Reading a backup, and making it the journal of a data directory.
+#include "node/calls/recovery.hpp"
+#include "runtime/identity/identity.hpp"
+#include "runtime/identity/key_file.hpp"
+#include <starling/recovery.hpp>
+
+#include "journal/backup.hpp"
+#include "journal/journal.hpp"
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+namespace starling {
+namespace {
+
+using OpenedJournal = std::unique_ptr<journal::Journal>;
+
+Result<node::BackupMark> backup_mark_of(const std::string& file) {
+    if (!io::file_exists(file)) {
+        return failure(ErrorCode::not_found, "file_missing", "there is no backup " + file,
+                       "pass a file that starling backup has written");
+    }
+    const auto stored = journal::read_mark(file, view_of(node::backup_mark_key));
+    if (!stored) return tl::unexpected<Error>(stored.error());
+    Decoder decoder;
+    return decoded<node::BackupMark>(decoder, stored->value_or(Bytes()))
+        .value_or(node::BackupMark{});
+}
+
+BackupInfo backup_info_of(const node::BackupMark& mark) {
+    return {mark.taken_ms, mark.is_complete, !mark.files.empty()};
+}
+
+void remove_journal_files(const std::string& path) {
+    std::error_code ignored;
+    for (const char* suffix : {"", "-wal"}) std::filesystem::remove(path + suffix, ignored);
+}
+
+// The node's own checks come too late: its journal would have been replaced by then.
+Result<void> check_backup_owner(const journal::Journal& copy, const node::BackupMark& mark,
+                                const std::string& directory) {
+    if (!io::file_exists(directory + "/node.key")) {
+        if (!mark.files.empty()) return {};
+        return failure(ErrorCode::invalid, "key_missing",
+                       "the backup has no keys, and neither has " + directory,
+                       "copy the node's node.key and curve.key into the directory first");
+    }
+    const auto identity = io::read_identity(directory);
+    if (!identity) return tl::unexpected<Error>(identity.error());
+    const auto owner = io::owner_of(copy);
+    if (!owner || *owner == identity->key.id()) return {};
+    return failure(ErrorCode::invalid, "journal_foreign",
+                   "the backup is of node " + owner->brief() + ", but " + directory +
+                       " belongs to node " + identity->key.id().brief(),
+                   "restore it into an empty directory, or into that of its own node");
+}
+
+// Copies the backup beside the journal, and reads every page, so that damage shows now.
+Result<void> stage_backup(const std::string& file, const std::string& staged,
+                          const node::BackupMark& mark, const std::string& directory) {
+    namespace fs = std::filesystem;
+    remove_journal_files(staged);
+    std::error_code error;
+    fs::copy_file(file, staged, error);
+    if (!error) fs::permissions(staged, fs::perms::owner_read | fs::perms::owner_write, error);
+    if (error) {
+        return failure(ErrorCode::failed, "file_unwritable",
+                       "cannot copy " + file + " to " + directory + ": " + error.message(),
+                       "check the permissions and the free disk space");
+    }
+    const auto copy = journal::Journal::open({staged, {}});
+    if (!copy) return tl::unexpected<Error>(copy.error());
+    for (unsigned table = 1; table <= UINT8_MAX; ++table) {
+        (*copy)->scan(static_cast<Table>(table), [](ByteView, ByteView) {});
+    }
+    if (const auto& damage = (*copy)->read_failure()) return tl::unexpected<Error>(*damage);
+    if (auto owned = check_backup_owner(**copy, mark, directory); !owned) return owned;
+    Effects marking;
+    marking.persist(Table::meta, view_of(node::backup_mark_key), mark);
+    const Effects* turns[] = {&marking};
+    return (*copy)->commit(turns).and_then([&] { return (*copy)->empty_log(); });
+}
+
+Result<void> write_missing_files(const node::BackupMark& mark, const std::string& directory) {
+    for (const node::BackupFile& each : mark.files) {
+        const std::string path = directory + '/' + each.name;
+        const bool is_known = std::ranges::count(io::backed_up_files, each.name) > 0;
+        if (!is_known || io::file_exists(path)) continue;
+        auto written =
+            io::write_file(path, text_of(each.contents), io::Secrecy::secret, io::Existing::refuse);
+        if (!written) return written;
+    }
+    return {};
+}
+
+// The old journal gets a second name first, so that the directory is never without one.
+Result<void> replace_journal(const std::string& staged, const std::string& path) {
+    const std::string replaced = path + ".replaced";
+    std::error_code error;
+    if (io::file_exists(path)) {
+        remove_journal_files(replaced);
+        std::filesystem::create_hard_link(path, replaced, error);
+        if (error) std::filesystem::rename(path, replaced, error);
+    }
+    if (!error && io::file_exists(path + "-wal")) {
+        std::filesystem::rename(path + "-wal", replaced + "-wal", error);
+    }
+    if (!error) std::filesystem::rename(staged, path, error);
+    journal::sync_directory_of(path);
+    if (!error) return {};
+    return failure(ErrorCode::failed, "file_unwritable",
+                   "cannot replace " + path + ": " + error.message(),
+                   "check the directory's permissions");
+}
+
+}  // namespace
+
+Result<BackupInfo> inspect_backup(const std::string& file) {
+    return backup_mark_of(file).map(backup_info_of);
+}
+
+Result<BackupInfo> restore_backup(const std::string& file, const std::string& data_dir,
+                                  bool recover) {
+    auto mark = backup_mark_of(file);
+    if (!mark) return tl::unexpected<Error>(std::move(mark.error()));
+    mark->recovers = recover;
+    if (auto prepared = io::prepare_directory(data_dir); !prepared) {
+        return tl::unexpected<Error>(std::move(prepared.error()));
+    }
+    const std::string path = data_dir + "/journal.db";
+    // While it is open, no node can start on it. A damaged one is replaced all the same.
+    const auto old = io::file_exists(path) ? journal::Journal::open({path, {}}) : OpenedJournal();
+    if (!old && old.error().name == "journal_locked") {
+        return failure(ErrorCode::failed, "journal_locked", "a node is running in " + data_dir,
+                       "stop the node, then restore");
+    }
+    const std::string staged = path + ".restoring";
+    const auto done = stage_backup(file, staged, *mark, data_dir)
+                          .and_then([&] { return write_missing_files(*mark, data_dir); })
+                          .and_then([&] { return replace_journal(staged, path); });
+    remove_journal_files(staged);
+    if (!done) return tl::unexpected<Error>(done.error());
+    return backup_info_of(*mark);
+}
+
+}  // namespace starling
