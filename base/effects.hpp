@@ -133,6 +133,12 @@ public:
         }
     }
 
+    // Takes back the frames of this turn for which `is_barred` holds.
+    template <class Predicate>
+    void withdraw(const Predicate& is_barred) {
+        std::erase_if(outgoing_, is_barred);
+    }
+
     void persist(Table table, ByteView key, ByteView value);
 
     template <Encodable M>

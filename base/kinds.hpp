@@ -23,6 +23,8 @@ enum class Kind : std::uint8_t {
     cells = 12,         // claims, opinions, deaths: urgent lane
     table_digest = 13,  // bucket hashes of the membership table
     table_entries = 14,
+    revocations = 119,     // removals, and rotations of the authority
+    removal_notice = 120,  // the same, to the node that they bar
 
     // crdt
     batches = 20,          // signed batches of one origin, in order
@@ -141,6 +143,7 @@ enum class Kind : std::uint8_t {
         Kind::hello, Kind::reject, Kind::recalled,
         // gossip
         Kind::ping, Kind::pong, Kind::cells, Kind::table_digest, Kind::table_entries,
+        Kind::revocations,
         // crdt
         Kind::want, Kind::heads, Kind::log_gone, Kind::snapshot_wanted,
         // quorum: what a proposer asks (its boot is durable, and no boot uses a round twice), and

@@ -110,6 +110,9 @@
     STARLING_EVENT(descriptors_out, "node.descriptors_out", error, "limit turned_away")           \
     STARLING_EVENT(policy_has_warnings, "node.policy_has_warnings", warn, "version warnings")   \
     STARLING_EVENT(task_quoted, "auction.task_quoted", debug, "task epoch asked")                 \
-    STARLING_EVENT(breaker_opened, "auction.breaker_opened", warn, "skill_hash agent_hash pause_ms")
+    STARLING_EVENT(breaker_opened, "auction.breaker_opened", warn,                                \
+                   "skill_hash agent_hash pause_ms")                                              \
+    STARLING_EVENT(member_removed, "gossip.member_removed", warn, "node")                         \
+    STARLING_EVENT(authority_rotated, "gossip.authority_rotated", warn, "rotations key")
 // NOLINTEND
 // clang-format on

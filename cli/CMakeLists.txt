@@ -37,6 +37,7 @@ target_sources(starling_cli PRIVATE
   commands/limits.cpp
   commands/mail.cpp
   commands/members.cpp
+  commands/removal.cpp
   commands/names.cpp
   commands/new_agent.cpp
   commands/offers.cpp

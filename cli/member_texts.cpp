@@ -70,7 +70,8 @@ std::string counted(std::int64_t count, std::string_view what) {
 std::string trouble_text(const Value& status) {
     return counted(number_at(status, "suspect"), "suspect") +
            counted(number_at(status, "dead"), "dead") + counted(number_at(status, "left"), "left") +
-           counted(number_at(status, "absent"), "absent");
+           counted(number_at(status, "absent"), "absent") +
+           counted(number_at(status, "removed"), "removed");
 }
 
 std::string margin_text(const Value& status) {
@@ -84,9 +85,10 @@ std::string margin_text(const Value& status) {
 }
 
 std::string voters_text(const Value& status) {
-    return fmt::format("{} of {} available, {}{}{}", number_at(status, "voters_available"),
+    return fmt::format("{} of {} available, {}{}{}{}", number_at(status, "voters_available"),
                        number_at(status, "voters"), margin_text(status),
                        counted(number_at(status, "vacant_seats"), "vacant"),
+                       counted(number_at(status, "removed_voters"), "removed"),
                        counted(number_at(status, "spares"), "spare"));
 }
 

@@ -1,5 +1,6 @@
 # Sources by hand, one a line: target_sources(starling_gossip PRIVATE NAME.cpp)
 target_sources(starling_gossip PRIVATE
+  authority.cpp
   beats.cpp
   certificate.cpp
   claim.cpp
@@ -10,6 +11,7 @@ target_sources(starling_gossip PRIVATE
   gossip.cpp
   gossip_overlay.cpp
   gossip_reach.cpp
+  gossip_revoke.cpp
   gossip_table.cpp
   gossip_tick.cpp
   heartbeats.cpp
@@ -20,5 +22,6 @@ target_sources(starling_gossip PRIVATE
   opinions.cpp
   outbox.cpp
   peers.cpp
+  revocations.cpp
   rings.cpp
   suspicion.cpp)

@@ -24,6 +24,7 @@ namespace starling::gossip {
 
 // Bits of Certificate::roles.
 inline constexpr std::uint32_t role_member = 1;
+inline constexpr std::uint32_t role_holds_secret = 2;  // it certified itself with a cluster secret
 
 struct CertificateTerms {
     MeshId mesh;

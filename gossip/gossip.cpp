@@ -25,12 +25,12 @@ Gossip::Gossip(Setup setup, const Verifier& verifier, const RecordSource& record
                Effects& out)
     : key_(setup.key),
       mesh_(setup.genesis.mesh_id()),
-      root_(setup.genesis.root),
       self_(setup.key.id()),
       seeds_(std::move(setup.seeds)),
       contacts_(std::move(setup.contacts)),
       verifier_(verifier),
       started_(now.boot_time),
+      revocations_(setup.genesis, records, verifier),
       members_(setup.commons != nullptr
                    ? setup.commons
                    : std::make_shared<Commons>(Commons::salt_of(mesh_), setup.random_seed)),
@@ -42,7 +42,9 @@ Gossip::Gossip(Setup setup, const Verifier& verifier, const RecordSource& record
       outbox_(members_.commons().directory),
       rng_(setup.random_seed, 1) {
     STARLING_ASSERT(setup.certificate.node == self_);
-    records.scan(Table::members, [&](ByteView, ByteView value) { members_.load(value, now); });
+    revocations_.follow(setup.rotations, verifier_, out);
+    load_members(records, now);
+    if (is_barred(setup.certificate)) note_former({setup.certificate, setup.addresses});
     for (const NodeId& id : members_.ids()) {
         certificates_.push_back(members_.find(id)->shared_certificate());
         if (id != self_) members_.show(id, shown_now(id));  // what was known before is no news
@@ -77,8 +79,10 @@ void Gossip::read_contacts(Moment now) {
         if (id == self_) continue;
         const auto known = members_.find(id);
         if (known && known->certificate().issued >= contact->certificate.issued) continue;
+        if (is_barred(contact->certificate)) note_former(*contact);
         if (check(contact, now) != Verdict::taken) continue;
         if (members_.introduce(contact) != MergeVerdict::taken) continue;
+        revocations_.readmit(id);
         certificates_.push_back(members_.find(id)->shared_certificate());
     }
 }
@@ -97,6 +101,10 @@ void Gossip::on_link_up(const NodeId& peer, Moment now, Effects& out) {
     if (members_.state(peer) == MemberState::dead) {
         STARLING_PROBE(peer_told_dead);
         tell_dead(peer, now, out);
+    }
+    // The peer must not relay this node's writes to a removed node while their tables are compared.
+    if (STARLING_MUTANT(367, !revocations_.removals().empty(), false)) {
+        out.send(peer, revocations_.latest());
     }
     Peer& entry = peers_.at(peer);
     send_opinions(peer, std::exchange(entry.opinions_due, false), out);
@@ -154,6 +162,13 @@ void Gossip::set_mode(Mode mode, Moment now, Effects& out) {
     if (own_claim().mode == mode) return;
     ClaimTerms terms = own_claim();
     terms.mode = mode;
+    claim_anew(std::move(terms), now, out);
+}
+
+void Gossip::set_attributes(Bytes attributes, Moment now, Effects& out) {
+    if (leaving_ || own_claim().attributes == attributes) return;
+    ClaimTerms terms = own_claim();
+    terms.attributes = std::move(attributes);
     claim_anew(std::move(terms), now, out);
 }
 

@@ -34,6 +34,7 @@
 #include "gossip/genesis.hpp"
 #include "gossip/heartbeats.hpp"
 #include "gossip/judge_clock.hpp"
+#include "gossip/member_view.hpp"
 #include "gossip/members.hpp"
 #include "gossip/messages.hpp"
 #include "gossip/open_cells.hpp"
@@ -41,6 +42,7 @@
 #include "gossip/outbox.hpp"
 #include "gossip/peers.hpp"
 #include "gossip/questions.hpp"
+#include "gossip/revocations.hpp"
 #include "gossip/rings.hpp"
 #include "gossip/showing.hpp"
 
@@ -66,6 +68,7 @@ struct Setup {
     std::uint64_t random_seed = 0;
     std::shared_ptr<Commons> commons;  // of this mesh; null: this node has its own
     Bytes attributes{};                // of its claims
+    Rotations rotations{};             // of the mesh file
 };
 
 enum class Verdict : std::uint8_t {
@@ -76,46 +79,6 @@ enum class Verdict : std::uint8_t {
     bad_signature,   // of the claim, or of its certificate
     superseded,      // a HELLO of a boot that its own node has replaced
     refused,         // out of reach, or the table is full
-};
-
-// What a program may see of a member.
-struct MemberView {
-    NodeId id;
-    MemberState state{};
-    std::shared_ptr<const Claim> claim;  // null: introduced, never met
-    // Parts of the table's record, shared: a list of all members copies none of them.
-    std::shared_ptr<const Certificate> certificate;
-    std::shared_ptr<const std::vector<std::string>> addresses;
-    std::optional<BootTime> heard;  // the last frame from it; only linked peers have one
-    Duration lag{};                 // of its disk or loop, when it last told
-    std::vector<NodeId> accusers;
-
-    [[nodiscard]] Boot boot() const { return claim ? claim->boot : Boot{}; }
-
-    [[nodiscard]] Incarnation incarnation() const {
-        return claim ? claim->incarnation : Incarnation{};
-    }
-
-    [[nodiscard]] Mode mode() const { return claim ? claim->mode : Mode::up; }
-};
-
-// A member whose state, mode or boot changed.
-struct MemberChange {
-    NodeId node;
-    MemberState from{};
-    MemberState to{};
-    Mode mode{};
-    Boot boot;
-    Incarnation incarnation;
-    bool restarted =
-        false;  // a boot higher than the one known before: what the old one held is void
-    Cause cause = Cause::claim;
-};
-
-// A linked peer whose disk or loop fell behind by limits::degraded_after, or caught up again.
-struct LagChange {
-    NodeId peer;
-    bool behind = false;
 };
 
 enum class Departure : std::uint8_t { staying, lingering, done };
@@ -177,6 +140,12 @@ public:
     void set_mode(Mode mode, Moment now, Effects& out);
     // Publishes a certificate.  Only `taken` and `nothing_new` mean that it is known now.
     Verdict admit(const Introduction& introduction, Moment now, Effects& out);
+    // Publishes other attributes in this node's claim.  Does nothing once the node has left.
+    void set_attributes(Bytes attributes, Moment now, Effects& out);
+    // These store and spread what is new, and return whether it was.  The members that it bars
+    // leave the table.  The caller has checked who signed the removal.
+    bool remove(const Removal& removal, const NodeId& from, Moment now, Effects& out);
+    bool rotate(const Rotations& chain, const NodeId& from, Moment now, Effects& out);
 
     // ---- news, each told once
     [[nodiscard]] bool has_news() const {
@@ -207,6 +176,13 @@ public:
     [[nodiscard]] const NodeId& id() const { return self_; }
 
     [[nodiscard]] Hello hello() const;
+
+    [[nodiscard]] const Revocations& revocations() const { return revocations_; }
+
+    [[nodiscard]] const Authority& authority() const { return revocations_.authority(); }
+
+    // Removed, or left out by a rotation.  This may be true of this node itself.
+    [[nodiscard]] bool is_removed(const NodeId& id) const { return revocations_.bars(id); }
 
     [[nodiscard]] Roots roots() const { return {members_.root(), roots_state_}; }
 
@@ -332,6 +308,7 @@ private:
     [[nodiscard]] std::vector<NodeId> who_shows() const;
 
     // gossip_table.cpp: merging
+    [[nodiscard]] bool may_reuse_check(const Certificate& certificate) const;
     [[nodiscard]] Verdict check(const Certificate& certificate, Moment now) const;
     [[nodiscard]] Verdict check(const Introductions::Held& introduction, Moment now);
     [[nodiscard]] Verdict check(const Claims::Held& claim, Moment now);
@@ -353,6 +330,14 @@ private:
     void send_entries(const NodeId& to, const BucketSet& buckets, Moment now, Effects& out);
     void answer_entries(const NodeId& to, const OpenEntries& entries, Moment now, Effects& out);
     void send_cells_of(const NodeId& member, const NodeId& to, Moment now, Effects& out);
+
+    // gossip_revoke.cpp
+    [[nodiscard]] bool is_barred(const Certificate& certificate) const;
+    void load_members(const RecordSource& records, Moment now);
+    void note_former(const Introduction& contact);
+    void expel(const NodeId& id, Moment now, Effects& out);
+    void pass_on(const RevocationNews& news, const NodeId& from, Effects& out) const;
+    void send_revocations(const NodeId& to, const BucketSet& buckets, Effects& out) const;
 
     // gossip_tick.cpp: time
     void on_roots(const NodeId& peer, const Roots& roots, bool at_once, Moment now, Effects& out);
@@ -411,13 +396,13 @@ private:
     // constant after construction
     SigningKey key_;
     MeshId mesh_;
-    NodeId root_;
     NodeId self_;
     std::vector<std::string> seeds_;
     Contacts contacts_;  // of the mesh file; may be null
     const Verifier& verifier_;
     BootTime started_;
 
+    Revocations revocations_;
     Members members_;
     Opinions opinions_;
     Peers peers_;

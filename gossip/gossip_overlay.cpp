@@ -44,7 +44,8 @@ void Gossip::rebuild_rings(Moment now) {
     bool changed = false;
     for (const NodeIndex number : std::exchange(ring_doubts_, {})) {
         const NodeId& id = commons().directory.id_of(number);
-        const bool there = is_on_rings(*members_.find(id), now.boot_time);
+        const auto record = members_.find(id);  // nothing: it was removed
+        const bool there = record && is_on_rings(*record, now.boot_time);
         if (there == rings_.contains(id)) continue;
         changed = true;
         there ? rings_.add(id) : rings_.remove(id);

@@ -106,6 +106,7 @@ Verdict Gossip::on_table_digest(const NodeId& from, const TableDigest& digest, M
     }
     if (peers_.is_up(from)) {
         STARLING_PROBE(tables_compared);
+        send_revocations(from, different, out);
         send_entries(from, different, now, out);
     } else {
         STARLING_PROBE(asked_without_link);
@@ -162,6 +163,7 @@ void Gossip::send_entries(const NodeId& to, const BucketSet& buckets, Moment now
 
 void Gossip::answer_entries(const NodeId& to, const OpenEntries& entries, Moment now,
                             Effects& out) {
+    send_revocations(to, entries.whole, out);
     const auto theirs = summary_of(entries.cells);
     std::vector<EncodedMember> missing;
     members_.for_each([&](const NodeId& id, const Members::Record& record) {
@@ -232,9 +234,10 @@ void Gossip::answer_opinions(const NodeId& peer, Effects& out) {
 }
 
 Verdict Gossip::check(const Certificate& certificate, Moment now) const {
+    if (revocations_.removals().contains(certificate.node)) return Verdict::refused;
     const auto known = members_.find(certificate.node);
     if (known && known->is_certified_by(certificate)) return Verdict::taken;
-    switch (verify(certificate, mesh_, root_, wall_ms(now.wall), verifier_)) {
+    switch (authority().verify(certificate, wall_ms(now.wall), verifier_)) {
         case CertificateVerdict::valid:
             return Verdict::taken;
         case CertificateVerdict::foreign_mesh:
@@ -246,22 +249,29 @@ Verdict Gossip::check(const Certificate& certificate, Moment now) const {
     return Verdict::bad_signature;
 }
 
-// Signatures are checked once for all tables of a process; what expires is judged anew.
+// Signatures are checked once for all tables of a process, unless the verdict depends on the time
+// or on what this node knows.
+bool Gossip::may_reuse_check(const Certificate& certificate) const {
+    return certificate.expires_ms == 0 && authority().generation() == 0 &&
+           !is_removed(certificate.node);
+}
+
 Verdict Gossip::check(const Introductions::Held& introduction, Moment now) {
-    const bool known = introduction.original().trusted && !introduction->certificate.expires_ms;
-    if (known) return Verdict::taken;
+    const bool may_reuse = may_reuse_check(introduction->certificate);
+    if (may_reuse && introduction.original().trusted) return Verdict::taken;
     const Verdict verdict = check(introduction->certificate, now);
-    if (verdict == Verdict::taken) commons().introductions.trust(introduction.number());
+    if (may_reuse && verdict == Verdict::taken)
+        commons().introductions.trust(introduction.number());
     return verdict;
 }
 
 Verdict Gossip::check(const Claims::Held& claim, Moment now) {
-    const bool known = claim.original().trusted && !claim->certificate.expires_ms;
-    if (known) return Verdict::taken;
+    const bool may_reuse = may_reuse_check(claim->certificate);
+    if (may_reuse && claim.original().trusted) return Verdict::taken;
     const Verdict verdict = check(claim->certificate, now);
     if (verdict != Verdict::taken) return verdict;
     if (!signed_by_subject(*claim, verifier_)) return Verdict::bad_signature;
-    commons().claims.trust(claim.number());
+    if (may_reuse) commons().claims.trust(claim.number());
     return Verdict::taken;
 }
 
@@ -399,6 +409,7 @@ Verdict Gossip::apply(const Opinion& cell, const NodeId& from, Moment now, Effec
 }
 
 void Gossip::changed(const NodeId& id, const NodeId& from, Moment now, Effects& out) {
+    if (id != self_) revocations_.readmit(id);
     doubt_ring(id);
     outbox_.put(id, from, now.boot_time);  // I17
     persist(id, now, out);

@@ -243,6 +243,18 @@ std::vector<NodeId> Members::forget(BootTime now) {
     return forgotten;
 }
 
+void Members::erase(const NodeId& id) {
+    Cell& cell = *cell_of(id);
+    const Record record(*commons_, cell);
+    add_weight(bucket_of(id), 0 - record.weight());
+    --count_of(record.state());
+    away_ -= record.is_away() ? 1U : 0U;
+    --size_;
+    set_claim(cell, 0);
+    set_introduction(cell, 0);
+    cell = {};
+}
+
 std::optional<Members::Record> Members::find(const NodeId& id) const {
     const Cell* cell = cell_of(id);
     if (cell == nullptr) return std::nullopt;

@@ -168,6 +168,15 @@ public:
     // Forgets the ends of dead and left members older than limits::tombstone_kept; whom it forgot.
     std::vector<NodeId> forget(BootTime now);
 
+    // Removes all that is known of the node.  REQUIRES: it is known.
+    void erase(const NodeId& id);
+
+    // Adds something that is not a member to the root and the digest (revocations.hpp).
+    void add_weight(std::size_t bucket, std::uint64_t weight) {
+        root_ += weight;
+        buckets_[bucket] += weight;
+    }
+
     [[nodiscard]] std::optional<Record> find(const NodeId& id) const;
 
     // Whether this very claim is what is known of its node.

@@ -209,6 +209,7 @@ void Outbox::flush_near(const Members& members, std::span<const NodeId> all,
     for (MemberNews& news : members_) {
         if (!std::exchange(news.near, false)) continue;
         const NodeId& member = directory_.id_of(news.member);
+        if (!members.find(member)) continue;  // it was removed meanwhile
         const bool to_all = few.empty() || members.state(member) == MemberState::dead;
         (to_all ? most : claims).add(members.cells_of(member, now), news.holders);
         news.holders |= to_all ? together(all_bits) : together(few_bits);
@@ -229,7 +230,8 @@ void Outbox::flush_far(const Members& members, std::span<const NodeId> links, Bo
     Flood flood;
     if (!links.empty()) {
         for (const MemberNews& news : members_) {
-            flood.add(members.cells_of(directory_.id_of(news.member), now), news.holders);
+            const NodeId& member = directory_.id_of(news.member);
+            if (members.find(member)) flood.add(members.cells_of(member, now), news.holders);
         }
     }
     flood.send(links, bits, out);

@@ -15,6 +15,7 @@ target_sources(starling_node PRIVATE
   client/limit_calls.cpp
   client/mail_calls.cpp
   client/member_calls.cpp
+  client/removal_calls.cpp
   client/lock_calls.cpp
   client/public_types.cpp
   client/question_calls.cpp
@@ -28,6 +29,8 @@ target_sources(starling_node PRIVATE
   client/work_calls.cpp
   core/call_layout.cpp
   core/core.cpp
+  core/core_metrics.cpp
+  core/core_removals.cpp
   core/core_tick.cpp
   core/frames.cpp
   core/requests.cpp
@@ -35,6 +38,7 @@ target_sources(starling_node PRIVATE
   core/token_requests.cpp
   founding/founding.cpp
   kit/decision_metrics.cpp
+  kit/departures.cpp
   kit/key_records.cpp
   kit/position.cpp
   kit/public_values.cpp
@@ -47,6 +51,7 @@ target_sources(starling_node PRIVATE
   kit/vote_numbers.cpp
   links/envelope.cpp
   links/links.cpp
+  links/removal_notices.cpp
   links/rollback_marks.cpp
   policy/ancestry.cpp
   policy/conflict_rules.cpp
@@ -121,9 +126,11 @@ target_sources(starling_node PRIVATE
   services/limits/share_draws.cpp
   services/limits/share_keeper.cpp
   services/members/agent_service.cpp
+  services/members/departure_service.cpp
   services/members/doctor_service.cpp
   services/members/findings.cpp
   services/members/member_service.cpp
+  services/members/removal_service.cpp
   services/questions/question_drafts.cpp
   services/questions/question_index.cpp
   services/questions/question_record.cpp

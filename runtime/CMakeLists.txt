@@ -52,6 +52,7 @@ target_sources(starling_runtime PRIVATE
   identity/key_file.cpp
   identity/mesh_file.cpp
   identity/public_mesh.cpp
+  identity/public_removal.cpp
   identity/sealed_exchange.cpp
   identity/text_file.cpp
   json/decimal.cpp

@@ -1,8 +1,12 @@
+#include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
+#include "cli/commands/admission.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/descriptor.hpp"
+#include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include <starling/cluster.hpp>
+#include <starling/removal.hpp>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -61,6 +65,51 @@ Result<Exit> cluster_secret(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
+Result<Value> rotate_to(const Invocation& call, const HttpClient& client, const Value& present) {
+    const MeshAuthority authority{text_at(present, "mesh"), text_at(present, "key"),
+                                  static_cast<std::uint32_t>(number_at(present, "rotations")),
+                                  static_cast<std::uint32_t>(number_at(present, "members")),
+                                  text_at(present, "members_hash")};
+    const auto rotation = sign_rotation(authority, signing_file(call), call.text("out"));
+    if (!rotation) return tl::unexpected(rotation.error());
+    return client.post("/v1/mesh/authority",
+                       Value::Map{{"rotation", *rotation}, {"timeout_ms", timeout_value(call)}});
+}
+
+// The new secret is on disk before the mesh learns of it, so the command can be repeated.
+Result<Value> rotated_authority(const Invocation& call, const HttpClient& client) {
+    const std::string path = call.text("out");
+    const auto mesh_file = running_mesh_file(client);
+    if (!mesh_file) return tl::unexpected(mesh_file.error());
+    auto present = client.get("/v1/mesh/authority");
+    if (!present) return present;
+    const auto current = check_root_key(*mesh_file, signing_file(call));
+    if (!current && check_root_key(*mesh_file, path)) return present;
+    if (!current) return tl::unexpected(current.error());
+    const auto written = write_cluster_secret(path, make_cluster_secret() + "\n");
+    if (!written && written.error().name != "file_exists") return tl::unexpected(written.error());
+    return rotate_to(call, client, *present);
+}
+
+Result<Exit> rotate_cluster_secret(const Invocation& call, Terminal& terminal) {
+    if (signing_file(call).empty() || !call.has("out")) {
+        return failure(ErrorCode::invalid, "missing_argument",
+                       call.has("out") ? "--secret-file is missing" : "--out is missing",
+                       "starling cluster rotate-secret --secret-file FILE --out NEW_FILE");
+    }
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto rotated = rotated_authority(call, *client);
+    if (!rotated) return tl::unexpected(rotated.error());
+    Value::Map document = map_of(*rotated);
+    document["secret_file"] = call.text("out");
+    terminal.result(std::move(document), [&] {
+        return fmt::format("the mesh's secret is the one in {}; its {} members stay",
+                           printable(call.text("out")), number_at(*rotated, "members"));
+    });
+    return Exit::ok;
+}
+
 const std::vector<Command> cluster_secret_table{
     {.name = "cluster secret",
      .group = "set up",
@@ -71,6 +120,19 @@ const std::vector<Command> cluster_secret_table{
      .notes = "The file gets mode 0600. Give it to every node with starling node --secret-file.\n"
               "Whoever has the secret can add nodes to the mesh and sign its policy.",
      .run = cluster_secret},
+    {.name = "cluster rotate-secret",
+     .group = "set up",
+     .summary = "replace the cluster secret; the members stay",
+     .options = {{"secret-file", "FILE", "the current secret"},
+                 {"root-key", "FILE", "the current root key, instead of --secret-file"},
+                 {"out", "FILE", "the new secret; the file is created unless it exists"}},
+     .examples = {"starling cluster rotate-secret --secret-file cluster.secret --out new.secret"},
+     .notes = "Afterwards the old secret cannot add or remove nodes, sign the policy or create "
+              "tokens, and the tokens that it signed are invalid. Every node that starling members "
+              "lists stays, so remove unknown ones first. Members need the new secret only to join "
+              "again with an empty data directory. The command needs a quorum, and can be repeated "
+              "with the same files.",
+     .run = rotate_cluster_secret},
 };
 
 }  // namespace

@@ -112,7 +112,22 @@ Result<Exit> show_agents(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
+// After the handover, the node waits up to 20 s for another member to confirm its departure.
+Result<Exit> ask_to_leave_forever(Invocation call, Terminal& terminal) {
+    if (!call.timeout_given) call.timeout = std::chrono::minutes{2};
+    const Value::Map request{{"timeout_ms", timeout_value(call)}};
+    call.timeout += std::chrono::seconds{20};
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    terminal.note("handing over the node's vote and work");
+    return print(client->post("/v1/leave/forever", request), terminal, [](const Value& left) {
+        return text_at(left, "id").substr(0, 8) +
+               " left its mesh for ever; you can delete its data directory\n";
+    });
+}
+
 Result<Exit> ask_to_leave(const Invocation& call, Terminal& terminal) {
+    if (call.has("forever")) return ask_to_leave_forever(call, terminal);
     const auto client = client_of(call);
     if (!client) return tl::unexpected(client.error());
     const auto answer = client->post("/v1/leave", Value(Value::Map{}));
@@ -126,9 +141,13 @@ const std::vector<Command> member_table{
     {.name = "leave",
      .group = "run",
      .summary = "make a node leave its mesh and exit",
-     .examples = {"starling leave", "starling leave --node dev-2"},
+     .options = {{"forever", "", "hand over the node's vote and work, and end its membership", "",
+                  0, false, true}},
+     .examples = {"starling leave", "starling leave --node dev-2", "starling leave --forever"},
      .notes = "This is equivalent to Ctrl-C or SIGTERM on the node. Other nodes mark it as left "
-              "rather than dead, and take over its work. It rejoins the mesh when it is restarted.",
+              "rather than dead, and take over its work. It rejoins the mesh when it is restarted. "
+              "With --forever, it can never rejoin. The handover needs a quorum if the node is a "
+              "voter, and may take as long as --timeout (default 2m).",
      .run = ask_to_leave},
     {.name = "members",
      .group = "look",

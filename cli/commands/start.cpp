@@ -106,6 +106,9 @@ std::string last_words(const Error& why, const std::string& directory) {
     if (why.name == "node_stalled") {
         return fmt::format("starling: {}; this is a bug, and the process exits\n", why.message);
     }
+    if (why.name == "node_removed") {
+        return fmt::format("starling: error {}: {}; {}\n", why.name, why.message, why.hint);
+    }
     if (why.name == "node_superseded") {
         return fmt::format(
             "starling: error {}: {}; this process exits. Give each node its own data directory.\n",
@@ -123,7 +126,7 @@ std::string last_words(const Error& why, const std::string& directory) {
 [[noreturn]] void end_program(const Error& why, const std::string& directory) {
     std::fputs(last_words(why, directory).c_str(), stderr);
     if (why.name == "node_stalled") std::abort();
-    std::_Exit(static_cast<int>(Exit::failed));
+    std::_Exit(static_cast<int>(why.name == "node_removed" ? Exit::not_permitted : Exit::failed));
 }
 
 // As many open files as the system lets it have.

@@ -1,8 +1,9 @@
 // Access tokens: create, ls, revoke.
-#include "node/calls/tokens.hpp"
+#include "cli/commands/tokens.hpp"
 
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
+#include "node/calls/tokens.hpp"
 #include "server/common/connection_string.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
@@ -51,22 +52,6 @@ Result<std::string> token_in_file(const std::string& path) {
     if (!token.empty()) return token;
     return failure(ErrorCode::invalid, "token_refused", "the file of --admin-token has no token",
                    "pass a file with the output of starling token create");
-}
-
-// Both members are empty if the node is to sign.
-Result<TokenSigner> token_signer_of(const Invocation& call) {
-    constexpr std::array<std::string_view, 3> signers{"root-key", "secret-file", "admin-token"};
-    if (std::ranges::count_if(signers, [&](auto option) { return call.has(option); }) > 1) {
-        return failure(ErrorCode::invalid, "bad_option",
-                       "only one of --root-key, --secret-file and --admin-token can sign the token",
-                       std::string(token_create_help));
-    }
-    if (!call.has("admin-token")) {
-        return TokenSigner{call.text(call.has("root-key") ? "root-key" : "secret-file")};
-    }
-    auto token = token_in_file(call.text("admin-token"));
-    if (!token) return tl::unexpected(token.error());
-    return TokenSigner{{}, std::move(*token)};
 }
 
 // The node gets only the public grant.
@@ -186,6 +171,21 @@ const std::vector<Command> token_table{
 };
 
 }  // namespace
+
+Result<TokenSigner> token_signer_of(const Invocation& call) {
+    constexpr std::array<std::string_view, 3> signers{"root-key", "secret-file", "admin-token"};
+    if (std::ranges::count_if(signers, [&](auto option) { return call.has(option); }) > 1) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "only one of --root-key, --secret-file and --admin-token can be given",
+                       fmt::format("starling help {}", call.command->name));
+    }
+    if (!call.has("admin-token")) {
+        return TokenSigner{call.text(call.has("root-key") ? "root-key" : "secret-file")};
+    }
+    auto token = token_in_file(call.text("admin-token"));
+    if (!token) return tl::unexpected(token.error());
+    return TokenSigner{{}, std::move(*token)};
+}
 
 std::span<const Command> token_commands() {
     return token_table;

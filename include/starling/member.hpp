@@ -79,7 +79,7 @@ struct MemberEvent {
     Member member;  // after the change
     // Nothing: the member is new, or was absent.
     std::optional<MemberState> before;
-    std::string cause;  // of a death: silence, refused, claim; may be empty
+    std::string cause;  // of a death: silence, refused, claim; or "removed"; may be empty
 };
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(MemberState state);

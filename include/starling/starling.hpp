@@ -43,6 +43,7 @@
 #include <starling/question.hpp>
 #include <starling/recovery.hpp>
 #include <starling/register.hpp>
+#include <starling/removal.hpp>
 #include <starling/request.hpp>
 #include <starling/run_agent.hpp>
 #include <starling/session.hpp>

@@ -60,6 +60,10 @@ struct STARLING_EXPORT Status {
     // So many voters lost or restored their disks that only calls::recover() brings a quorum back.
     bool needs_recovery = false;
     std::uint64_t recovered_ms = 0;  // Unix time of the latest forced recovery; 0: there was none
+
+    std::uint32_t removed = 0;         // nodes that were removed or have left for ever
+    std::uint32_t removed_voters = 0;  // seats that they still have
+    std::uint32_t rotations = 0;       // of the root key or the cluster secret
 };
 
 // One page of a listing, in the order of ids.

@@ -54,7 +54,7 @@ STARLING_DESCRIBE(Status, id, name, mesh, mesh_name, bound, addresses, boot, mod
                   alive, suspect, dead, left, absent, links, converged, as_of, oldest_batch,
                   last_turn, free_bytes, history_bytes, history_limit, vacant_seats, unreached,
                   voters, voters_available, voters_needed, failures_tolerated, spares,
-                  needs_recovery, recovered_ms)
+                  needs_recovery, recovered_ms, removed, removed_voters, rotations)
 STARLING_DESCRIBE(Metric, name, value)
 STARLING_DESCRIBE(Histogram, name, bounds, counts, sum)
 STARLING_DESCRIBE(Metrics, counters, gauges, histograms)
@@ -134,8 +134,9 @@ struct ContactRecord {
 struct MeshAnswer {
     Bytes genesis;                        // canonical bytes
     std::vector<ContactRecord> contacts;  // this node included
+    Bytes rotations{};                    // a gossip::Rotations
 
-    STARLING_FIELDS(genesis, contacts)
+    STARLING_FIELDS(genesis, contacts, rotations)
 };
 
 // Asks for a mesh file: the genesis, and up to `contacts` living members, voters first.

@@ -6,7 +6,6 @@
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
 #include "node/kit/api_endpoint.hpp"
-#include "node/kit/latency.hpp"
 #include "node/kit/voting.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
@@ -29,6 +28,11 @@ bool is_gossip(Kind kind) {
            kind == Kind::table_entries;
 }
 
+bool needs_no_hello(Kind kind) {
+    return kind == Kind::hello || kind == Kind::reject || kind == Kind::revocations ||
+           kind == Kind::removal_notice;
+}
+
 gossip::Setup gossip_setup(const Setup& setup) {
     return {.key = setup.key,
             .genesis = setup.genesis,
@@ -40,7 +44,8 @@ gossip::Setup gossip_setup(const Setup& setup) {
             .seeds = setup.seeds,
             .random_seed = setup.random_seed,
             .commons = setup.commons,
-            .attributes = with_api_endpoint(attributes_of(setup.voting), setup.api_endpoint)};
+            .attributes = with_api_endpoint(attributes_of(setup.voting), setup.api_endpoint),
+            .rotations = setup.rotations};
 }
 
 // Those that all cores of this process share, if they share any.
@@ -108,8 +113,10 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
     }
     tell_reachable();
     out.trace(Event::node_started, self().prefix(), setup.boot.value, gossip.known_count());
+    admit_former_members(out);
     if (the<RecoveryService>().start(records, turn(now, out))) discard_votes(out);
     settle(now, out);
+    withhold_from_removed(out);
 }
 
 std::optional<Route> NodeCore::Parts::route_to(const NodeId& peer) const {
@@ -171,6 +178,7 @@ void NodeCore::Parts::on_member_changes(Moment now, Effects& out) {
 void NodeCore::Parts::on_member_change(const gossip::MemberChange& change, Moment now,
                                        Effects& out) {
     if (change.node == self()) return;
+    if (change.is_removed) close_links_to(change.node, now, out);
     switch (change.to) {
         case gossip::MemberState::introduced:
             return;
@@ -287,61 +295,6 @@ void NodeCore::Parts::settle_refusals() {
     auctions.refuse_work(busy);
 }
 
-void NodeCore::Parts::fill_metrics(Metrics& answer) const {
-    std::map<gossip::MemberState, std::uint64_t> states;
-    for (const gossip::MemberView& view : gossip.members()) ++states[view.state];
-    using gossip::MemberState;
-    const quorum::Acceptor* voter = quorum.registers().acceptor();
-    answer.gauges = {
-        {"members_alive", states[MemberState::alive]},
-        {"members_suspect", states[MemberState::suspect]},
-        {"members_dead", states[MemberState::dead]},
-        {"members_left", states[MemberState::left]},
-        {"members_absent", states[MemberState::introduced]},
-        {"links_up", links.linked().size()},
-        {"state_values", store.values().rows()},
-        {"state_values_staged", store.staged()},
-        {"state_log_bytes", store.log_bytes()},
-        {"state_batches_waiting", store.waiting()},
-        {"voters_reachable", quorum.registers().able()},
-        {"register_names", voter == nullptr ? 0 : voter->size()},
-        {"register_bytes", voter == nullptr ? 0 : voter->bytes()},
-    };
-    const auto ns = [](Duration time) { return static_cast<std::uint64_t>(time.count()); };
-    const auto heartbeat = gossip.round_trip();
-    answer.gauges.insert(answer.gauges.end(),
-                         {{"heartbeat_round_trip_ns", ns(heartbeat.typical)},
-                          {"heartbeat_deviation_ns", ns(heartbeat.deviation)}});
-    const auction::Gauges work = auctions.gauges();
-    answer.gauges.insert(answer.gauges.end(), {{"tasks_open", work.auctions_open},
-                                               {"tasks_waiting", work.tasks_waiting},
-                                               {"tasks_running", work.tasks_running},
-                                               {"results_offered", work.results_offered},
-                                               {"tasks_in_custody", work.custody_unfinished},
-                                               {"tasks_finished_kept", work.custody_finished}});
-    answer.counters = {
-        {"frames_refused", frames_refused},
-        {"state_conflicts", store.values().losses()},
-    };
-    const auction::Counters& done = auctions.counters();
-    answer.counters.insert(answer.counters.end(), {{"tasks_offered", done.offered},
-                                                   {"tasks_completed", done.completed},
-                                                   {"tasks_completed_twice", done.completed_twice},
-                                                   {"tasks_dead_lettered", done.dead_lettered},
-                                                   {"tasks_cancelled", done.cancelled},
-                                                   {"tasks_reassigned", done.reassigned},
-                                                   {"tasks_retried", done.retried},
-                                                   {"tasks_adopted", done.adopted},
-                                                   {"tasks_executed", done.executed},
-                                                   {"results_refused_stale", done.refused_stale},
-                                                   {"task_messages", done.messages}});
-    answer.histograms = {histogram_of("staleness", the<StateService>().staleness_counts()),
-                         histogram_of("award", the<TaskService>().award_counts()),
-                         histogram_of("decision", the<AgreementService>().latency_counts())};
-    decisions.measure(answer, done.reassigned);
-    each_service([&](const auto& service) { service.measure(answer); });
-}
-
 NodeCore::NodeCore(Setup setup, const Verifier& verifier, const RecordSource& records, Moment now,
                    Effects& out)
     : parts_(std::make_unique<Parts>(std::move(setup), verifier, records, now, out)) {}
@@ -349,6 +302,7 @@ NodeCore::NodeCore(Setup setup, const Verifier& verifier, const RecordSource& re
 NodeCore::~NodeCore() = default;
 
 FrameVerdict NodeCore::on_frame(const NodeId& from, ByteView frame, Moment now, Effects& out) {
+    if (parts_->refuses_removed(from, now, out)) return FrameVerdict::not_admitted;
     const auto header = read_header(frame);
     if (!header || !is_gossip(header->kind)) parts_->deadline.reset();
     const FrameVerdict verdict =
@@ -407,7 +361,7 @@ FrameVerdict NodeCore::refuse_protocol(const NodeId& from, const FrameHeader& he
 
 FrameVerdict NodeCore::check_link(const NodeId& from, const FrameHeader& header, Moment now,
                                   Effects& out) {
-    if (header.kind == Kind::hello || header.kind == Kind::reject) return FrameVerdict::handled;
+    if (needs_no_hello(header.kind)) return FrameVerdict::handled;
     switch (parts_->links.check(from, header.link)) {
         case Incoming::newest:
             return FrameVerdict::handled;
@@ -428,6 +382,7 @@ FrameVerdict NodeCore::check_link(const NodeId& from, const FrameHeader& header,
 
 void NodeCore::on_link(const LinkEvent& event, Moment now, Effects& out) {
     parts_->touch();
+    parts_->notices.on_event(event, out);
     parts_->links.on_event(event, now, out);
     parts_->settle(now, out);
 }

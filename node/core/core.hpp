@@ -21,6 +21,7 @@
 #include "base/moment.hpp"
 #include "base/records.hpp"
 #include "node/kit/inputs.hpp"
+#include <starling/error.hpp>
 
 #include <cstdint>
 #include <memory>
@@ -42,7 +43,7 @@ enum class FrameVerdict : std::uint8_t {
     malformed,  // header or body
     unknown_version,
     unknown_kind,
-    not_admitted,  // sender holds no valid certificate
+    not_admitted,  // sender holds no valid certificate, or was removed
     unknown_link,  // no HELLO yet: answered with REJECT
     old_link,      // of a connection that a newer one replaced
     foreign_mesh,
@@ -86,6 +87,10 @@ public:
     // Another process runs with this node's key and this boot, or a copy of its disk wrote under
     // it: this process must stop, and its next one needs a boot above the one returned.
     [[nodiscard]] std::optional<Boot> superseded() const;
+
+    // Error node_removed: this node is no longer a member, so its process must stop once the
+    // records of this turn are durable.
+    [[nodiscard]] std::optional<Error> removed() const;
 
     // Joined (or alone by choice) and able to serve: /readyz.
     [[nodiscard]] bool ready() const;

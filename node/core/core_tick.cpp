@@ -22,7 +22,7 @@ constexpr int call_rounds = 8;  // in one turn; further calls between services w
 void NodeCore::Parts::want_receivers(Moment now, Effects& out) {
     for (std::size_t i = 0; i < out.outgoing().size(); ++i) {
         const NodeId to = out.outgoing()[i].to;
-        if (to != self()) links.want(to, now, out);
+        if (to != self() && !gossip.is_removed(to)) links.want(to, now, out);
     }
 }
 
@@ -120,7 +120,8 @@ std::optional<BootTime> NodeCore::Parts::services_deadline() const {
 }
 
 std::optional<BootTime> NodeCore::Parts::next_deadline() const {
-    const auto next = earlier(gossip.next_deadline(), links.next_deadline());
+    auto next = earlier(gossip.next_deadline(), links.next_deadline());
+    next = earlier(next, notices.next_deadline());
     return earlier(earlier(next, services_deadline()), marks.next_deadline());
 }
 
@@ -132,6 +133,7 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     const bool quiet = parts.is_quiet(now.boot_time, out) && parts.gossip.on_beat(now, input, out);
     if (quiet) parts.want_receivers(now, out);
     if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
+    parts.withhold_from_removed(out);
     parts.decisions.on_answers(out, now.boot_time);
     // Voters erase their votes when they hear of a recovery, so it must be durable here by then.
     const bool has_recovered = parts.quorum.registers().electorate().is_recovered_by(id());
@@ -161,11 +163,13 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     marks.on_tick(setup.key, links.linked(), now, out);
     want_receivers(now, out);
     links.on_tick(now, out);
+    notices.on_tick(now.boot_time, out);
     settle(now, out);
     if (due || services_touched) services_due = services_deadline();
     calls.collect(out);
     if (calls.has_work()) services_due = now.boot_time;
-    const auto next = earlier(gossip.next_but_beats(), links.next_deadline());
+    auto next = earlier(gossip.next_but_beats(), links.next_deadline());
+    next = earlier(next, notices.next_deadline());
     others_due = earlier(earlier(next, services_due), marks.next_deadline());
 }
 

@@ -68,6 +68,11 @@ FrameVerdict on_reject(Parts& parts, const Arrival& arrival, const Reject& rejec
         return FrameVerdict::handled;
     }
     out.trace(Event::peer_refused, arrival.from.prefix(), static_cast<unsigned>(reject.reason), 0U);
+    // The peer may not know the authority that signed this node's certificate.
+    const gossip::Authority& authority = parts.gossip.authority();
+    if (reject.reason == RejectReason::refused && authority.generation() > 0) {
+        out.send(arrival.from, gossip::RevocationNews{authority.rotations()});
+    }
     return FrameVerdict::handled;
 }
 

@@ -17,6 +17,7 @@
 #include "node/kit/write_hook.hpp"
 #include "node/links/links.hpp"
 #include "node/links/quota.hpp"
+#include "node/links/removal_notices.hpp"
 #include "node/links/rollback_marks.hpp"
 #include "node/services/members/member_service.hpp"
 #include "quorum/quorum.hpp"
@@ -96,6 +97,11 @@ struct NodeCore::Parts final : AddressBook {
     void look_for_vouchers(Moment now);
     // Dials whoever this turn's frames are for.
     void want_receivers(Moment now, Effects& out);
+    // core_removals.cpp
+    void admit_former_members(Effects& out) const;
+    void close_links_to(const NodeId& removed, Moment now, Effects& out);
+    bool refuses_removed(const NodeId& from, Moment now, Effects& out);
+    void withhold_from_removed(Effects& out) const;
     // core_tick.cpp
     void catch_up(Moment now, Effects& out);
     void check_ready(Moment now, Effects& out);
@@ -121,6 +127,7 @@ struct NodeCore::Parts final : AddressBook {
     gossip::Gossip gossip;
     Decoder& decoder = gossip.commons().decoder;
     Links links;
+    RemovalNotices notices{gossip, links};
     std::vector<NodeId> flooded;  // neighbours that are linked, ids ascending
     std::vector<NodeId> relays;   // of these, whom others' batches are passed on to
     std::size_t reachable = 0;    // members that are not gone, this node among them
@@ -146,6 +153,7 @@ struct NodeCore::Parts final : AddressBook {
     bool ready = false;
     std::vector<std::pair<CallId, TaskOfferAsk>> early_offers;  // kept until this node is ready
     std::uint64_t frames_refused = 0;
+    std::uint64_t frames_from_removed = 0;
     // As it stood at the end of the last turn; nothing when more than gossip came in since.
     std::optional<std::optional<BootTime>> deadline;
     std::optional<BootTime> others_due;  // the same without heartbeats

@@ -289,6 +289,11 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
                "use a client of the same version as the node");
         return;
     }
+    if (parts.the<DepartureService>().is_closed()) {
+        return turn.out.answer(call, Failed{{ErrorCode::failed, "node_closed",
+                                             "this node is leaving its mesh for ever",
+                                             "connect to another node", Changed::no}});
+    }
     found->serve(request, bytes);
 }
 

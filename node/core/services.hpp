@@ -19,7 +19,9 @@
 #include "node/services/ladder/ladder_service.hpp"
 #include "node/services/limits/limit_service.hpp"
 #include "node/services/members/agent_service.hpp"
+#include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
+#include "node/services/members/removal_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/recovery/recovery_service.hpp"
 #include "node/services/state/act_service.hpp"
@@ -42,7 +44,7 @@ using Services =
                TokenService, TransferService, EventService, EventExchange, EventSweeper,
                GroupService, SurveyService, MailService, SeenByService, AgreementService,
                TaskService, WorkerService, AskService, AgentService, ActService, ClaimService,
-               FeatureService, QuestionService, ConsultService, HandlerService, VoteService,
-               LimitService, DoctorService, LadderService>;
+               RemovalService, DepartureService, FeatureService, QuestionService, ConsultService,
+               HandlerService, VoteService, LimitService, DoctorService, LadderService>;
 
 }  // namespace starling::node

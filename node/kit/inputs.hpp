@@ -8,6 +8,7 @@
 #include "base/ids.hpp"
 #include "base/limits.hpp"
 #include "base/moment.hpp"
+#include "gossip/authority.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
 #include "gossip/messages.hpp"
@@ -47,7 +48,8 @@ struct Setup {
     Duration events_age = limits::events_kept;  // for so long; 0: their age does not matter
     std::uint64_t events_bytes = 0;  // the size of the event log; 0: a quarter of history_bytes
     Voting voting = Voting::spare;
-    std::string api_endpoint{};  // see api_endpoint.hpp; empty: it serves no remote clients
+    std::string api_endpoint{};     // see api_endpoint.hpp; empty: it serves no remote clients
+    gossip::Rotations rotations{};  // of the mesh file
 };
 
 // What happened to an outgoing connection or a probe.  `link` is the one of the command.

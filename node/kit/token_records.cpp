@@ -76,7 +76,7 @@ Result<void> TokenRecords::remove_grant(const TokenChain& chain, const Turn& tur
 }
 
 bool TokenRecords::is_authority(const NodeId& key) const {
-    return key == root_;
+    return key == gossip_.authority().key();
 }
 
 bool TokenRecords::is_revoked(const std::string& id, const Turn& turn) const {

@@ -30,8 +30,7 @@ struct TokenRecord {
 
 class TokenRecords {
 public:
-    explicit TokenRecords(const Cores& cores)
-        : store_(cores.store), gossip_(cores.gossip), root_(cores.setup.genesis.root) {}
+    explicit TokenRecords(const Cores& cores) : store_(cores.store), gossip_(cores.gossip) {}
 
     [[nodiscard]] TokenRecord read(const std::string& id, const Turn& turn) const;
 
@@ -58,7 +57,6 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    NodeId root_;
 };
 
 }  // namespace starling::node

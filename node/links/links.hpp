@@ -109,6 +109,9 @@ public:
     // The link id of the connection to this peer; zero when there is none.
     [[nodiscard]] LinkId link_to(const NodeId& peer) const;
 
+    // For a connection that is not one of these links.
+    [[nodiscard]] LinkId next_id() { return LinkId{++last_link_}; }
+
     [[nodiscard]] std::vector<LinkChanged> take_changes();
 
     [[nodiscard]] bool has_changes() const { return !changes_.empty(); }

@@ -101,7 +101,7 @@ Result<void> Enrolment::found(const node::Founded& founded) {
         const node::FounderKeys& keys = founded.founders[entry];
         const Candidate founder{{keys.node, keys.curve, keys.journal},
                                 {setup_.list.entries[entry].text()}};
-        auto contact = certify(mesh.genesis, setup_.root, founder, 1);
+        auto contact = certify(mesh, setup_.root, founder, 1, gossip::role_holds_secret);
         if (!contact) return tl::unexpected<Error>(std::move(contact.error()));
         mesh.members.push_back(std::move(*contact));
     }

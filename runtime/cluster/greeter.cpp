@@ -87,7 +87,7 @@ bool Greeter::refresh() {
     if (mesh.find(port_.key.id()) == nullptr) {
         mesh.members.push_back({port_.certificate, driver_.addresses()});
     }
-    authority_ = mesh.genesis.root;
+    authority_ = mesh.authority().key();
     mesh_file_ = text_of(mesh);
     digest_ = digest_of_mesh_file(view_of(mesh_file_));
     refreshed_ = now;

@@ -46,7 +46,7 @@ Result<void> Joining::certify_self(WallTime wall) {
         return failure(ErrorCode::invalid, "bad_mesh_file",
                        "a peer sent a mesh file that does not list it as a member");
     }
-    auto own = certify(mesh->genesis, root_, {own_, {}}, wall_ms(wall));
+    auto own = certify(*mesh, root_, {own_, {}}, wall_ms(wall), gossip::role_holds_secret);
     if (!own) return tl::unexpected<Error>(own.error());
     certificate_ = encoded(own->certificate);
     const auto id_of = [](const node::Contact& each) { return each.certificate.node; };

@@ -43,6 +43,7 @@ DriverLoop::DriverLoop(Parts parts, node::Setup setup)
     core_ =
         std::make_unique<node::NodeCore>(std::move(setup), verifier_, *parts.journal, now, *first);
     read_failure_ = parts.journal->read_failure();
+    if (!read_failure_) read_failure_ = core_->removed();
     watchdog_ = std::make_unique<Watchdog>(watching(parts));
     journal_ = std::make_unique<JournalThread>(std::move(parts.journal),
                                                [this](const Error& why) { end_by_itself(why); });
@@ -120,6 +121,10 @@ void DriverLoop::turn() {
     if (const auto boot = core_->superseded()) return give_way(*boot);
     release(now);
     carry_out(std::move(turn), now);
+    if (const auto why = core_->removed()) {
+        journal_->close();  // so that the next start knows it too
+        return end_by_itself(*why);
+    }
     release(now);
     watchdog_->turned();
     publish(now, read_clocks().boot_time - now.boot_time);

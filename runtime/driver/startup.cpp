@@ -148,7 +148,8 @@ node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
             .history_bytes = std::max(options.history_bytes, history_min),
             .history_age = options.history_age,
             .events_age = options.events_age,
-            .voting = options.voting};
+            .voting = options.voting,
+            .rotations = ground.mesh.rotations};
 }
 
 }  // namespace starling::io

@@ -84,7 +84,7 @@ std::vector<std::string> read_addresses(const Json& entry, const std::string& wh
 }
 
 node::Contact read_member(const Json& entry, const std::string& where,
-                          const gossip::Genesis& genesis, Complaint& complaint) {
+                          const gossip::Authority& authority, Complaint& complaint) {
     node::Contact contact;
     contact.addresses = read_addresses(entry, where, complaint);
     const NodeId node = id_field<NodeId>(entry, "node", where, complaint);
@@ -96,8 +96,7 @@ node::Contact read_member(const Json& entry, const std::string& where,
         return contact;
     }
     // Expiry is judged when the certificate is used, not when a file is read.
-    if (gossip::verify(*certificate, genesis.mesh_id(), genesis.root, 0, Verifier()) !=
-        gossip::CertificateVerdict::valid) {
+    if (authority.verify(*certificate, 0, Verifier()) != gossip::CertificateVerdict::valid) {
         complaint.about(where + "certificate", "not signed by the root key for this mesh",
                         "mesh_certificate_invalid");
     }
@@ -125,6 +124,20 @@ gossip::Genesis read_genesis(const Json& root, Complaint& complaint) {
     return genesis;
 }
 
+gossip::Authority read_authority(const Json& root, const gossip::Genesis& genesis,
+                                 Complaint& complaint) {
+    gossip::Authority authority(genesis);
+    if (!root.contains("rotations")) return authority;
+    const Bytes bytes = from_hex(text_field(root, "rotations", "", complaint)).value_or(Bytes{});
+    Decoder decoder;
+    const auto chain = decoded<gossip::Rotations>(decoder, bytes);
+    if (!chain || !authority.follow(*chain, Verifier())) {
+        complaint.about("rotations", "not signed by the root key for this mesh",
+                        "mesh_certificate_invalid");
+    }
+    return authority;
+}
+
 MeshFile read_mesh(const Json& root, Complaint& complaint) {
     MeshFile mesh;
     const auto version = root.is_object() ? root.find("starling_mesh") : root.end();
@@ -138,10 +151,12 @@ MeshFile read_mesh(const Json& root, Complaint& complaint) {
     }
     mesh.genesis = read_genesis(root, complaint);
     if (complaint.error()) return mesh;
+    const gossip::Authority authority = read_authority(root, mesh.genesis, complaint);
+    mesh.rotations = authority.rotations();
     std::size_t number = 0;
     for (const Json& entry : list_field(root, "members", "", complaint)) {
         const std::string where = "members[" + std::to_string(number++) + "].";
-        mesh.members.push_back(read_member(entry, where, mesh.genesis, complaint));
+        mesh.members.push_back(read_member(entry, where, authority, complaint));
     }
     const auto id_of = [](const node::Contact& contact) { return contact.certificate.node; };
     std::ranges::sort(mesh.members, {}, id_of);
@@ -183,6 +198,12 @@ std::size_t voters_of(std::size_t members) {
 
 }  // namespace
 
+gossip::Authority MeshFile::authority() const {
+    gossip::Authority current(genesis);
+    current.follow(rotations, Verifier());
+    return current;
+}
+
 const node::Contact* MeshFile::find(const NodeId& node) const {
     const auto found = std::ranges::find_if(
         members, [&](const node::Contact& each) { return each.certificate.node == node; });
@@ -221,6 +242,7 @@ std::string text_of(const MeshFile& mesh) {
     for (const Voter& voter : mesh.genesis.voters) {
         root["voters"].push_back({{"node", voter.node.hex()}, {"journal", voter.journal.hex()}});
     }
+    if (!mesh.rotations.steps.empty()) root["rotations"] = to_hex(encoded(mesh.rotations));
     root["members"] = Json::array();
     for (const node::Contact& member : mesh.members) {
         root["members"].push_back({{"node", member.certificate.node.hex()},
@@ -234,6 +256,8 @@ MeshFile mesh_file_of(const node::MeshAnswer& answer) {
     Decoder decoder;
     MeshFile mesh;
     mesh.genesis = decoded<gossip::Genesis>(decoder, answer.genesis).value_or(gossip::Genesis{});
+    mesh.rotations =
+        decoded<gossip::Rotations>(decoder, answer.rotations).value_or(gossip::Rotations{});
     for (const auto& contact : answer.contacts) {
         const auto certificate = decoded<gossip::Certificate>(decoder, contact.certificate);
         if (certificate) mesh.members.push_back({*certificate, contact.addresses});
@@ -241,27 +265,33 @@ MeshFile mesh_file_of(const node::MeshAnswer& answer) {
     return mesh;
 }
 
-Result<void> check_root(const gossip::Genesis& genesis, const SigningKey& root) {
-    if (root.id() == genesis.root) return {};
+Result<void> check_root(const MeshFile& mesh, const SigningKey& root) {
+    const gossip::Authority authority = mesh.authority();
+    if (root.id() == authority.key()) return {};
+    if (authority.is_or_was(root.id())) {
+        return invalid("root_key_foreign", "this key or secret was replaced by a rotation",
+                       "use the mesh's current cluster secret");
+    }
     return invalid("root_key_foreign",
                    "this root key is " + root.id().brief() + "..., the mesh's is " +
-                       genesis.root.brief() + "...",
+                       authority.key().brief() + "...",
                    "use the root key that `starling mesh init` wrote for this mesh");
 }
 
-Result<node::Contact> certify(const gossip::Genesis& genesis, const SigningKey& root,
-                              const Candidate& member, std::uint64_t issued) {
-    if (auto checked = check_root(genesis, root); !checked) {
+Result<node::Contact> certify(const MeshFile& mesh, const SigningKey& root, const Candidate& member,
+                              std::uint64_t issued, std::uint32_t roles) {
+    if (auto checked = check_root(mesh, root); !checked) {
         return tl::unexpected<Error>(std::move(checked.error()));
     }
     if (auto parsed = parse_addresses(member.addresses); !parsed) {
         return tl::unexpected<Error>(std::move(parsed.error()));
     }
     gossip::CertificateTerms terms;
-    terms.mesh = genesis.mesh_id();
+    terms.mesh = mesh.genesis.mesh_id();
     terms.node = member.token.node;
     terms.curve = member.token.curve;
     terms.journal = member.token.journal;
+    terms.roles |= roles;
     terms.issued = issued;
     return node::Contact{gossip::issue(terms, root), member.addresses};
 }
@@ -286,7 +316,7 @@ Result<MeshFile> make_mesh(const std::string& name, const SigningKey& root,
     }
     std::ranges::sort(mesh.genesis.voters);
     for (const Candidate& member : members) {
-        auto contact = certify(mesh.genesis, root, member, 1);
+        auto contact = certify(mesh, root, member, 1);
         if (!contact) return tl::unexpected<Error>(std::move(contact.error()));
         mesh.members.push_back(std::move(*contact));
     }

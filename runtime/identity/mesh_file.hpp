@@ -6,18 +6,20 @@
 //     "root": "<public key that certifies members>",
 //     "has_secret": true,      (only in a mesh that was started with a cluster secret)
 //     "voters": [{"node": "<id>", "journal": "<id>"}, ...],
+//     "rotations": "<hex; only if the root key has been replaced>",
 //     "members": [{"node": "<id>", "addresses": ["10.0.0.7:7847"], "certificate": "<hex>"}, ...]
 //   }
 //
 // Invariants:
-//   I1  What parse_mesh_file() returns holds: every certificate is signed by the root for this
-//       mesh.
+//   I1  What parse_mesh_file() returns holds: the rotations form a chain from the root, and
+//       every certificate is valid under them.
 //   I2  print and parse are inverse.
 //
 // Not secret.  Thread safe: functions of their arguments and the file system.
 #pragma once
 
 #include "base/crypto.hpp"
+#include "gossip/authority.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
 #include "node/calls/members.hpp"
@@ -39,6 +41,9 @@ inline constexpr std::size_t mesh_file_bytes_max = 16 * 1024 * 1024;
 struct MeshFile {
     gossip::Genesis genesis;
     std::vector<node::Contact> members;  // node ids ascending
+    gossip::Rotations rotations{};
+
+    [[nodiscard]] gossip::Authority authority() const;
 
     // Nothing when the file does not name this node.
     [[nodiscard]] const node::Contact* find(const NodeId& node) const;
@@ -66,12 +71,14 @@ struct Candidate {
 [[nodiscard]] Result<MeshFile> make_mesh(const std::string& name, const SigningKey& root,
                                          std::span<const Candidate> members);
 
-// Whether this is the mesh's root key; else `root_key_foreign`.
-[[nodiscard]] Result<void> check_root(const gossip::Genesis& genesis, const SigningKey& root);
+// Whether this is the mesh's current key; else `root_key_foreign`.
+[[nodiscard]] Result<void> check_root(const MeshFile& mesh, const SigningKey& root);
 
 // Certifies one more node.  `issued` orders certificates of one node: wall ms is a good choice.
+// `roles` are those besides gossip::role_member.
 // Errors invalid: `root_key_foreign`, `bad_address`, `too_many_addresses`.
-[[nodiscard]] Result<node::Contact> certify(const gossip::Genesis& genesis, const SigningKey& root,
-                                            const Candidate& member, std::uint64_t issued);
+[[nodiscard]] Result<node::Contact> certify(const MeshFile& mesh, const SigningKey& root,
+                                            const Candidate& member, std::uint64_t issued,
+                                            std::uint32_t roles = 0);
 
 }  // namespace starling::io

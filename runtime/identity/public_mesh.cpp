@@ -74,7 +74,7 @@ Result<Admission> certify(const std::string& mesh_file, const MeshMember& newcom
     const auto seed = io::read_root_key(root_key_file);
     if (!seed) return tl::unexpected<Error>(seed.error());
     auto contact =
-        io::certify(mesh->genesis, SigningKey(*seed), *candidate, wall_ms(io::read_clocks().wall));
+        io::certify(*mesh, SigningKey(*seed), *candidate, wall_ms(io::read_clocks().wall));
     if (!contact) return tl::unexpected<Error>(contact.error());
     const Bytes certificate = encoded(contact->certificate);
     std::erase_if(mesh->members,
@@ -88,7 +88,7 @@ Result<void> check_root_key(const std::string& mesh_file, const std::string& roo
     if (!mesh) return tl::unexpected<Error>(mesh.error());
     const auto seed = io::read_root_key(root_key_file);
     if (!seed) return tl::unexpected<Error>(seed.error());
-    return io::check_root(mesh->genesis, SigningKey(*seed));
+    return io::check_root(*mesh, SigningKey(*seed));
 }
 
 Result<std::string> sign_policy(const Value& policy, const std::string& replaces,

@@ -46,6 +46,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"frames_dropped", "Frames dropped because a link's queue was full."},
     {"frames_ignored", "Frames ignored because the sender is not a member."},
     {"frames_received", "Frames received from other nodes."},
+    {"frames_from_removed", "Frames dropped because their sender was removed from the mesh."},
     {"frames_refused", "Frames rejected as malformed or not permitted."},
     {"frames_sent", "Frames sent to other nodes."},
     {"group_ack",
@@ -67,6 +68,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"members_alive", "Live members, including this node."},
     {"members_dead", "Members that a majority of their observers considers dead."},
     {"members_left", "Members that left voluntarily."},
+    {"members_removed", "Nodes that were removed or have left for ever."},
     {"members_suspect", "Members that some observers cannot reach."},
     {"ready", "1 once the node has joined its mesh and has the state."},
     {"needs_recovery", "1 while so many voters have lost their votes that no quorum can return."},
@@ -119,6 +121,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"voters", "Voters of the mesh, including those whose seat is vacant."},
     {"voters_needed", "The size of a quorum of voters."},
     {"voters_reachable", "Voters that this node can reach and that can vote."},
+    {"voters_removed", "Seats that removed nodes still have. Passing them on needs a quorum."},
 });
 
 // A metric called FAMILY/VALUE has a label, and one called FAMILY/VALUE/VALUE may have two. The

@@ -84,6 +84,7 @@ struct Route {
 
 // The tables, one a file; routes.cpp joins them.
 [[nodiscard]] std::span<const Route> node_routes();       // routes_node.cpp
+[[nodiscard]] std::span<const Route> removal_routes();    // routes_removals.cpp
 [[nodiscard]] std::span<const Route> connect_routes();    // routes_connect.cpp
 [[nodiscard]] std::span<const Route> doctor_routes();     // routes_doctor.cpp
 [[nodiscard]] std::span<const Route> endpoint_routes();   // routes_endpoints.cpp

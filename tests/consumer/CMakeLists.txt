@@ -32,6 +32,7 @@ add_executable(consumer
   calls/locks.cpp
   calls/mail.cpp
   calls/questions.cpp
+  calls/removals.cpp
   calls/tokens.cpp
   calls/votes.cpp
   main.cpp)

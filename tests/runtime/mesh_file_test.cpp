@@ -71,14 +71,14 @@ TEST_CASE("a mesh finds its member by the node's id", "[io][mesh_file]") {
 
 TEST_CASE("a member that is certified later belongs to the same mesh", "[io][mesh_file]") {
     MeshFile mesh = mesh_of(3);
-    const auto newcomer = certify(mesh.genesis, key(100), candidate(4), 5);
+    const auto newcomer = certify(mesh, key(100), candidate(4), 5);
     REQUIRE(newcomer);
     mesh.members.push_back(*newcomer);
     CHECK(parse_mesh_file(text_of(mesh), "prices.json"));
 }
 
 TEST_CASE("only the mesh's own root key certifies", "[io][mesh_file]") {
-    const auto newcomer = certify(mesh_of(3).genesis, key(101), candidate(4), 5);
+    const auto newcomer = certify(mesh_of(3), key(101), candidate(4), 5);
     REQUIRE_FALSE(newcomer);
     CHECK(newcomer.error().name == "root_key_foreign");
 }

@@ -163,12 +163,14 @@ void LimitAdmin::remove(CallId call, const LimitRemoveAsk& ask, const Turn& turn
 
 bool LimitAdmin::is_called(const NodeId& node, const std::string& word) const {
     if (word.size() >= node_prefix_digits_min && node.hex().starts_with(word)) return true;
-    const auto member = gossip_.member(node);
+    const auto& former = gossip_.revocations().former();
+    const auto member = former.contains(node) ? former.at(node) : gossip_.member(node);
     return member && member->claim != nullptr && !word.empty() && member->claim->name == word;
 }
 
 // A share ends with its process, but a node that merely seems dead may be partitioned.
 bool LimitAdmin::has_stopped(const ShareStatement& share) const {
+    if (gossip_.is_removed(share.node)) return true;
     const auto member = gossip_.member(share.node);
     if (!member) return false;
     return member->boot() > share.boot ||

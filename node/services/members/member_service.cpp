@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "node/kit/api_endpoint.hpp"
+#include "node/kit/departures.hpp"
 #include "node/kit/voting.hpp"
 
 #include <algorithm>
@@ -43,9 +44,14 @@ Error certificate_refused(gossip::Verdict verdict) {
     const bool foreign = verdict == gossip::Verdict::foreign_mesh;
     return {ErrorCode::invalid, "certificate_refused",
             foreign ? "the certificate belongs to another mesh"
-                    : "the certificate is not signed by this mesh's root key, or has expired",
+                    : "the certificate is not signed by this mesh's current key, or has expired",
             "sign the joining node's token with this mesh's root key: starling mesh admit",
             Changed::no};
+}
+
+Error removed_for_ever(const NodeId& node) {
+    return {ErrorCode::invalid, "node_removed", "node " + node.brief() + " was removed for ever",
+            "create a new identity in an empty data directory", Changed::no};
 }
 
 Error certificate_malformed() {
@@ -121,6 +127,9 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
         answer.voters_available - std::min(answer.voters_available, answer.voters_needed);
     answer.needs_recovery = registers_.needs_recovery();
     answer.recovered_ms = electorate.recovery().wall_ms;
+    answer.removed = static_cast<std::uint32_t>(gossip_.revocations().removals().size());
+    answer.removed_voters = static_cast<std::uint32_t>(removed_voters(gossip_, electorate));
+    answer.rotations = static_cast<std::uint32_t>(gossip_.authority().generation());
     answer.links = static_cast<std::uint32_t>(turn.links.size());
     answer.unreached = gossip_.is_unreached();
     answer.converged = gossip_.converged();
@@ -190,6 +199,9 @@ void MemberService::on(CallId call, const AdmitAsk& ask, const Turn& turn) {
         return;
     }
     const NodeId node = certificate->node;
+    if (gossip_.revocations().removals().contains(node)) {
+        return turn.out.answer(call, Failed{removed_for_ever(node)});
+    }
     const auto verdict =
         gossip_.admit({std::move(*certificate), ask.addresses}, turn.now, turn.out);
     if (verdict != gossip::Verdict::taken && verdict != gossip::Verdict::nothing_new) {
@@ -207,7 +219,7 @@ void MemberService::on_certified(const NodeId& node, const Turn& turn) {
 
 void MemberService::on(CallId call, const MeshAsk& ask, const Turn& turn) {
     const auto members = gossip_.members();
-    MeshAnswer answer{encoded(genesis_), {}};
+    MeshAnswer answer{encoded(genesis_), {}, encoded(gossip_.authority().rotations())};
     for (const bool voters : {true, false}) {
         for (const gossip::MemberView& view : members) {
             if (answer.contacts.size() >= ask.contacts) break;
@@ -251,12 +263,15 @@ std::optional<BootTime> MemberService::next_deadline() const {
 void MemberService::on_changes(std::span<const gossip::MemberChange> changes, const Turn& turn) {
     if (streams_.empty()) return;  // nobody listens
     for (const gossip::MemberChange& change : changes) {
-        const auto view = gossip_.member(change.node);
+        auto view = gossip_.member(change.node);
+        const auto former = gossip_.revocations().former().find(change.node);
+        if (former != gossip_.revocations().former().end()) view = former->second;
         if (!view) continue;
         MemberEvent news{Phase::change, member_of(*view, turn.now.boot_time), {}, {}};
         news.member.state = shown_state(change.to);
         if (change.from != gossip::MemberState::introduced) news.before = shown_state(change.from);
         if (change.to == gossip::MemberState::dead) news.cause = name_of(change.cause);
+        if (change.is_removed) news.cause = "removed";
         tell(news, turn);
     }
 }

@@ -128,10 +128,11 @@ std::optional<Error> StateService::foreign_policy(const WriteAsk& ask) const {
     const WriteStep& step = ask.steps.front();
     const auto signature = Signature::from_hex(ask.options.root_signature);
     const Bytes part = signed_part(step.value, step.if_version.value_or(""));
-    if (signature && verifier_.verify(root_, policy_domain, part, *signature)) return std::nullopt;
+    const NodeId& root = gossip_.authority().key();
+    if (signature && verifier_.verify(root, policy_domain, part, *signature)) return std::nullopt;
     return Error{ErrorCode::invalid, "root_key_foreign",
                  "the root key of this mesh did not sign this policy for this version",
-                 "use the file that starling mesh init wrote for this mesh", Changed::no};
+                 "use the mesh's current root key or cluster secret", Changed::no};
 }
 
 // A policy is checked before anybody agrees on it.

@@ -44,7 +44,6 @@ public:
     explicit StateService(const Cores& cores)
         : store_(cores.store),
           gossip_(cores.gossip),
-          root_(cores.setup.genesis.root),
           verifier_(cores.verifier),
           rules_(cores.rules),
           hooks_(cores.hooks),
@@ -137,7 +136,6 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
-    NodeId root_;  // the key of the mesh
     const Verifier& verifier_;
     StandingRules& rules_;
     const WriteHooks& hooks_;

@@ -131,9 +131,11 @@ void VoterService::update_wishes(const Turn& turn) {
     const quorum::Registers& registers = quorum_.registers();
     if (rules.count == 0) rules.count = registers.electorate().former_size();
     const BootTime now = turn.now.boot_time;
+    note_departures(now);
     if (search_at_ && now >= *search_at_) {
-        wishes_.leaving.clear();
+        wishes_.leaving = departures_.voters;
         for (const NodeId& node : registers.voter_nodes()) {
+            if (std::ranges::binary_search(departures_.voters, node)) continue;
             const auto member = gossip_.member(node);
             if (member && voting_of(*member) == Voting::decline) wishes_.leaving.push_back(node);
         }
@@ -148,9 +150,19 @@ void VoterService::update_wishes(const Turn& turn) {
         const std::size_t eligible = size - wishes_.leaving.size() + spare_count_;
         wishes_.count = std::max(size, voters_for(eligible));
     }
+    if (departures_.seats != 0) wishes_.count = departures_.seats;
     wishes_.replace_after = rules.replace_after;
     wishes_.is_urgent = auctions_.tombstones() >= limits::task_tombstones;
     quorum_.wish(wishes_);
+}
+
+void VoterService::note_departures(BootTime now) {
+    const quorum::Electorate& electorate = quorum_.registers().electorate();
+    const std::pair basis(gossip_.roots().table, electorate.epoch());
+    if (std::exchange(departures_of_, basis) == basis) return;
+    Departures next = departures_from(gossip_, electorate);
+    if (next.voters != departures_.voters) search_at_ = now;
+    departures_ = std::move(next);
 }
 
 // The spares that have run for the longest time come first.

@@ -16,6 +16,7 @@
 #pragma once
 
 #include "auction/seats.hpp"
+#include "node/kit/departures.hpp"
 #include "node/kit/service.hpp"
 #include "quorum/registers.hpp"
 
@@ -23,6 +24,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 
 namespace starling::node {
 
@@ -47,6 +49,7 @@ private:
     void compare_electorates(const Turn& turn);
     void report_copy(const Turn& turn);
     void update_wishes(const Turn& turn);
+    void note_departures(BootTime now);
     void find_spares(BootTime now);
     [[nodiscard]] std::optional<BootTime> next_search() const;
     [[nodiscard]] std::uint64_t copy_in() const;
@@ -57,7 +60,9 @@ private:
     auction::Auctions& auctions_;
     StandingRules& rules_;
     quorum::Wishes wishes_;
-    std::size_t spare_count_ = 0;  // wishes_ has only the best
+    Departures departures_;
+    std::pair<std::uint64_t, std::uint64_t> departures_of_;  // the table's root, and the epoch
+    std::size_t spare_count_ = 0;                            // wishes_ has only the best
     bool needs_spares_ = false;
     BootTime began_;                        // to keep track of newcomers
     std::map<NodeId, BootTime> newcomers_;  // live members, and from when they may be spares

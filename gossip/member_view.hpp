@@ -1,0 +1,59 @@
+// The membership as the other parts of a node see it: members, and their changes.
+//
+// Values: thread safe to read.
+#pragma once
+
+#include "base/ids.hpp"
+#include "base/moment.hpp"
+#include "gossip/claim.hpp"
+#include "gossip/members.hpp"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace starling::gossip {
+
+// What a program may see of a member.
+struct MemberView {
+    NodeId id;
+    MemberState state{};
+    std::shared_ptr<const Claim> claim;  // null: introduced, never met
+    // Parts of the table's record, shared: a list of all members copies none of them.
+    std::shared_ptr<const Certificate> certificate;
+    std::shared_ptr<const std::vector<std::string>> addresses;
+    std::optional<BootTime> heard;  // the last frame from it; only linked peers have one
+    Duration lag{};                 // of its disk or loop, when it last told
+    std::vector<NodeId> accusers;
+
+    [[nodiscard]] Boot boot() const { return claim ? claim->boot : Boot{}; }
+
+    [[nodiscard]] Incarnation incarnation() const {
+        return claim ? claim->incarnation : Incarnation{};
+    }
+
+    [[nodiscard]] Mode mode() const { return claim ? claim->mode : Mode::up; }
+};
+
+// A member whose state, mode or boot changed.
+struct MemberChange {
+    NodeId node;
+    MemberState from{};
+    MemberState to{};
+    Mode mode{};
+    Boot boot;
+    Incarnation incarnation;
+    bool restarted =
+        false;  // a boot higher than the one known before: what the old one held is void
+    Cause cause = Cause::claim;
+    bool is_removed = false;  // it has left for ever, and the table no longer has it
+};
+
+// A linked peer whose disk or loop fell behind by limits::degraded_after, or caught up again.
+struct LagChange {
+    NodeId peer;
+    bool behind = false;
+};
+
+}  // namespace starling::gossip

@@ -1,0 +1,56 @@
+// Calls that remove members and replace the authority of the mesh.
+//
+// Values, thread safe.
+#pragma once
+
+#include "node/calls/call.hpp"
+#include <starling/removal.hpp>
+
+namespace starling {
+
+STARLING_DESCRIBE(MeshAuthority, mesh, key, rotations, members, members_hash)
+STARLING_DESCRIBE(RemovalOptions, force, timeout)
+STARLING_DESCRIBE(MemberRemoval, id, name, known, voter, held_secret, notified)
+
+}  // namespace starling
+
+namespace starling::node {
+
+struct AuthorityAsk {
+    static constexpr Call call{327, Effect::none};
+    using Answer = MeshAuthority;
+
+    STARLING_NO_FIELDS
+};
+
+struct RemoveMemberAsk {
+    static constexpr Call call{328, Effect::some};
+    using Answer = MemberRemoval;
+
+    Bytes removal;  // a gossip::Removal
+    RemovalOptions options{};
+
+    STARLING_FIELDS(removal, options)
+};
+
+struct RotateAuthorityAsk {
+    static constexpr Call call{329, Effect::kept};
+    using Answer = MeshAuthority;
+
+    Bytes rotation;  // a gossip::Rotation
+    Duration timeout = std::chrono::seconds{4};
+
+    STARLING_FIELDS(rotation, timeout)
+};
+
+// Answered once another member has stored this node's removal.
+struct LeaveForeverAsk {
+    static constexpr Call call{330, Effect::some};
+    using Answer = Done;
+
+    Duration timeout = std::chrono::minutes{2};
+
+    STARLING_FIELDS(timeout)
+};
+
+}  // namespace starling::node

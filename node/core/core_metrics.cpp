@@ -1,0 +1,66 @@
+// The metrics of the cores and the services.
+#include "node/core/parts.hpp"
+#include "node/kit/latency.hpp"
+
+#include <cstdint>
+#include <map>
+
+namespace starling::node {
+
+void NodeCore::Parts::fill_metrics(Metrics& answer) const {
+    std::map<gossip::MemberState, std::uint64_t> states;
+    for (const gossip::MemberView& view : gossip.members()) ++states[view.state];
+    using gossip::MemberState;
+    const quorum::Acceptor* voter = quorum.registers().acceptor();
+    answer.gauges = {
+        {"members_alive", states[MemberState::alive]},
+        {"members_suspect", states[MemberState::suspect]},
+        {"members_dead", states[MemberState::dead]},
+        {"members_left", states[MemberState::left]},
+        {"members_absent", states[MemberState::introduced]},
+        {"links_up", links.linked().size()},
+        {"state_values", store.values().rows()},
+        {"state_values_staged", store.staged()},
+        {"state_log_bytes", store.log_bytes()},
+        {"state_batches_waiting", store.waiting()},
+        {"voters_reachable", quorum.registers().able()},
+        {"register_names", voter == nullptr ? 0 : voter->size()},
+        {"register_bytes", voter == nullptr ? 0 : voter->bytes()},
+    };
+    const auto ns = [](Duration time) { return static_cast<std::uint64_t>(time.count()); };
+    const auto heartbeat = gossip.round_trip();
+    answer.gauges.insert(answer.gauges.end(),
+                         {{"heartbeat_round_trip_ns", ns(heartbeat.typical)},
+                          {"heartbeat_deviation_ns", ns(heartbeat.deviation)}});
+    const auction::Gauges work = auctions.gauges();
+    answer.gauges.insert(answer.gauges.end(), {{"tasks_open", work.auctions_open},
+                                               {"tasks_waiting", work.tasks_waiting},
+                                               {"tasks_running", work.tasks_running},
+                                               {"results_offered", work.results_offered},
+                                               {"tasks_in_custody", work.custody_unfinished},
+                                               {"tasks_finished_kept", work.custody_finished}});
+    answer.counters = {
+        {"frames_refused", frames_refused},
+        {"frames_from_removed", frames_from_removed},
+        {"state_conflicts", store.values().losses()},
+    };
+    const auction::Counters& done = auctions.counters();
+    answer.counters.insert(answer.counters.end(), {{"tasks_offered", done.offered},
+                                                   {"tasks_completed", done.completed},
+                                                   {"tasks_completed_twice", done.completed_twice},
+                                                   {"tasks_dead_lettered", done.dead_lettered},
+                                                   {"tasks_cancelled", done.cancelled},
+                                                   {"tasks_reassigned", done.reassigned},
+                                                   {"tasks_retried", done.retried},
+                                                   {"tasks_adopted", done.adopted},
+                                                   {"tasks_executed", done.executed},
+                                                   {"results_refused_stale", done.refused_stale},
+                                                   {"task_messages", done.messages}});
+    answer.histograms = {histogram_of("staleness", the<StateService>().staleness_counts()),
+                         histogram_of("award", the<TaskService>().award_counts()),
+                         histogram_of("decision", the<AgreementService>().latency_counts())};
+    decisions.measure(answer, done.reassigned);
+    each_service([&](const auto& service) { service.measure(answer); });
+}
+
+}  // namespace starling::node

@@ -1,0 +1,127 @@
+#include "node/services/members/departure_service.hpp"
+
+#include "auction/auctions.hpp"
+#include "node/calls/members.hpp"
+#include "node/calls/state.hpp"
+#include "node/kit/departures.hpp"
+#include "quorum/quorum.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration farewell_confirmed_within = std::chrono::seconds{10};
+constexpr Duration farewell_period = std::chrono::milliseconds{500};
+constexpr Duration departure_grace = std::chrono::seconds{5};
+
+Error departure_unconfirmed(const std::string& what, Changed changed) {
+    return {ErrorCode::unknown, "timed_out",
+            "no other member confirmed " + what + "; the node takes no new work until it restarts",
+            "check starling members, then run starling leave --forever again", changed};
+}
+
+}  // namespace
+
+DepartureService::DepartureService(const Cores& cores)
+    : key_(cores.setup.key),
+      gossip_(cores.gossip),
+      quorum_(cores.quorum),
+      auctions_(cores.auctions),
+      calls_(cores.calls) {}
+
+std::optional<Error> DepartureService::obstacle() const {
+    const quorum::Electorate& electorate = quorum_.registers().electorate();
+    const bool is_sole = electorate.size() == 1 && electorate.seat_of(gossip_.id()) != nullptr;
+    if (is_sole && willing_spares(gossip_, electorate) == 0) {
+        return Error{ErrorCode::conflict, "voter_needed",
+                     "this node is the only voter, and there is no spare to take over its vote",
+                     "add a node first; to give up the whole mesh, delete its data directories",
+                     Changed::no};
+    }
+    if (!gossip_.is_alone()) return std::nullopt;
+    return Error{ErrorCode::overloaded, "not_ready", "this node reaches no other member",
+                 "wait until it does, or run starling member remove on another member",
+                 Changed::no};
+}
+
+void DepartureService::on(CallId call, const LeaveForeverAsk& ask, const Turn& turn) {
+    if (stage_ == Stage::staying) {
+        if (auto fault = obstacle()) return turn.out.answer(call, Failed{std::move(*fault)});
+        stage_ = Stage::vote;
+        until_ = turn.now.boot_time + ask.timeout;
+        attributes_ = gossip_.hello().claim.attributes;
+        gossip_.set_attributes(departing_attributes(attributes_), turn.now, turn.out);
+    }
+    callers_.insert(call);
+}
+
+void DepartureService::on_tick(const Turn& turn) {
+    if (stage_ == Stage::staying) return;
+    const BootTime now = turn.now.boot_time;
+    if (stage_ != Stage::gone && gossip_.is_removed(gossip_.id())) {
+        for (const CallId call : std::exchange(callers_, {})) turn.out.answer(call, Ok{Done{}});
+        stage_ = Stage::gone;  // I3
+        until_ = now + departure_grace;
+    }
+    if (stage_ == Stage::vote) hand_over_vote(turn);
+    if (stage_ == Stage::work && now >= until_) replicate_writes(turn);
+    if (stage_ == Stage::farewell) say_farewell(turn);
+    if (stage_ == Stage::gone && now >= until_) stage_ = Stage::staying;
+}
+
+void DepartureService::hand_over_vote(const Turn& turn) {
+    if (quorum_.registers().electorate().seat_of(gossip_.id()) == nullptr) {
+        stage_ = Stage::work;
+        draining_ = calls_.ask(DrainAsk{}, [this](const Result<Done>&, const Turn& at) {
+            if (stage_ == Stage::work) replicate_writes(at);
+        });
+    } else if (callers_.empty() || turn.now.boot_time >= until_) {
+        give_up(
+            {ErrorCode::unknown, "timed_out",
+             "this node could not hand over its vote in time, so it remains a member",
+             "starling status must show a quorum; try again with a longer --timeout", Changed::no},
+            turn);
+    }
+}
+
+// A peer applies a batch only after all that its writer had, so this write stands for the others.
+void DepartureService::replicate_writes(const Turn& turn) {
+    stage_ = Stage::writes;
+    calls_.end(draining_);
+    auctions_.drain(turn.now, turn.out);
+    WriteAsk last{{WriteStep::del("starling/departure")}};
+    last.options.copies = 2;
+    last.options.within = farewell_confirmed_within;
+    calls_.ask(std::move(last), [this](const Result<Written>& written, const Turn& at) {
+        if (stage_ != Stage::writes) return;
+        if (!written) return give_up(departure_unconfirmed("this node's writes", Changed::no), at);
+        stage_ = Stage::farewell;
+        repeat_ = at.now.boot_time;
+        until_ = repeat_ + farewell_confirmed_within;
+    });
+}
+
+void DepartureService::say_farewell(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    if (now >= until_) return give_up(departure_unconfirmed("the removal", Changed::unknown), turn);
+    if (now < repeat_) return;
+    repeat_ = now + farewell_period;
+    turn.out.send_all(turn.links,
+                      gossip::RevocationNews{.removals = {gossip::make_removal(key_.id(), key_)}});
+}
+
+void DepartureService::give_up(const Error& error, const Turn& turn) {
+    stage_ = Stage::staying;
+    gossip_.set_attributes(attributes_, turn.now, turn.out);
+    for (const CallId call : std::exchange(callers_, {})) turn.out.answer(call, Failed{error});
+}
+
+std::optional<BootTime> DepartureService::next_deadline() const {
+    if (stage_ == Stage::staying || stage_ == Stage::writes) return std::nullopt;
+    return stage_ == Stage::farewell ? std::min(until_, repeat_) : until_;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,64 @@
+// Takes this node out of its mesh for ever, without losing what it holds.
+//
+//   staying ──call──> vote ──no seat──> work ──drained──> writes ──replicated──> farewell
+//      ^               │ timeout                                                    │ notice
+//      └───────────────┘                                     ended <──── grace ── gone
+//
+// Invariants:
+//   I1  Until its seat is handed over, the node can stay as if nothing had happened.
+//   I2  The node signs its removal only when another member has all its writes.  From `writes` on,
+//       it accepts no requests.
+//   I3  The call succeeds only when another member has stored the removal.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/calls/removals.hpp"
+#include "node/kit/service.hpp"
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <tuple>
+
+namespace starling::node {
+
+class DepartureService : public Service {
+public:
+    using Asks = std::tuple<LeaveForeverAsk>;
+
+    explicit DepartureService(const Cores& cores);
+
+    void on(CallId call, const LeaveForeverAsk& ask, const Turn& turn);
+
+    void on_call_ended(CallId call) { callers_.erase(call); }
+
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+    // I2.  The node also keeps running meanwhile, so that its owner can get the response.
+    [[nodiscard]] bool is_closed() const { return stage_ >= Stage::writes; }
+
+private:
+    enum class Stage : std::uint8_t { staying, vote, work, writes, farewell, gone };
+
+    [[nodiscard]] std::optional<Error> obstacle() const;
+    void hand_over_vote(const Turn& turn);
+    void replicate_writes(const Turn& turn);
+    void say_farewell(const Turn& turn);
+    void give_up(const Error& error, const Turn& turn);
+
+    const SigningKey& key_;
+    gossip::Gossip& gossip_;
+    const quorum::Quorum& quorum_;
+    auction::Auctions& auctions_;
+    ServiceCalls& calls_;
+    Stage stage_ = Stage::staying;
+    std::set<CallId> callers_;
+    Bytes attributes_;  // of the claim before
+    CallId draining_{};
+    BootTime until_{};   // the end of this stage
+    BootTime repeat_{};  // of the farewell
+};
+
+}  // namespace starling::node
