@@ -53,6 +53,7 @@ nav:
       - operations/install.md
       - operations/deploy.md
       - operations/ssh.md
+      - operations/services.md
       - operations/nodes.md
       - operations/security.md
       - operations/tokens.md

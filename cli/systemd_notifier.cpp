@@ -32,6 +32,7 @@ std::optional<std::chrono::microseconds> watchdog_period() {
 
 std::string service_status_line(const Status& status) {
     if (status.unreached) return "no other node can connect to this one; run starling doctor";
+    if (status.needs_recovery) return "no quorum can return; run starling mesh recover";
     if (!status.ready) return "joining the mesh";
     const bool has_quorum = status.voters_available >= status.voters_needed;
     return fmt::format("{}; members alive: {}; voters available: {} of {}",

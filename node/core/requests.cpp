@@ -83,7 +83,7 @@ void on(const Serving& request, const MetricsAsk&) {
     Metrics answer;
     request.parts.fill_metrics(answer);
     answer.gauges.insert(answer.gauges.end(),
-                         {{"ready", request.parts.ready ? 1U : 0U},
+                         {{"ready", request.parts.seems_ready() ? 1U : 0U},
                           {"unreached", request.parts.gossip.is_unreached() ? 1U : 0U},
                           {"clock_seconds", wall_ms(request.turn.now.wall) / 1000}});
     request.turn.out.answer(request.call, Ok{std::move(answer)});

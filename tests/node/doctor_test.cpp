@@ -118,5 +118,15 @@ TEST_CASE("a lone voter beside spares and nearly full registers are warnings", "
     CHECK(troubles(diagnosis_of(exam)) == "warning few_voters, warning registers_large");
 }
 
+TEST_CASE("the most urgent state of the voters is the one that is reported", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    exam.status.removed_voters = 1;
+    CHECK(troubles(diagnosis_of(exam)) == "warning removed_voter");
+    exam.status.voters_available = 0;
+    CHECK(troubles(diagnosis_of(exam)) == "problem no_quorum");
+    exam.status.needs_recovery = true;
+    CHECK(troubles(diagnosis_of(exam)) == "problem needs_recovery");
+}
+
 }  // namespace
 }  // namespace starling::node::doctor_test

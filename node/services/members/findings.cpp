@@ -58,8 +58,10 @@ Findings check_readiness(const Examination& exam) {
     if (!status.ready) {
         found.push_back(
             finding_about(status.id, Severity::problem, "not_ready",
-                          "this node has not joined its mesh, or is still copying the state",
-                          "fix any reachability findings, then wait with starling status --wait"));
+                          status.needs_recovery
+                              ? "this node is not ready until the mesh is recovered"
+                              : "this node has not joined its mesh, or is still copying the state",
+                          "fix the other findings, then wait with starling status --wait"));
     }
     return or_passed(std::move(found), "this node is ready");
 }
@@ -115,12 +117,23 @@ Findings check_quorum(const Examination& exam) {
             ? available + ", and no more may fail"
             : available + ", and " + std::to_string(status.failures_tolerated) + " more may fail";
     const std::string grow = R"(add "voters": {"count": "auto"} to the policy)";
+    if (status.needs_recovery) {
+        return {finding_about(
+            {}, Severity::problem, "needs_recovery",
+            "so many voters have lost or restored their disks that no quorum can return",
+            "run starling mesh recover on one node to see what may be lost, then add --force")};
+    }
     if (status.voters_available < status.voters_needed) {
         return {finding_about(
             {}, Severity::problem, "no_quorum",
             available + ", but a quorum is " + std::to_string(status.voters_needed),
             "start the missing voters or repair the network; only if they are permanently lost, "
             "run starling mesh recover --force on one surviving node")};
+    }
+    if (status.removed_voters > 0) {
+        return {finding_about({}, Severity::warning, "removed_voter",
+                              "a removed node still has a voter's seat; " + margin,
+                              "if this lasts, add a node that can take the seat")};
     }
     if (status.voters_available < status.voters) {
         return {finding_about({}, Severity::warning, "voters_missing", margin,

@@ -1,0 +1,89 @@
+"""The Debian packages of the program under test, and clean Debian 12 roots to install them in.
+
+debootstrap makes the first root from the machine's own mirror, and it is kept in
+~/.cache/starling/bookworm. Delete that folder to get a newer one.
+"""
+
+import functools
+import os
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from network import Unsupported, require
+
+ROOT = Path(__file__).resolve().parents[2]
+PACKAGING = ROOT / "packaging"
+SUITE = "bookworm"
+PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def output_of(*command: str | Path) -> str:
+    done = subprocess.run(command, capture_output=True, text=True, timeout=1200)
+    assert done.returncode == 0, f"{command}: {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+@functools.cache
+def _packages_of(program: Path) -> "tempfile.TemporaryDirectory[str]":
+    require("dpkg-deb", "dpkg-shlibdeps")
+    folder = tempfile.TemporaryDirectory(prefix="packages-")
+    options = ["--program", str(program), "--out", folder.name, "--fast"]
+    if (program.parent / "libstarling.a").exists():
+        options += ["--build", str(program.parent)]
+    output_of(ROOT / "scripts/package", *options, "deb", "tar")
+    return folder
+
+
+def packages(program: Path, pattern: str) -> list[Path]:
+    """The packages whose names match. They are built once, and removed when the tests end."""
+    if found := sorted(Path(_packages_of(program).name).glob(pattern)):
+        return found
+    assert pattern.startswith("lib"), f"scripts/package made no {pattern}"
+    raise Unsupported(f"there is no library beside {program}")
+
+
+def _base() -> Path:
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "starling")
+    if not (cache / SUITE).exists():
+        require("debootstrap")
+        selection = [f"Codename: {SUITE}", "Origin: Debian"]
+        mirrors = output_of("apt-get", "indextargets", "--format", "$(REPO_URI)", *selection)
+        if not mirrors:
+            raise Unsupported(f"apt has no mirror of Debian {SUITE}")
+        cache.mkdir(parents=True, exist_ok=True)
+        fresh = tempfile.mkdtemp(dir=cache)
+        os.chmod(fresh, 0o755)
+        # In its own mount namespace, so that a failure leaves nothing mounted.
+        bootstrap = ["debootstrap", "--variant=minbase", SUITE, fresh, mirrors.split()[0]]
+        output_of("unshare", "--mount", *bootstrap)
+        os.rename(fresh, cache / SUITE)
+    return cache / SUITE
+
+
+class CleanRoot:
+    """A copy of a minimal Debian 12, with the given files in its /tmp."""
+
+    def __init__(self, path: Path, files: list[Path]) -> None:
+        if os.geteuid() != 0:
+            raise Unsupported("this test needs root")
+        require("unshare", "chroot")
+        self.path = path
+        output_of("cp", "-a", _base(), path)
+        for name in "etc/hosts", "etc/resolv.conf":  # to reach the mirror as the machine does
+            shutil.copyfile("/" + name, path / name)
+        settings = output_of("apt-config", "dump", "Acquire::http", "Acquire::Check-Valid-Until")
+        (path / "etc/apt/apt.conf.d/99machine").write_text(settings)
+        for file in files:
+            shutil.copy(file, path / "tmp")
+
+    def shell(self, script: str) -> list[str]:
+        """The command that runs a script inside. All its processes end with it."""
+        isolated = ["unshare", "--pid", "--kill-child", f"--mount-proc={self.path}/proc"]
+        variables = ["env", "-i", f"PATH={PATH}", "DEBIAN_FRONTEND=noninteractive"]
+        return [*isolated, "chroot", str(self.path), *variables, "bash", "-ec", script]
+
+    def administer(self, script: str) -> str:
+        """Runs a script with the machine's network, which apt needs."""
+        return output_of(*self.shell(script))
