@@ -55,13 +55,8 @@ Result<void> SocketGroup::prepare(const std::string& socket) const {
     if (name_.empty()) return {};
     std::error_code ignored;
     const auto directory = std::filesystem::absolute(socket, ignored).parent_path();
-    if (::mkdir(directory.c_str(), 0700) == 0) {
-        if (auto given = give(directory, 0750); !given) return given;
-    } else if (errno != EEXIST) {
-        return tl::unexpected(system_error("mkdir", directory, errno));
-    }
     std::filesystem::path above;
-    for (const auto& part : std::filesystem::canonical(directory, ignored)) {
+    for (const auto& part : std::filesystem::weakly_canonical(directory, ignored)) {
         above /= part;
 
         struct stat found {};
@@ -74,7 +69,9 @@ Result<void> SocketGroup::prepare(const std::string& socket) const {
                        "put the socket in a directory that the group can reach, such as --http "
                        "unix:/run/starling/node.sock");
     }
-    return {};
+    if (::mkdir(directory.c_str(), 0700) == 0) return give(directory, 0750);
+    if (errno == EEXIST) return {};
+    return tl::unexpected(system_error("mkdir", directory, errno));
 }
 
 Result<void> SocketGroup::share(const std::string& socket) const {
