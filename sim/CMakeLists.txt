@@ -86,6 +86,7 @@ target_sources(starling_sim PRIVATE
   checks/task_check.cpp
   clients/task_load.cpp
   clients/task_survey.cpp
+  clients/token_load.cpp
   clients/vote_load.cpp
   report/timings.cpp
   world/trace_hash.cpp

@@ -435,6 +435,10 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {376, "node/founding/founding.cpp", "a new leader ignores the pledges of its followers",
      "node_test"},
+    {377, "node/services/tokens/token_service.cpp", "a token is accepted by its signature alone",
+     "revocations_last"},
+    {378, "node/services/tokens/token_service.cpp", "a revocation leaves the token's streams open",
+     "revocations_end_use"},
 });
 
 }  // namespace starling::sim

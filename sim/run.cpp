@@ -39,6 +39,7 @@
 #include "sim/clients/state_load.hpp"
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
+#include "sim/clients/token_load.hpp"
 #include "sim/clients/vote_load.hpp"
 #include "sim/clients/watch_load.hpp"
 #include "sim/plan/deadlines.hpp"
@@ -162,14 +163,15 @@ struct Programs {
           mail(publisher_setup(plan, plan.load.records / 2 + plan.load.mail, lost, retention),
                findings),
           reservations(load_setup(plan, plan.load.reservations, tasks_settle), plan, findings),
+          tokens(load_setup(plan, plan.load.tokens, writes_settle), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,    &state,   &registers,    &tasks,   &listings, &leases,    &decisions,
-                &edits,     &facts,   &records,      &acts,    &claims,   &conflicts, &groups,
-                &mail,      &watches, &members,      &names,   &bids,     &retries,   &asks,
-                &questions, &votes,   &reservations, &features};
+        return {&survey,    &state,   &registers,    &tasks,    &listings, &leases,    &decisions,
+                &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
+                &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
+                &questions, &votes,   &reservations, &features, &tokens};
     }
 
     Survey survey;
@@ -195,6 +197,7 @@ struct Programs {
     RetryLoad retries;
     MailLoad mail;
     LimitLoad reservations;
+    TokenLoad tokens;
     WatchLoad watches;
     MemberWatch members;
 };

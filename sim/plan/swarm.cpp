@@ -50,6 +50,7 @@ enum class SwarmDraw : std::uint64_t {
     conflicts = 312,
     features = 336,
     voters = 340,
+    tokens = 377,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -356,6 +357,12 @@ void choose_features(Plan& plan) {
     plan.load.features = static_cast<std::uint32_t>(scaled(rng, 700, 3000));
 }
 
+void choose_tokens(Plan& plan) {
+    Rng rng = rng_of(plan.seed, SwarmDraw::tokens);
+    if (company_of(plan.seed).quiet != Quiet::no || !rng.chance(1, 6)) return;
+    plan.load.tokens = static_cast<std::uint32_t>(scaled(rng, 500, 2000));
+}
+
 void choose_records(Plan& plan) {
     Rng rng = rng_of(plan.seed, SwarmDraw::records);
     plan.load.records = rate(rng, 8000);
@@ -424,6 +431,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_agreements_and_edits(plan);
     choose_facts(plan);
     choose_features(plan);
+    choose_tokens(plan);
     choose_conflicts(plan);
     choose_reservations(plan);
     choose_bids(plan);

@@ -1,6 +1,7 @@
 #include "node/services/tokens/token_service.hpp"
 
 #include "base/hash.hpp"
+#include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/write_hook.hpp"
 
@@ -90,7 +91,7 @@ std::optional<Error> TokenService::fault_in(const TokenChain& chain, const Turn&
                      "this node accepts no tokens until it has caught up with its mesh",
                      "retry shortly, or use another node", Changed::no};
     }
-    return records_.refusal_of(chain, turn);
+    return STARLING_MUTANT(377, records_.refusal_of(chain, turn), std::nullopt);
 }
 
 void TokenService::on(CallId call, const TokenRecordAsk& ask, const Turn& turn) {
@@ -183,6 +184,7 @@ void TokenService::check_uses(const Turn& turn) {
             check_at_ = earlier(check_at_, token_expiry_check(token.info, turn.now));
             return false;
         }
+        if (STARLING_MUTANT(378, false, true)) return false;
         for (const CallId stream : token.streams) {
             turn.out.answer(stream, Failed{*refusal});
             streams_.erase(stream);
