@@ -2,7 +2,7 @@
 // only a token's rights.
 #include "node/kit/token_grant.hpp"
 #include "runtime/api/node_inside.hpp"
-#include "runtime/identity/identity.hpp"
+#include "runtime/identity/cluster_secret.hpp"
 #include "runtime/os/clocks.hpp"
 #include <starling/token.hpp>
 
@@ -109,7 +109,7 @@ Result<node::HeldToken> token_signer(const TokenSigner& signer) {
                        "give either the root key or an admin token");
     }
     if (signer.admin_token.empty()) {
-        const auto seed = io::read_key(signer.root_key_file);
+        const auto seed = io::read_root_key(signer.root_key_file);
         if (!seed) return tl::unexpected(seed.error());
         return node::HeldToken{SigningKey(*seed), {}};
     }
