@@ -62,9 +62,20 @@ def test_every_route_refuses_wrong_expired_revoked_and_narrow_tokens(mesh: Token
     short = mesh.local()("POST /v1/tokens", agent="ann", allow=SCOPES, expires_ms=1)["token"]
     until(lambda: mesh.client(short).refusal("GET /v1/status"))
     bad = [(revoked, "token_revoked"), (mesh.client(short), "token_expired")]
-    for token in ("", good[:-5] + ("A" if good[-5] != "A" else "B") + good[-4:]):
+    for token in (
+        "",
+        mesh.local().token,
+        good[:-5] + ("A" if good[-5] != "A" else "B") + good[-4:],
+    ):
         bad.append((mesh.client(token), "token_refused"))
     without_token = []
+    kept = mesh.stack.enter_context(closing(admin.connect()))  # all tokens share one connection
+
+    def refusal(client: Client, route: str) -> tuple[int, str]:
+        response = client.begin(route, {}, kept).getresponse()
+        assert response.status != 200, route
+        return response.status, json.load(response)["name"]
+
     for route, operation in operations():
         assert "security" in operation, f"{route} has no row in server/routes/route_scopes.cpp"
         if not operation["security"]:
@@ -72,13 +83,11 @@ def test_every_route_refuses_wrong_expired_revoked_and_narrow_tokens(mesh: Token
             mesh.client("")(route)
             continue
         for client, name in bad:
-            status, error = client.send(route)
-            assert (status, error["name"]) == (401, name), route
+            assert refusal(client, route) == (401, name), route
         scopes = [way["accessToken"][0] for way in operation["security"] if "accessToken" in way]
         refused = [client for scope, client in narrow.items() if scope not in scopes]
         for client in refused if scopes else [*refused, admin]:
-            status, error = client.send(route)
-            assert (status, error["name"]) == (403, NARROW), route
+            assert refusal(client, route) == (403, NARROW), route
     assert sorted(without_token) == ["GET /healthz", "GET /readyz"]
 
 
@@ -96,6 +105,15 @@ def test_each_documented_scope_is_enough_to_read_its_routes(mesh: TokenMesh) -> 
             path = route.replace("leases/x", "leases/claim%2Fx") if scope == "work" else route
             fields = {"within_ms": 0} if route.endswith("/value") else {}
             assert clients[scope].refusal(path, **fields) != NARROW, (route, scope)
+
+
+def test_the_loopback_port_accepts_access_tokens(mesh: TokenMesh) -> None:
+    url = mesh.local().url
+    ann = Client(url, mesh.agent("ann", "read").token, mesh.stack)
+    assert ann("GET /v1/token")["agent"] == "ann"
+    assert ann.refusal("PUT /v1/state/a", value=1) == NARROW
+    Client(url, "", mesh.stack)("GET /healthz")
+    assert Client(url, "", mesh.stack).refusal("GET /v1/status") == "token_refused"
 
 
 def test_a_changed_grant_is_refused(mesh: TokenMesh) -> None:
@@ -381,6 +399,23 @@ def test_tokens_work_without_a_quorum_and_revocations_survive_a_restart() -> Non
         assert mesh.client(first["token"], 1).refusal("GET /v1/status") == "token_revoked"
         states = {each["agent"]: each["state"] for each in mesh.run(1, "token", "ls")["items"]}
         assert states == {"ann": "revoked", "bob": "active"}
+
+
+def test_the_tokens_of_a_removed_node_stop_working(mesh: TokenMesh) -> None:
+    with ExitStack() as stack:
+        other = TokenMesh(Path(stack.enter_context(tempfile.TemporaryDirectory())), stack)
+        created = other.run(1, "token", "create", "--agent", "ann", "--allow", "read")
+        assert created["url"].startswith(f"starling://{created['token']}@127.0.0.1:")
+        assert mesh.client(created["token"]).refusal("GET /v1/status") == "token_refused"
+        ann = other.client(created["token"])
+        session = ann.stream("GET /v1/session")
+        file = other.place / "admin"
+        file.write_text(other.admin("ops").token)
+        other.run(0, "member", "remove", created["issuer"], "--admin-token", str(file))
+        assert session.next("error")["name"] == "token_refused"
+        assert ann.refusal("GET /v1/status") == "token_refused"
+        states = {each["agent"]: each["state"] for each in other.run(0, "token", "ls")["items"]}
+        assert states == {"ann": "untrusted", "ops": "active"}
 
 
 def test_a_socket_group_gets_the_socket_and_a_new_directory() -> None:

@@ -1,10 +1,11 @@
-"""Two real nodes with a TCP port each, and plain HTTP clients that present access tokens."""
+"""Two real nodes with a TLS and a loopback port each, and clients that present access tokens."""
 
 from __future__ import annotations
 
 import http.client
 import json
 import os
+import ssl
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -17,6 +18,10 @@ PROGRAM = os.environ.get("STARLING_PROGRAM", "starling")
 PATIENCE = 60.0
 
 Json = dict[str, Any]
+
+# The tests of remote clients cover certificates.
+TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 
 
 def until(condition: Callable[[], object]) -> None:
@@ -52,10 +57,18 @@ class Client:
     def __init__(self, url: str, token: str, stack: ExitStack) -> None:
         self.url, self.token, self.stack = url, token, stack
 
-    def begin(self, route: str, fields: Json) -> http.client.HTTPConnection:
+    def connect(self) -> http.client.HTTPConnection:
+        address = urlsplit(self.url).netloc
+        if self.url.startswith("https"):
+            return http.client.HTTPSConnection(address, timeout=PATIENCE, context=TLS)
+        return http.client.HTTPConnection(address, timeout=PATIENCE)
+
+    def begin(
+        self, route: str, fields: Json, kept: http.client.HTTPConnection | None = None
+    ) -> http.client.HTTPConnection:
         method, path = route.split()
         in_query = method in ("GET", "DELETE")
-        connection = http.client.HTTPConnection(urlsplit(self.url).netloc, timeout=PATIENCE)
+        connection = kept or self.connect()
         connection.request(
             method,
             f"{path}?{urlencode(fields)}" if in_query and fields else path,
@@ -107,7 +120,8 @@ class TokenMesh:
 
     def start(self, node: int, *options: str) -> None:
         words = [PROGRAM, "node", "--dir", str(self.place / str(node)), "--bind", "127.0.0.1:0"]
-        words += ["--tcp", "127.0.0.1:0", "--log", "off", "-q", "-o", "jsonl", *options]
+        words += ["--tcp", "127.0.0.1:0", "--api", "127.0.0.1:0"]
+        words += ["--log", "off", "-q", "-o", "jsonl", *options]
         environment = {"XDG_RUNTIME_DIR": str(self.place)}
         process = subprocess.Popen(words, stdout=subprocess.PIPE, env=environment)
         self.stack.enter_context(process)
@@ -131,11 +145,12 @@ class TokenMesh:
         return document
 
     def client(self, token: str, node: int = 0, stack: ExitStack | None = None) -> Client:
-        return Client(self.started[node]["url"], token, stack or self.stack)
+        return Client("https://" + self.started[node]["api"], token, stack or self.stack)
 
     def local(self, node: int = 0) -> Client:
         """A client with all rights and any name."""
-        return self.client((self.place / str(node) / "http.token").read_text().strip(), node)
+        token = (self.place / str(node) / "http.token").read_text().strip()
+        return Client(self.started[node]["url"], token, self.stack)
 
     def agent(self, name: str, allow: str, stack: ExitStack | None = None) -> Client:
         created = self.local()("POST /v1/tokens", agent=name, allow=allow.split(","))
