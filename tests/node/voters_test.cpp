@@ -56,13 +56,28 @@ TEST_CASE("a spare replaces a voter, and has its registers and tasks", "[node][v
     mesh.kill(1);
     const auto second = mesh.ask<RegisterState>(3, RegisterCasAsk{"leader", Value("bob")});
     CHECK(second.value().version > first.value().version);
-    CHECK(mesh.ask<TaskInfo>(3, offer).value().announcer == mesh.id(0).hex());
+    CHECK(mesh.ask<TaskInfo>(3, TaskShowAsk{"invoice"}).value().announcer == mesh.id(0).hex());
     const auto decision =
         mesh.ask<Decision>(3, DecideProposeAsk{{"ship", "?", {"yes", "no"}, "no"}, 5s});
     CHECK(std::ranges::count(decision.value().electors, mesh.id(3).hex()) == 1);
     mesh.start(0);
     mesh.run(2s);
     CHECK_FALSE(mesh.status(0).voter);
+}
+
+TEST_CASE("a new voter counts as available only when it has copied the tasks", "[node][voters]") {
+    Voters mesh(4, Map{{"replace_after", "1s"}});
+    mesh.lost = {Kind::tasks_given};
+    mesh.kill(0);
+    mesh.run(20s);
+    CHECK(mesh.status(3).voter);
+    CHECK(mesh.status(1).voters_available == 2);
+    CHECK(mesh.status(3).voters_available == 2);
+    mesh.lost.clear();
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::keys_copied) > 0; }));
+    mesh.run(100ms);
+    CHECK(mesh.status(1).voters_available == 3);
+    CHECK(mesh.status(3).voters_available == 3);
 }
 
 TEST_CASE("a node that opts out gets no seat, and gives up the one it has", "[node][voters]") {
@@ -89,7 +104,7 @@ TEST_CASE("a sole voter that opts out hands its seat to a spare", "[node][voters
     CHECK_FALSE(mesh.status(0).voter);
     CHECK(mesh.status(1).voters == 1);
     mesh.kill(0);
-    const auto read = mesh.ask<RegisterState>(1, RegisterGetAsk{"leader"});
+    const auto read = mesh.ask<RegisterState>(1, RegisterGetAsk{"leader", 5s});
     CHECK(read.value().version == first.value().version);
     CHECK(mesh.ask<TaskInfo>(1, TaskShowAsk{"invoice"}).value().announcer == mesh.id(0).hex());
 }
