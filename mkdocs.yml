@@ -51,6 +51,7 @@ nav:
       - guides/simulation.md
   - Operations:
       - operations/install.md
+      - operations/cluster.md
       - operations/deploy.md
       - operations/ssh.md
       - operations/services.md
@@ -89,6 +90,7 @@ nav:
           - internals/design/agreement.md
           - internals/design/voters.md
           - internals/design/recovery.md
+          - internals/design/founding.md
           - internals/design/tasks.md
           - internals/design/bids.md
           - internals/design/events.md

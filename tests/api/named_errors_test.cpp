@@ -1,6 +1,7 @@
 // Errors that the headers name, provoked as programs do it.  header_errors_test.py looks that each
 // name is met by some test.
 #include "tests/server/test_place.hpp"
+#include <starling/cluster.hpp>
 #include <starling/invitation.hpp>
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
@@ -43,6 +44,26 @@ TEST_CASE("files and identities that are not there or too large", "[api][errors]
     REQUIRE(write_text_file(place / "mesh.json", "{}"));
     const auto node = Node::open({.data_dir = place / "ann", .mesh_file = place / "mesh.json"});
     CHECK(name_in(node) == "bad_mesh_file");
+}
+
+TEST_CASE("an embedded node waits for its peers until its program gives up", "[api][errors]") {
+    const cli::TestPlace place;
+    Options options{.data_dir = place / "ann", .bind = "127.0.0.1:0", .peers = "a,,b"};
+    options.secret_file = place / "secret";
+    REQUIRE(write_text_file(options.secret_file, "password"));
+    CHECK(name_in(Node::open(options)) == "bad_peers");
+    const Node outsider = open_at(place / "bob");
+    options.peers = outsider.bound();
+    CHECK(name_in(Node::open(options)) == "bad_secret");
+    options.secret_file = place / "cluster.secret";
+    REQUIRE(write_text_file(options.secret_file, make_cluster_secret()));
+    std::string waiting;
+    options.on_waiting = [&](const std::string& text) {
+        waiting = text;
+        return false;
+    };
+    CHECK(name_in(Node::open(options)) == "cluster_unreachable");
+    CHECK(waiting == "waiting for " + outsider.bound() + " (no answer)");
 }
 
 TEST_CASE("an invitation on an address of no interface", "[api][errors]") {

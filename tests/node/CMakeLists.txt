@@ -18,6 +18,7 @@ starling_test(node_test
     event_rules_test.cpp
     events_test.cpp
     features_test.cpp
+    founding_test.cpp
     group_outputs_test.cpp
     group_pipelining_test.cpp
     group_retries_test.cpp

@@ -84,12 +84,13 @@ std::vector<FetchedRecord> Shelf::fetch(const Effects& out, const Fetch& fetch) 
     return records;
 }
 
-Village::Village(std::size_t count) : now_{BootTime{1h}, WallTime{1'000'000h}} {
+Village::Village(std::size_t count, bool has_secret) : now_{BootTime{1h}, WallTime{1'000'000h}} {
     genesis_.root = key_of(root_number).id();
     genesis_.name = "village";
+    genesis_.has_secret = has_secret;
     for (std::size_t i = 0; i < count; ++i) {
         keys_.push_back(key_of(i));
-        const std::size_t voters = count <= 2 ? 1 : count <= 4 ? 3 : 5;
+        const std::size_t voters = count <= 2 ? 1 : count <= 4 || has_secret ? 3 : 5;
         if (i < voters) genesis_.voters.push_back({keys_[i].id(), journal_of(i)});
     }
     std::ranges::sort(genesis_.voters);

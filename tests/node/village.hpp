@@ -36,7 +36,8 @@ private:
 
 class Village {
 public:
-    explicit Village(std::size_t count);
+    // A mesh with a secret starts with at most three voters.
+    explicit Village(std::size_t count, bool has_secret = false);
     ~Village();
 
     // Lets time pass in steps of a millisecond.

@@ -21,7 +21,8 @@ using Map = Value::Map;
 
 // Four nodes have three voters, and more have five.
 struct Voters : Village {
-    Voters(std::size_t count, const Map& rules) : Village(count) {
+    Voters(std::size_t count, const Map& rules, bool has_secret = false)
+        : Village(count, has_secret) {
         run(1s);
         apply(0, rules);
     }
@@ -117,6 +118,14 @@ TEST_CASE("the policy lowers the number of voters, and auto raises it", "[node][
     mesh.run(10s);
     CHECK(mesh.status(4).voters == 5);
     CHECK(mesh.status(4).failures_tolerated == 2);
+}
+
+TEST_CASE("a mesh with a secret grows unless the policy has a count", "[node][voters]") {
+    Voters mesh(5, Map{{"count", 3}}, true);
+    mesh.run(12s);
+    CHECK(mesh.status(4).voters == 3);
+    mesh.apply(4, Map{{"replace_after", "1m"}});
+    CHECK(mesh.run_until([&] { return mesh.status(4).voters == 5; }));
 }
 
 TEST_CASE("a wrong voters section is refused by name", "[node][voters]") {

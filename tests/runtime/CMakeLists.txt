@@ -15,6 +15,7 @@ starling_test(io
     journal_thread_test.cpp
     link_queue_test.cpp
     mesh_file_test.cpp
+    peer_list_test.cpp
     trace_log_test.cpp
     watchdog_test.cpp
     ../journal/faulty_disk.cpp

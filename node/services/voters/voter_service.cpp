@@ -3,6 +3,7 @@
 #include "auction/auctions.hpp"
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/voting.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/quorum.hpp"
@@ -41,6 +42,7 @@ VoterService::VoterService(const Cores& cores)
       quorum_(cores.quorum),
       auctions_(cores.auctions),
       rules_(cores.rules),
+      grows_by_default_(cores.setup.genesis.has_secret),
       began_(cores.now.boot_time),
       search_at_(began_),
       compared_(began_) {
@@ -128,6 +130,7 @@ void VoterService::update_wishes(const Turn& turn) {
         rules_.refresh(store_, turn.out);
     }
     VoterRules rules = rules_.policy().voters();
+    const bool is_automatic = rules.is_automatic || (rules.count == 0 && grows_by_default_);
     const quorum::Registers& registers = quorum_.registers();
     if (rules.count == 0) rules.count = registers.electorate().former_size();
     const BootTime now = turn.now.boot_time;
@@ -142,11 +145,10 @@ void VoterService::update_wishes(const Turn& turn) {
     }
     const std::size_t size = registers.voters();
     needs_spares_ = registers.reachable() < size || !wishes_.leaving.empty() ||
-                    rules.count > size ||
-                    (rules.is_automatic && size < voters_for(limits::members));
+                    rules.count > size || (is_automatic && size < voters_for(limits::members));
     if (const auto due = next_search(); due && now >= *due) find_spares(now);  // I4
     wishes_.count = rules.count;
-    if (rules.is_automatic) {
+    if (is_automatic) {
         const std::size_t eligible = size - wishes_.leaving.size() + spare_count_;
         wishes_.count = std::max(size, voters_for(eligible));
     }

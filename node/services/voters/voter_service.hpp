@@ -59,6 +59,7 @@ private:
     quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     StandingRules& rules_;
+    bool grows_by_default_;  // the policy need not ask for an automatic count
     quorum::Wishes wishes_;
     Departures departures_;
     std::pair<std::uint64_t, std::uint64_t> departures_of_;  // the table's root, and the epoch
