@@ -62,6 +62,7 @@ target_sources(starling_sim PRIVATE
   report/page.cpp
   report/text.cpp
   checks/quote_check.cpp
+  checks/removal_check.cpp
   checks/rumour_check.cpp
   run.cpp
   disk/shelf.cpp
@@ -70,6 +71,7 @@ target_sources(starling_sim PRIVATE
   shrink/odds.cpp
   shrink/smaller_plan.cpp
   checks/spin_check.cpp
+  clients/removal_load.cpp
   clients/retry_load.cpp
   clients/state_load.cpp
   checks/survey.cpp

@@ -35,6 +35,7 @@
 #include "sim/clients/record_load.hpp"
 #include "sim/clients/recovery_load.hpp"
 #include "sim/clients/register_load.hpp"
+#include "sim/clients/removal_load.hpp"
 #include "sim/clients/retry_load.hpp"
 #include "sim/clients/state_load.hpp"
 #include "sim/clients/task_load.hpp"
@@ -351,6 +352,9 @@ struct Scene {
         programs.registers.compare_with(onlookers.ballots);
         for (Check* other : others) world.watch(*other);
         for (Workload* program : programs.all()) world.engage(*program);
+        if (std::ranges::any_of(plan.faults, ends_membership, &Fault::kind)) {
+            removals = std::make_unique<RemovalScene>(world, findings);
+        }
         if (std::ranges::count(plan.faults, FaultKind::recover, &Fault::kind) == 0) return;
         recovery = std::make_unique<RecoveryScene>(world, findings);
     }
@@ -366,6 +370,7 @@ struct Scene {
 
     void conclude() {
         sim::conclude(world, programs, findings);
+        if (removals) removals->load.conclude(world.now());
         if (recovery) recovery->load.conclude(world.now());
     }
 
@@ -385,6 +390,7 @@ struct Scene {
     Onlookers onlookers;
     Programs programs;
     SpinCheck spins;
+    std::unique_ptr<RemovalScene> removals;
     std::unique_ptr<RecoveryScene> recovery;  // only of a plan with a forced recovery
 };
 
@@ -407,7 +413,7 @@ std::optional<Break> first_break(const Plan& plan, const Trial& trial) {
 Report run(const Plan& plan, std::span<Check* const> others) {
     const auto probes_before = probe_hits();
     Scene scene(plan, others);
-    auto& [findings, world, onlookers, programs, spins, recovery] = scene;
+    auto& [findings, world, onlookers, programs, spins, removals, recovery] = scene;
     while (world.now() < plan.duration && scene.step(plan.duration)) {
     }
     if (!spins.found()) scene.conclude();

@@ -107,6 +107,7 @@ Result<Exit> rotate_cluster_secret(const Invocation& call, Terminal& terminal) {
         return fmt::format("the mesh's secret is the one in {}; its {} members stay",
                            printable(call.text("out")), number_at(*rotated, "members"));
     });
+    terminal.note("the access tokens that the old secret signed are no longer valid");
     return Exit::ok;
 }
 

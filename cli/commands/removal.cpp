@@ -68,6 +68,7 @@ void explain_removal(const Value& removed, Terminal& terminal) {
     if (!flag_at(removed, "known") && number_at(removed, "notified") == 0) {
         terminal.note("no other member is connected; each learns of the removal when it connects");
     }
+    terminal.note("the access tokens that it issued are no longer valid; see starling token ls");
     if (flag_at(removed, "voter")) {
         terminal.note("its vote goes to a spare; without one, the number of voters drops");
     }

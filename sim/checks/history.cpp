@@ -14,6 +14,17 @@ bool concerns(const Fault& fault, std::uint32_t host) {
     return names(fault.left, host) || names(fault.right, host);
 }
 
+// The members refuse a removed host, so each side may take the other for dead.
+Fault isolation_of(Fault removal, std::uint32_t hosts) {
+    removal.kind = FaultKind::cut;
+    removal.left = {removal.host};
+    for (std::uint32_t host = 0; host < hosts; ++host) {
+        if (host != removal.host) removal.right.push_back(host);
+    }
+    removal.direction = Direction::both;
+    return removal;
+}
+
 }  // namespace
 
 void History::on_started(std::uint32_t host, Boot boot, Duration now) {
@@ -33,6 +44,10 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::move:
         case FaultKind::retire:
             if (begins) on_ended(fault.host, now);
+            return;
+        case FaultKind::remove:
+        case FaultKind::leave_forever:
+            if (begins) note(cuts_, isolation_of(fault, hosts()), phase, now);  // and never heals
             return;
         case FaultKind::pause:
         case FaultKind::freeze:

@@ -49,6 +49,8 @@ void MemberWatch::on_answer(std::uint32_t host, CallId call, ByteView body, bool
         if (!news) return;
         if (news->phase == starling::Phase::caught_up) {
             listener.caught_up = true;
+        } else if (news->cause == "removed") {
+            listener.picture.erase(news->member.id);
         } else {
             const Member& member = news->member;
             listener.picture[member.id] = {member.state, member.mode, member.boot};

@@ -93,6 +93,10 @@ enum class FaultKind : std::uint8_t {
 
     // Not a fault: an operator forces a recovery at this host (sim/clients/recovery_load.hpp).
     recover,
+    // An operator removes the host, or has it leave for ever (sim/clients/removal_load.hpp).  Its
+    // process runs until the end, and never starts again.
+    remove,
+    leave_forever,
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -159,6 +163,8 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::voters, "voters", Target::host, Amount::count, false},
     {FaultKind::retire, "retire", Target::host, Amount::none, true},
     {FaultKind::recover, "recover", Target::host, Amount::none, false},
+    {FaultKind::remove, "remove", Target::host, Amount::none, true},
+    {FaultKind::leave_forever, "leave-forever", Target::host, Amount::none, true},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());
@@ -181,6 +187,10 @@ static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows
 [[nodiscard]] constexpr bool is_crash(FaultKind kind) {
     return kind == FaultKind::crash || kind == FaultKind::move || kind == FaultKind::retire ||
            forgets(kind);
+}
+
+[[nodiscard]] constexpr bool ends_membership(FaultKind kind) {
+    return kind == FaultKind::remove || kind == FaultKind::leave_forever;
 }
 
 inline constexpr Duration voters_replaced_after = std::chrono::seconds{2};

@@ -90,6 +90,8 @@ bool World::strike(const Fault& fault) {
         case FaultKind::step_clock:
             hosts_.at(fault.host)->step_wall(Duration{fault.amount});
             return true;
+        case FaultKind::remove:
+        case FaultKind::leave_forever:
         case FaultKind::recover:  // the operator is a client
             return true;
         case FaultKind::join:
@@ -171,6 +173,10 @@ bool World::repair(const Fault& fault) {
         case FaultKind::flip:
             network_.relieve(fault, now_);
             return true;
+        case FaultKind::remove:
+        case FaultKind::leave_forever:
+            end_for_ever(fault.host);
+            return true;
         case FaultKind::stall_disk:  // the disk knows when
             return true;
         case FaultKind::full_disk:
@@ -224,6 +230,11 @@ bool World::repair_process(const Fault& fault) {
         host.resume(now_);
     }
     return true;
+}
+
+void World::end_for_ever(std::uint32_t host) {
+    gone_.insert(host);
+    if (hosts_.at(host)->state() != ProcessState::down) end_process(host, 0);
 }
 
 // A machine that stands still: its kernel acknowledges nothing either.

@@ -45,10 +45,14 @@ std::vector<NodeId> ids_of(const Identities& identities) {
     return ids;
 }
 
+SigningKey root_key_of(std::uint64_t seed) {
+    return SigningKey(seed_of(seed, "root", 0));
+}
+
 Identities make_identities(std::uint64_t seed, std::uint32_t nodes,
                            std::span<const std::uint32_t> newcomers) {
     Identities identities;
-    const SigningKey root(seed_of(seed, "root", 0));
+    const SigningKey root = root_key_of(seed);
     for (std::uint32_t host = 0; host < nodes; ++host) {
         identities.nodes.push_back(make_identity(seed, host));
     }

@@ -38,6 +38,8 @@ struct Identities {
 [[nodiscard]] Identities make_identities(std::uint64_t seed, std::uint32_t nodes,
                                          std::span<const std::uint32_t> newcomers = {});
 
+[[nodiscard]] SigningKey root_key_of(std::uint64_t seed);
+
 // Where a host is once it has moved so many times: where no other host ever is.
 [[nodiscard]] std::string address_of(std::uint32_t host, std::uint32_t moves);
 

@@ -254,7 +254,7 @@ Duration World::end_of(const Fault& fault) const {
 }
 
 void World::start(std::uint32_t host) {
-    if (hosts_[host]->state() != ProcessState::down) return;
+    if (hosts_[host]->state() != ProcessState::down || gone_.contains(host)) return;
     if (!hosts_[host]->start(now_)) {
         ended_by_[host] = disk_error(host);
         STARLING_ASSERT(ended_by_[host] > 0);

@@ -36,6 +36,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -120,6 +121,7 @@ private:
     bool strike_process(const Fault& fault);
     bool repair(const Fault& fault);
     bool repair_process(const Fault& fault);
+    void end_for_ever(std::uint32_t host);
     void freeze(const Fault& fault);
     bool ask_to_leave(const Fault& fault);
     void depart(std::uint32_t line);
@@ -159,6 +161,7 @@ private:
     std::vector<bool> in_force_;           // of each fault that has an end
     std::vector<std::uint32_t> ended_by_;  // of each host: the line whose end starts it again
     std::map<std::uint32_t, std::pair<CallId, std::uint32_t>> leaving_;  // host -> its call, line
+    std::set<std::uint32_t> gone_;  // hosts that never start again
     FaultCounts faults_;
     Duration now_{};
     bool begun_ = false;

@@ -36,6 +36,7 @@ starling_test(node_test
     questions_test.cpp
     reach_test.cpp
     service_calls_test.cpp
+    removals_test.cpp
     voters_test.cpp
     seen_by_test.cpp
     services_test.cpp

@@ -68,6 +68,7 @@ TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]")
     for (const FaultRow& row : fault_rows) {
         // Replicas that saw different batches for one dot stay apart: SECURITY.md.
         if (row.kind == FaultKind::equivocate) continue;
+        if (ends_membership(row.kind)) continue;       // as the next
         if (row.kind == FaultKind::recover) continue;  // it loses data, and has its own plans
         INFO(row.word);
         // Plans in which hosts retire leave most clients out, so they are rare.

@@ -1,0 +1,127 @@
+// Removed nodes are refused, and a rotation retires the root key.
+#include "node/calls/removals.hpp"
+
+#include "gossip/revocations.hpp"
+#include "node/calls/agreement.hpp"
+#include "node/calls/state.hpp"
+#include "node/links/envelope.hpp"
+#include "tests/node/village.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <string>
+
+namespace starling::node::removals_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+SigningKey other_key(std::uint8_t number) {
+    SigningKey::Seed seed{};
+    seed[1] = number;
+    return SigningKey(seed);
+}
+
+// A removed node of a village ignores its notice, as a stolen one would.
+struct Removing : Village {
+    explicit Removing(std::size_t count) : Village(count) { run(1s); }
+
+    Result<MemberRemoval> remove(std::size_t at, std::size_t target,
+                                 const SigningKey& key = root_key()) {
+        const Bytes removal = encoded(gossip::make_removal(id(target), key));
+        return ask<MemberRemoval>(at, RemoveMemberAsk{removal});
+    }
+
+    Bytes rotation(const SigningKey& current, const SigningKey& next) {
+        const auto now = ask<MeshAuthority>(0, AuthorityAsk{}).value();
+        return encoded(gossip::make_rotation(
+            MeshId::from_hex(now.mesh).value_or(MeshId{}), now.rotations + 1,
+            Hash256::from_hex(now.members_hash).value_or(Hash256{}), current, next));
+    }
+
+    void write(std::size_t at, const std::string& key) {
+        REQUIRE(ask<Written>(at, WriteAsk{{WriteStep::set(key, Value(true))}}));
+    }
+
+    bool has(std::size_t at, const std::string& key) {
+        return !ask<EntryPage>(at, ListAsk{key}).value().entries.empty();
+    }
+
+    Status status(std::size_t at) { return ask<Status>(at, StatusAsk{}).value(); }
+};
+
+TEST_CASE("a removed node reads and writes nothing, even after restarts", "[node][removals]") {
+    Removing mesh(3);
+    CHECK(mesh.remove(0, 2).value().voter);
+    mesh.run(100ms);
+    CHECK(mesh.node(2).removed().value_or(Error{}).name == "node_removed");
+    mesh.write(2, "stolen");
+    mesh.write(0, "fresh");
+    mesh.run(3s);
+    CHECK(mesh.status(1).voters == 1);
+    CHECK(mesh.ask<RegisterState>(1, RegisterCasAsk{"leader", Value("ann")}));
+    for (const std::size_t node : {0U, 1U}) mesh.kill(node);
+    for (const std::size_t node : {0U, 1U}) mesh.start(node);
+    mesh.run(3s);
+    CHECK(mesh.remove(1, 2).value().known);
+    CHECK_FALSE(mesh.has(0, "stolen"));
+    CHECK_FALSE(mesh.has(2, "fresh"));
+    const AdmitAsk again{encoded(mesh.certificate_for(2)), {}};
+    CHECK(mesh.ask<AdmitAnswer>(0, again).error().name == "node_removed");
+}
+
+TEST_CASE("a removal reaches peers without a comparison of tables", "[node][removals]") {
+    Removing mesh(4);
+    mesh.lost = {Kind::table_digest, Kind::table_entries};
+    mesh.kill(2);
+    REQUIRE(mesh.remove(0, 3));
+    mesh.run(100ms);
+    CHECK(mesh.status(1).removed == 1);
+    mesh.start(2);
+    mesh.run(500ms);
+    CHECK(mesh.status(2).removed == 1);
+}
+
+TEST_CASE("a member cannot remove another without the root key", "[node][removals]") {
+    Removing mesh(3);
+    CHECK(mesh.remove(0, 2, other_key(1)).error().name == "root_key_foreign");
+    const auto header = header_bytes({.kind = Kind::revocations});
+    Bytes frame(header.begin(), header.end());
+    Writer body(frame);
+    gossip::RevocationNews{.removals = {gossip::make_removal(mesh.id(2), other_key(1))}}.encode(
+        body);
+    CHECK(mesh.inject(0, 1, frame) == FrameVerdict::handled);
+    CHECK(mesh.status(0).removed == 0);
+}
+
+TEST_CASE("the only voter is not removed, but can leave for ever", "[node][removals]") {
+    Removing mesh(2);
+    CHECK(mesh.remove(1, 0).error().name == "voter_needed");
+    REQUIRE(mesh.ask<RegisterState>(0, RegisterCasAsk{"leader", Value("ann")}));
+    REQUIRE(mesh.ask<Done>(0, LeaveForeverAsk{}));
+    mesh.kill(0);
+    CHECK(mesh.ask<RegisterState>(1, RegisterGetAsk{"leader", 4s}).value().value == Value("ann"));
+    CHECK(mesh.ask<Done>(1, LeaveForeverAsk{}).error().name == "voter_needed");
+}
+
+TEST_CASE("after a rotation the old key neither admits nor removes", "[node][removals]") {
+    Removing mesh(4);
+    const Bytes rival = mesh.rotation(Village::root_key(), other_key(2));
+    const RotateAuthorityAsk first{mesh.rotation(Village::root_key(), other_key(1))};
+    mesh.kill(3);
+    REQUIRE(mesh.ask<MeshAuthority>(0, first));
+    CHECK(mesh.ask<MeshAuthority>(1, RotateAuthorityAsk{rival}).error().name == "root_key_foreign");
+    const RotateAuthorityAsk second{mesh.rotation(other_key(1), other_key(3))};
+    REQUIRE(mesh.ask<MeshAuthority>(0, second));
+    mesh.start(3);
+    mesh.run(2s);
+    CHECK(mesh.status(3).rotations == 2);
+    CHECK(mesh.status(3).alive == 4);
+    const AdmitAsk newcomer{encoded(mesh.certificate_for(7)), {}};
+    CHECK(mesh.ask<AdmitAnswer>(3, newcomer).error().name == "certificate_refused");
+    CHECK(mesh.remove(3, 2).error().name == "root_key_foreign");
+    CHECK(mesh.remove(3, 2, other_key(3)));
+}
+
+}  // namespace
+}  // namespace starling::node::removals_test
