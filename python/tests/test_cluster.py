@@ -199,6 +199,18 @@ def test_a_redirected_secret_is_private_and_never_overwritten(site: Site) -> Non
         assert stat.S_IMODE((site.directory / name).stat().st_mode) == 0o600
 
 
+def test_a_root_key_can_be_read_from_a_pipe(site: Site) -> None:
+    site.start("a", "--dir", "a", STARLING_SECRET_FILE="")
+    site.one_mesh()
+    (site.directory / "policy.json").write_text('{"may_apply": ["nobody"]}')
+    apply = ["apply", "policy.json", "--root-key", "/dev/stdin", "--node", "unix:a.sock"]
+    key = (site.directory / "a" / "root.key").read_bytes()
+    subprocess.run([site.program, *apply], cwd=site.directory, input=key, check=True)
+    site.kill("a")
+    refused = site.run("node", "--dir", "a", "--secret-file", "secret")
+    assert "which was not started with a secret" in refused.stderr
+
+
 @pytest.mark.parametrize(
     ("words", "message"),
     [

@@ -19,7 +19,7 @@
 namespace starling::io {
 namespace {
 
-constexpr Duration waiting_logged_after = std::chrono::seconds{1};
+constexpr Duration waiting_logged_after = std::chrono::milliseconds{500};
 constexpr Duration waiting_logged_again = std::chrono::seconds{30};
 
 // The node's trace log does not exist yet, and its records hold only numbers.
@@ -163,7 +163,7 @@ Result<DatagramSocket> later_start(const Options& options, const PeerList& list,
                                    const MeshFile& mesh, const node::Contact& self,
                                    DriverOptions& driver) {
     if (list.entries.empty()) {
-        auto socket = open_cluster_port(driver.bind);
+        auto socket = open_cluster_port(driver.bind, PortInUse::wait);
         if (socket) driver.bind = socket->bound().text();
         return socket;
     }
@@ -186,7 +186,7 @@ Result<std::optional<ClusterPort>> start_member(const Options& options, const Pe
     if (!mesh) return tl::unexpected<Error>(mesh.error());
     const node::Contact* self = mesh->find(identity->key.id());
     if (self == nullptr) return std::nullopt;  // the driver reports it
-    if (!mesh->genesis.has_secret && !file_exists(driver.data_dir + founding_record_file)) {
+    if (!mesh->genesis.has_secret && mesh->rotations.steps.empty()) {
         return failure(ErrorCode::invalid, "mesh_foreign",
                        fmt::format("{} belongs to mesh {}, which was not started with a secret",
                                    driver.data_dir, mesh->genesis.mesh_id().brief()),

@@ -15,6 +15,7 @@
 namespace starling::io {
 namespace {
 
+constexpr const char* founding_record_file = "/cluster.state";
 constexpr std::size_t founding_record_bytes_max = 4096;
 constexpr std::size_t datagrams_per_step = 64;
 constexpr std::size_t endpoints_per_query = 4;
@@ -74,10 +75,6 @@ Result<std::optional<MeshFile>> Enrolment::step() {
         effects = {};
         on_datagram(*datagram, now, effects);
         done = carry_out(effects, now.boot_time);
-    }
-    // The record also marks a directory whose node joined with a secret.
-    if (done && mesh_ && !file_exists(setup_.directory + founding_record_file)) {
-        done = store_founding_record(setup_.directory, {own(), {}});
     }
     if (!done) return tl::unexpected<Error>(std::move(done.error()));
     return mesh_;

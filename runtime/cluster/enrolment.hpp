@@ -20,8 +20,6 @@
 
 namespace starling::io {
 
-inline constexpr const char* founding_record_file = "/cluster.state";
-
 // An empty record if the directory has none. Errors: file_unreadable.
 [[nodiscard]] Result<node::FoundingRecord> read_founding_record(const std::string& directory);
 

@@ -7,13 +7,16 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 namespace starling::io {
 namespace {
 
-constexpr int free_port_attempts = 16;
+constexpr int port_attempts = 20;
+constexpr std::chrono::milliseconds port_attempt_pause{50};
 
 tl::expected<DatagramSocket, int> bind_udp_and_try_tcp(const Endpoint& at) {
     auto socket = DatagramSocket::open(at);
@@ -63,23 +66,26 @@ std::string chosen_bind(const Options& options, const PeerList& list,
     return advertised && !advertised->empty() ? door_of(*advertised).text() : "";
 }
 
-Result<Placement> placed_at(const std::string& bind, std::string own) {
-    auto socket = open_cluster_port(bind);
+Result<Placement> placed_at(const std::string& bind, std::string own,
+                            PortInUse if_in_use = PortInUse::wait) {
+    auto socket = open_cluster_port(bind, if_in_use);
     if (!socket) return tl::unexpected<Error>(std::move(socket.error()));
     return Placement{std::move(*socket), std::move(own)};
 }
 
 }  // namespace
 
-Result<DatagramSocket> open_cluster_port(const std::string& bind) {
+Result<DatagramSocket> open_cluster_port(const std::string& bind, PortInUse if_in_use) {
     const auto address = parse_address(bind);
     if (!address) return tl::unexpected<Error>(address.error());
     const auto endpoint = lookup(*address, Names::ask);
     int error = EADDRNOTAVAIL;
-    for (int i = 0; endpoint && i < (address->port == 0 ? free_port_attempts : 1); ++i) {
+    for (int i = 0; endpoint && i < port_attempts; ++i) {
         auto socket = bind_udp_and_try_tcp(*endpoint);
         if (socket) return std::move(*socket);
         error = socket.error();
+        if (error != EADDRINUSE || if_in_use == PortInUse::fail) break;
+        std::this_thread::sleep_for(port_attempt_pause);
     }
     const bool in_use = error == EADDRINUSE;
     return failure(ErrorCode::failed, in_use ? "address_in_use" : "cannot_listen",
@@ -106,7 +112,7 @@ Result<Placement> take_place(const Options& options, const PeerList& list,
     std::optional<Error> taken;
     for (const Address& each : list.entries) {
         if (!is_on_this_machine(each)) continue;
-        auto place = placed_at(bind_for_entry(list, each), each.text());
+        auto place = placed_at(bind_for_entry(list, each), each.text(), PortInUse::fail);
         if (place) return place;
         taken = std::move(place.error());
     }

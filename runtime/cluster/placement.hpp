@@ -8,9 +8,9 @@
 #include <starling/error.hpp>
 #include <starling/options.hpp>
 
+#include <cstdint>
 #include <optional>
 #include <string>
-#include <vector>
 
 namespace starling::io {
 
@@ -19,9 +19,13 @@ struct Placement {
     std::string own;        // its entry; empty if that is not known yet, or there is none
 };
 
+// A process that was killed holds its port until its last write has ended.
+enum class PortInUse : std::uint8_t { fail, wait };
+
 // Binds the UDP port, if the TCP port is free too.
 // Errors: bad_address, address_in_use, cannot_listen.
-[[nodiscard]] Result<DatagramSocket> open_cluster_port(const std::string& bind);
+[[nodiscard]] Result<DatagramSocket> open_cluster_port(const std::string& bind,
+                                                       PortInUse if_in_use);
 
 // `stored` is the entry of an earlier start. A member runs no founding protocol, in which it would
 // find its entry, so it compares the entries with the machine's addresses.

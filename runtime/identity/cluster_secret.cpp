@@ -9,6 +9,7 @@
 
 #include <array>
 #include <string_view>
+#include <utility>
 
 namespace starling::io {
 namespace {
@@ -71,8 +72,11 @@ Result<SigningKey::Seed> read_root_key(const std::string& path) {
     if (text && secret_word_in(*text).starts_with(secret_form.prefix)) {
         return root_seed_of(*text, path);
     }
-    if (text) sodium_memzero(text->data(), text->size());
-    return read_key(path);
+    auto seed = key_in_file(path, std::move(text));
+    if (!seed && seed.error().name == "key_missing") {
+        seed.error().hint = "pass the path of the mesh's root key or cluster secret";
+    }
+    return seed;
 }
 
 }  // namespace starling::io

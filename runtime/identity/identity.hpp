@@ -63,6 +63,10 @@ struct Token {
 // Errors: `key_missing`, `key_open` (mode wider than 0600), `key_damaged`, `key_unreadable`.
 [[nodiscard]] Result<SigningKey::Seed> read_key(const std::string& path);
 
+// The same for a caller that has read the file already, because a pipe can be read only once.
+[[nodiscard]] Result<SigningKey::Seed> key_in_file(const std::string& path,
+                                                   Result<std::string> text);
+
 // The keys of a directory; makes those that are missing.  A directory with only one of the two keys
 // is an error: half an identity is nobody's.
 [[nodiscard]] Result<Identity> make_or_read_identity(const std::string& directory);

@@ -182,6 +182,10 @@ Result<SigningKey::Seed> make_key(const std::string& path) {
 }
 
 Result<SigningKey::Seed> read_key(const std::string& path) {
+    return key_in_file(path, read_file(path, key_file_bytes_max));
+}
+
+Result<SigningKey::Seed> key_in_file(const std::string& path, Result<std::string> text) {
     struct stat status {};
 
     if (::stat(path.c_str(), &status) != 0) {
@@ -195,7 +199,6 @@ Result<SigningKey::Seed> read_key(const std::string& path) {
         return failure(ErrorCode::invalid, "key_open", "other users can read the key " + path,
                        "run: chmod 600 " + path);
     }
-    auto text = read_file(path, key_file_bytes_max);
     if (!text) {
         Error error = text.error();
         error.name = error.name == "file_too_large" ? "key_damaged" : "key_unreadable";

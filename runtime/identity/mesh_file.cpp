@@ -272,10 +272,11 @@ Result<void> check_root(const MeshFile& mesh, const SigningKey& root) {
         return invalid("root_key_foreign", "this key or secret was replaced by a rotation",
                        "use the mesh's current cluster secret");
     }
-    return invalid("root_key_foreign",
-                   "this root key is " + root.id().brief() + "..., the mesh's is " +
-                       authority.key().brief() + "...",
-                   "use the root key that `starling mesh init` wrote for this mesh");
+    return invalid(
+        "root_key_foreign",
+        "this root key is " + root.id().brief() + "..., the mesh's is " + authority.key().brief() +
+            "...",
+        "use this mesh's cluster secret, or the root key that `starling mesh init` wrote");
 }
 
 Result<node::Contact> certify(const MeshFile& mesh, const SigningKey& root, const Candidate& member,
