@@ -44,6 +44,13 @@ World::World(Plan plan)
     }
     // A new voter has no records, so early folds would make nearly every round there fail.
     if (buggify_ && changes_voters(plan_)) buggify_->disarm(BuggifySite::promises_folded_early);
+    // A sole voter cannot serve hundreds of tiny results in pieces within the final survey.
+    const auto leaves_one = [](const Fault& fault) {
+        return fault.kind == FaultKind::voters && fault.amount <= 1;
+    };
+    if (buggify_ && std::ranges::any_of(plan_.faults, leaves_one)) {
+        buggify_->disarm(BuggifySite::result_in_pieces);
+    }
     in_force_.resize(plan_.faults.size());
     ended_by_.resize(plan_.nodes);
     for (std::uint32_t line = 0; line < plan_.faults.size(); ++line) {
