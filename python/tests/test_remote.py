@@ -49,7 +49,7 @@ class Cluster:
             self.start(n)
         until(lambda: self.run("endpoints", "--node", "./0.sock").stdout.count("alive") == 3)
         self.must("status", "--wait", "--node", "./0.sock")
-        scopes = ["--agent", "pricing", "--allow", "read,write:,work,events,metrics"]
+        scopes = ["--agent", "pricing", "--allow", "read,write,work,events,metrics"]
         made = self.must("token", "create", *scopes, "--node", "./0.sock", "--json")
         self.url = ConnectionString.parse(json.loads(made)["url"])
 
@@ -272,10 +272,13 @@ async def test_agents_go_on_when_their_node_is_killed(cluster: Cluster) -> None:
             starling.connect(url=text, timeout=30) as mesh,
             starling.connect(url=cluster.text(2), timeout=30) as other,
             aclosing(mesh.events("tick", since="start")) as ticks,
+            aclosing(mesh.mail()) as mail,
         ):
             mesh.skill("double")(lambda number: 2 * number)
             await other.publish("tick", 1)
             assert (await anext(ticks)).data == 1
+            await other.send("pricing", 1)
+            await (await anext(mail)).done()
             assert await other.offer("double", 1) == await other.offer("echo", 2) == 2
             assert cluster.url.token not in Path(f"/proc/{worker.pid}/cmdline").read_text()
             with pytest.raises(starling.LeaseLost, match="connection to its node was lost"):
@@ -284,6 +287,8 @@ async def test_agents_go_on_when_their_node_is_killed(cluster: Cluster) -> None:
                     await other.publish("tick", 2)
                     await asyncio.Event().wait()
             assert (await anext(ticks)).data == 2
+            await other.send("pricing", 2)
+            assert (await anext(mail)).data == 2
             assert await mesh.offer("double", 2) == await mesh.offer("echo", 4) == 4
             assert mesh._node.moves == 1
     finally:

@@ -40,6 +40,15 @@ bool gets_nothing(Mesh& mesh, Program& program, Duration time) {
     return program.works.empty();
 }
 
+TEST_CASE("a node does not accept the id of another node's delivery", "[node][groups]") {
+    Mesh mesh(1);
+    Program ann = mesh.join(0, {.max_attempts = 3});
+    mesh.publish(0, "a", 1);
+    const std::string id = mesh.next(ann).id;
+    CHECK_FALSE(mesh.report(0, {.id = "00000000" + id.substr(8), .end = WorkEnd::done}));
+    CHECK(mesh.report(0, {.id = id, .end = WorkEnd::done}));
+}
+
 TEST_CASE("failures back off and end in a dead letter, and retries cost no attempt",
           "[node][groups]") {
     Mesh mesh(1);

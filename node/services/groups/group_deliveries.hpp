@@ -54,9 +54,10 @@ struct GroupContext {
     std::uint64_t last_work = 0;
     bool is_draining = false;
 
-    // Two nodes can have the same boot, and a remote client may report to either.
+    // Two nodes can have the same boot, and a remote client may report to either. The id has no
+    // hyphen, because the mail service appends its key after one.
     [[nodiscard]] std::string id_prefix() const {
-        return self.brief() + "-" + std::to_string(boot.value) + ".";
+        return self.brief() + "." + std::to_string(boot.value) + ".";
     }
 
     // The id of a delivery or a consumer, which no other node or boot uses.
