@@ -2,6 +2,7 @@
 
 #include "server/common/connection_string.hpp"
 #include "server/common/words.hpp"
+#include <starling/cluster.hpp>
 
 #include <fmt/format.h>
 
@@ -53,9 +54,11 @@ Result<ApiPort> ApiPort::open(const Invocation& call, Options& options) {
     if (!call.has("api")) return port;
     auto listener = listen_anywhere(call.text("api"));
     if (!listener) return tl::unexpected(listener.error());
+    const auto directory = node_directory(options);
+    if (!directory) return tl::unexpected(directory.error());
     auto certificate = call.has("tls-cert")
                            ? ServerCertificate::given(call.text("tls-cert"), call.text("tls-key"))
-                           : ServerCertificate::own(options.data_dir);
+                           : ServerCertificate::own(*directory);
     if (!certificate) return tl::unexpected(certificate.error());
     options.api = call.has("api-advertise") ? call.text("api-advertise") : listener->address;
     if (options.api.ends_with(":0")) {

@@ -119,7 +119,7 @@ const std::vector<Command> cluster_secret_table{
      .examples = {"starling cluster secret > cluster.secret",
                   "starling cluster secret --out cluster.secret"},
      .notes = "The file gets mode 0600. Give it to every node with starling node --secret-file.\n"
-              "Whoever has the secret can add nodes to the mesh and sign its policy.",
+              "A holder of the secret can add nodes to the mesh and sign its policy.",
      .run = cluster_secret},
     {.name = "cluster rotate-secret",
      .group = "set up",
