@@ -36,7 +36,7 @@ class NoNode(Failed):
 
 
 class NodeUnreachable(Failed):
-    """No node is listening on the socket."""
+    """No node is listening on the socket, or at any address of the connection string."""
 
 
 class TimedOut(Unknown, TimeoutError):

@@ -13,6 +13,7 @@ import weakref
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing, suppress
+from dataclasses import replace
 from typing import Any
 
 from . import forks
@@ -34,7 +35,7 @@ class RemoteNode(LocalNode):
     ) -> None:
         super().__init__(parent.path if parent else ",".join(url.addresses), timeout, parent)
         self._url = url
-        self._last: RemoteSession | None = parent._last if parent else None
+        self._last: RemoteSession | None = None
         self._chosen: Future[RemoteSession | Exception] | None = None
         self._closed: Future[None] = Future()  # the socket of the latest session
         self._dials: dict[asyncio.Timeout, RemoteSession] = {}
@@ -44,7 +45,10 @@ class RemoteNode(LocalNode):
         return self._last.address if self._last else self.path
 
     def for_child(self) -> RemoteNode:
-        return RemoteNode(self._url, self.timeout, self)
+        """The child tries its parent's node first, which has the parent's writes."""
+        url = self._known()
+        addresses = sorted(url.addresses, key=lambda each: each != self.address)
+        return RemoteNode(replace(url, addresses=tuple(addresses)), self.timeout, self)
 
     async def call(
         self,

@@ -47,11 +47,15 @@ class Cluster:
         (self.folder / "mesh").write_text(mesh)
         for n in range(3):
             self.start(n)
-        until(lambda: self.run("endpoints", "--node", "./0.sock").stdout.count("alive") == 3)
-        self.must("status", "--wait", "--node", "./0.sock")
+        for n in range(3):
+            self.await_peers(f"./{n}.sock")
         scopes = ["--agent", "pricing", "--allow", "read,write,work,events,metrics"]
         made = self.must("token", "create", *scopes, "--node", "./0.sock", "--json")
         self.url = ConnectionString.parse(json.loads(made)["url"])
+
+    def await_peers(self, node: str) -> None:
+        until(lambda: self.run("endpoints", "--node", node).stdout.count("alive") == 3)
+        self.must("status", "--wait", "--timeout", "30s", "--node", node)
 
     def start(self, n: int) -> None:
         options = ["--mesh=mesh", f"--dir=n{n}", f"--http=./{n}.sock", "--log=error"]
@@ -85,6 +89,11 @@ class Cluster:
         done = self.run(*words, url=url)
         assert done.returncode == 0, done.stderr
         return done.stdout
+
+    def python(self, program: str, url: str) -> str:
+        variables = self.variables | {"STARLING_URL": url}
+        words = [sys.executable, "-c", program]
+        return subprocess.check_output(words, env=variables, text=True, timeout=60)
 
     def https(self, n: int, path: str, headers: str = "") -> ssl.SSLSocket:
         """Sends a GET as a plain client does, which trusts the node's certificate file."""
@@ -240,11 +249,19 @@ async def main():
         print(mesh.agent, lease.is_held, bool(mesh.tools()))
 loop.run_until_complete(main())
 """
-    variables = cluster.variables | {"STARLING_URL": cluster.text(0)}
-    done = subprocess.run(
-        [sys.executable, "-c", program], env=variables, capture_output=True, text=True, timeout=60
-    )
-    assert done.stdout == "pricing True True\n", done.stderr
+    assert cluster.python(program, cluster.text(0)) == "pricing True True\n"
+
+
+def test_a_forked_child_has_its_own_session_at_the_same_node(cluster: Cluster) -> None:
+    program = """
+import os, starling
+with starling.connect_sync() as mesh:
+    node = mesh.status().id
+    if os.fork() == 0:
+        os._exit(mesh.status().id != node)
+    print(os.wait()[1], mesh.status().id == node)
+"""
+    assert cluster.python(program, cluster.text(1, 0)) == "0 True\n"
 
 
 async def test_a_client_leaves_a_node_that_is_silent(cluster: Cluster) -> None:
@@ -261,6 +278,8 @@ async def test_a_client_leaves_a_node_that_is_silent(cluster: Cluster) -> None:
 
 async def test_agents_go_on_when_their_node_is_killed(cluster: Cluster) -> None:
     """Their string lists only that node, so they must have learned of the others."""
+    for n in range(3):  # an earlier test has paused one of them
+        cluster.await_peers(f"./{n}.sock")
     text = cluster.text(0, pins=cluster.url.pins[0])
     worker = await asyncio.create_subprocess_exec(
         *(cluster.program, "run", "--url", text, "--skill", "echo", "--", "cat"),

@@ -230,7 +230,8 @@ Result<std::vector<SocketAddress>> resolve_address(const std::string& address) {
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* first = nullptr;
     const std::string port = std::to_string(parts.port);
-    if (const int cause = ::getaddrinfo(parts.host.c_str(), port.c_str(), &hints, &first)) {
+    const int cause = ::getaddrinfo(parts.host.c_str(), port.c_str(), &hints, &first);
+    if (cause != 0) {
         return failure(
             ErrorCode::invalid, "bad_address",
             fmt::format("cannot resolve {}: {}", printable(address), ::gai_strerror(cause)),

@@ -87,8 +87,8 @@ Result<Value> send_heartbeat(NodeSession& session, TlsSocket& socket, std::strin
 // Commands read their signals from a descriptor, which works only if no thread accepts them.
 template <class Work>
 void detach_without_signals(Work work) {
-    sigset_t all;
-    sigset_t before;
+    sigset_t all{};
+    sigset_t before{};
     ::sigfillset(&all);
     ::pthread_sigmask(SIG_SETMASK, &all, &before);
     std::thread(std::move(work)).detach();
@@ -187,7 +187,7 @@ Result<void> RemoteMesh::begin_any(Round round) {
         const auto begun = begin_at(address, round);
         if (begun) return {};
         if (is_token_refusal(begun.error())) refusal = begun.error();
-        has_wrong_certificate |= begun.error().name == "certificate_refused";
+        if (begun.error().name == "certificate_refused") has_wrong_certificate = true;
         causes +=
             fmt::format("{}{}: {}", causes.empty() ? "" : "; ", address, begun.error().message);
     }
