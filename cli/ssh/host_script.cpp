@@ -20,8 +20,11 @@ is_late() { [ "$(date +%s)" -ge "$end" ]; }
 number() { printf '%s\n' "$status" | sed -n "s/.*\"$1\":\([0-9]*\).*/\1/p"; }
 
 last_words() {
-    words=$(tail -n 3 "$dir/node.log" | grep '^error ' || tail -n 1 "$dir/node.log")
-    printf '%s (see %s)' "${words#* cluster.waiting message=}" "$dir/node.log"
+    words=$(tail -n 1 "$dir/node.log")
+    case $words in
+    '{'*) printf '%s' "$words" ;;
+    *) printf '%s (see %s)' "${words#* cluster.waiting message=waiting }" "$dir/node.log" ;;
+    esac
 }
 
 halt() {
@@ -42,19 +45,18 @@ start() {
         report failed "$cause"
     exec 9>>"$dir/node.lock"
     flock -n 9 || report running
-    printf '%s\n' "$secret" |
-        setsid "$program" node --dir "$dir" --secret-file /dev/stdin "$@" >>"$dir/node.log" 2>&1 &
+    printf '%s\n' "$secret" | setsid "$program" node --dir "$dir" --secret-file /dev/stdin \
+        -o jsonl "$@" >"$dir/node.json" 2>>"$dir/node.log" &
     echo "$!" >"$dir/node.pid"
     exec 9>&-
     sleep 0.3
-    runs || report failed "the node exited: $(last_words)"
+    runs || report failed "$(last_words)"
     report started
 }
 
 ask() {
-    [ -e "$dir/mesh.json" ] || return
-    id=$("$program" id show --dir "$dir" -o jsonl | sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p')
-    status=$("$program" status --node "${id:-unknown}" --timeout 2s -o jsonl 2>&1)
+    id=$(sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p' "$dir/node.json")
+    [ -n "$id" ] && status=$("$program" status --node "$id" --timeout 2s -o jsonl 2>&1)
 }
 
 serves() {
@@ -102,6 +104,7 @@ std::string without_home(const std::string& path) {
 
 std::string unready_cause(const Value& status) {
     if (!text_at(status, "message").empty()) return text_at(status, "message");
+    if (status["needs_recovery"] == Value(true)) return "the quorum is lost: starling mesh recover";
     if (status["ready"] != Value(true)) return "the node has not yet received the mesh's state";
     return fmt::format("the node reaches {} of {} voters, but needs {}",
                        number_at(status, "voters_available"), number_at(status, "voters"),

@@ -87,7 +87,10 @@ Result<Value> record_in_line(const std::string& line) {
         constexpr std::string_view own_line = "line 1, ";
         const std::size_t place = error.message.find(own_line);
         if (place != std::string::npos) error.message.erase(place, own_line.size());
-        if (error.name == "json_malformed") error.hint = by_jq;
+        if (error.name != "json_malformed") return document;
+        const bool is_not_finite =
+            line.find("NaN") != std::string::npos || line.find("Infinity") != std::string::npos;
+        error.hint = is_not_finite ? R"(write NaN and Infinity as {"$double": "NaN"})" : by_jq;
         return document;
     }
     auto record = key_record_in(*document);
