@@ -21,6 +21,7 @@ number() { printf '%s\n' "$status" | sed -n "s/.*\"$1\":\([0-9]*\).*/\1/p"; }
 
 last_words() {
     words=$(tail -n 1 "$dir/node.log")
+    words=${words:-no message yet}
     case $words in
     '{'*) printf '%s' "$words" ;;
     *) printf '%s (see %s)' "${words#* cluster.waiting message=waiting }" "$dir/node.log" ;;
