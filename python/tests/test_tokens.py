@@ -315,17 +315,17 @@ def test_consultations_and_computations_belong_to_their_agent(pair: tuple[Client
     elector.next("ready")
     motion = {"question": "go?", "options": ["a", "b"], "electors": ["bob"]}
     with closing(ann.begin("POST /v1/votes", motion)):
-        fail = f"POST /v1/consultations/{elector.next('request')['id']}/fail"
+        fail = f"POST /v1/consultations/{elector.next('asked')['id']}/fail"
         assert ann.refusal(fail, reason="no") == FOREIGN
         bob(fail, reason="no")
 
 
 def test_a_revocation_at_another_node_ends_streams_waits_and_locks(mesh: TokenMesh) -> None:
     ann, local = mesh.agent("gone", "write:price/,work"), mesh.local()
-    streams = [ann.stream("GET /v1/session"), ann.stream("GET /v1/holds/price/held")]
+    streams = [ann.stream("GET /v1/session", session="s"), ann.stream("GET /v1/holds/price/held")]
     streams[1].next("held")
-    taken = ann("POST /v1/tools/act_begin", arguments={"key": "price/strict/c", "what": "test"})
-    assert not taken["is_error"]
+    act = {"key": "price/strict/c", "action": "test"}
+    assert not ann("POST /v1/tools/act_begin", arguments=act, session="s")["is_error"]
     token = ann("GET /v1/token")["id"]
     with closing(ann.begin("GET /v1/mail", {"wait_ms": 60_000})) as waiting:
         until(lambda: token in str(mesh.local(1)("GET /v1/tokens")))
@@ -334,8 +334,8 @@ def test_a_revocation_at_another_node_ends_streams_waits_and_locks(mesh: TokenMe
     for stream in streams:
         name, error = list(stream.events())[-1]
         assert (name, error["name"]) == ("error", "token_revoked")
-    for lease in ("price/held", "act/price/strict/c"):
-        until(lambda name=lease: not local(f"GET /v1/leases/{name}")["held"])  # type: ignore[misc]
+    until(lambda: not local("GET /v1/leases/price/held")["held"])
+    until(lambda: not local("GET /v1/leases/act/price/strict/c")["held"])
     until(lambda: "gone" not in [each["agent"] for each in local("GET /v1/agents")["items"]])
 
 
@@ -394,7 +394,7 @@ def test_tokens_work_without_a_quorum_and_revocations_survive_a_restart() -> Non
         mesh.processes[1].wait()
         stored = b"".join(path.read_bytes() for path in (mesh.place / "1").glob("journal*"))
         assert second["token"][-40:].encode() not in stored
-        mesh.start(1)
+        mesh.start(1, "--mesh", str(mesh.place / "mesh.json"))
         until(lambda: not mesh.client(second["token"], 1).refusal("GET /v1/status"))
         assert mesh.client(first["token"], 1).refusal("GET /v1/status") == "token_revoked"
         states = {each["agent"]: each["state"] for each in mesh.run(1, "token", "ls")["items"]}

@@ -36,11 +36,12 @@ class Stream:
         self.lines = iter(response)
 
     def events(self) -> Iterator[tuple[str, Json]]:
-        name = ""
+        name, deadline = "", time.monotonic() + PATIENCE
         for line in self.lines:
+            assert time.monotonic() < deadline  # heartbeats keep the socket from timing out
             if line.startswith(b"event:"):
                 name = line[6:].strip().decode()
-            elif line.startswith(b"data:"):
+            elif line.startswith(b"data:") and name != "cursor":
                 yield name, json.loads(line[5:])
 
     def next(self, event: str) -> Json:

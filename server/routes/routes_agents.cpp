@@ -2,6 +2,7 @@
 #include "server/documents/documents.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
+#include <starling/calls.hpp>
 
 #include <memory>
 #include <optional>
@@ -24,7 +25,10 @@ void attach_agent(const Served& served, const HttpRequest& request, const Exchan
     const std::string session = in.text("session");
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    auto watch = served.node->attach(agent, session);
+    auto watch =
+        served.node->follow(calls::attach(agent, session), [exchange](const Result<Unit>& item) {
+            if (!item) exchange.end_stream(item.error());
+        });
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept, acts = served.acts, session] {
