@@ -89,6 +89,7 @@ nav:
           - internals/design/state.md
           - internals/design/agreement.md
           - internals/design/voters.md
+          - internals/design/removal.md
           - internals/design/recovery.md
           - internals/design/founding.md
           - internals/design/tasks.md
