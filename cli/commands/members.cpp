@@ -112,11 +112,11 @@ Result<Exit> show_agents(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
-// After the handover, the node waits up to 20 s for another member to confirm its departure.
+// After the handover, the node waits up to 10 s for another member to confirm its departure.
 Result<Exit> ask_to_leave_forever(Invocation call, Terminal& terminal) {
     if (!call.timeout_given) call.timeout = std::chrono::minutes{2};
     const Value::Map request{{"timeout_ms", timeout_value(call)}};
-    call.timeout += std::chrono::seconds{20};
+    call.timeout += std::chrono::seconds{11};
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     terminal.note("handing over the node's vote and work");

@@ -98,8 +98,16 @@ TEST_CASE("the only voter is not removed, but can leave for ever", "[node][remov
     Removing mesh(2);
     CHECK(mesh.remove(1, 0).error().name == "voter_needed");
     REQUIRE(mesh.ask<RegisterState>(0, RegisterCasAsk{"leader", Value("ann")}));
-    REQUIRE(mesh.ask<Done>(0, LeaveForeverAsk{}));
+    mesh.run(11s);
+    mesh.starved = {1};
+    mesh.write(0, "last");
+    const CallId leaving = mesh.call(0, LeaveForeverAsk{});
+    mesh.run(5s);
+    CHECK(mesh.answers(leaving).empty());
+    mesh.starved.clear();
+    REQUIRE(mesh.answer<Done>(leaving));
     mesh.kill(0);
+    CHECK(mesh.has(1, "last"));
     CHECK(mesh.ask<RegisterState>(1, RegisterGetAsk{"leader", 4s}).value().value == Value("ann"));
     CHECK(mesh.ask<Done>(1, LeaveForeverAsk{}).error().name == "voter_needed");
 }

@@ -2,12 +2,11 @@
 
 #include "auction/auctions.hpp"
 #include "node/calls/members.hpp"
-#include "node/calls/state.hpp"
 #include "node/kit/departures.hpp"
+#include "node/kit/position.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 namespace starling::node {
@@ -17,10 +16,10 @@ constexpr Duration farewell_confirmed_within = std::chrono::seconds{10};
 constexpr Duration farewell_period = std::chrono::milliseconds{500};
 constexpr Duration departure_grace = std::chrono::seconds{5};
 
-Error departure_unconfirmed(const std::string& what, Changed changed) {
+Error departure_unconfirmed() {
     return {ErrorCode::unknown, "timed_out",
-            "no other member confirmed " + what + "; the node takes no new work until it restarts",
-            "check starling members, then run starling leave --forever again", changed};
+            "no other member confirmed the departure; the node takes no new work until it restarts",
+            "check starling members, then run starling leave --forever again", Changed::unknown};
 }
 
 }  // namespace
@@ -28,6 +27,7 @@ Error departure_unconfirmed(const std::string& what, Changed changed) {
 DepartureService::DepartureService(const Cores& cores)
     : key_(cores.setup.key),
       gossip_(cores.gossip),
+      store_(cores.store),
       quorum_(cores.quorum),
       auctions_(cores.auctions),
       calls_(cores.calls) {}
@@ -67,7 +67,7 @@ void DepartureService::on_tick(const Turn& turn) {
         until_ = now + departure_grace;
     }
     if (stage_ == Stage::vote) hand_over_vote(turn);
-    if (stage_ == Stage::work && now >= until_) replicate_writes(turn);
+    if (stage_ == Stage::work && now >= until_) begin_farewell(turn);
     if (stage_ == Stage::farewell) say_farewell(turn);
     if (stage_ == Stage::gone && now >= until_) stage_ = Stage::staying;
 }
@@ -76,7 +76,7 @@ void DepartureService::hand_over_vote(const Turn& turn) {
     if (quorum_.registers().electorate().seat_of(gossip_.id()) == nullptr) {
         stage_ = Stage::work;
         draining_ = calls_.ask(DrainAsk{}, [this](const Result<Done>&, const Turn& at) {
-            if (stage_ == Stage::work) replicate_writes(at);
+            if (stage_ == Stage::work) begin_farewell(at);
         });
     } else if (callers_.empty() || turn.now.boot_time >= until_) {
         give_up(
@@ -87,30 +87,22 @@ void DepartureService::hand_over_vote(const Turn& turn) {
     }
 }
 
-// A peer applies a batch only after all that its writer had, so this write stands for the others.
-void DepartureService::replicate_writes(const Turn& turn) {
-    stage_ = Stage::writes;
+void DepartureService::begin_farewell(const Turn& turn) {
+    stage_ = Stage::farewell;
     calls_.end(draining_);
     auctions_.drain(turn.now, turn.out);
-    WriteAsk last{{WriteStep::del("starling/departure")}};
-    last.options.copies = 2;
-    last.options.within = farewell_confirmed_within;
-    calls_.ask(std::move(last), [this](const Result<Written>& written, const Turn& at) {
-        if (stage_ != Stage::writes) return;
-        if (!written) return give_up(departure_unconfirmed("this node's writes", Changed::no), at);
-        stage_ = Stage::farewell;
-        repeat_ = at.now.boot_time;
-        until_ = repeat_ + farewell_confirmed_within;
-    });
+    farewell_ = gossip::make_removal(key_.id(), key_, Position(store_).here(turn));  // I2
+    repeat_ = turn.now.boot_time;
+    until_ = repeat_ + farewell_confirmed_within;
 }
 
 void DepartureService::say_farewell(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
-    if (now >= until_) return give_up(departure_unconfirmed("the removal", Changed::unknown), turn);
+    if (now >= until_) return give_up(departure_unconfirmed(), turn);
     if (now < repeat_) return;
     repeat_ = now + farewell_period;
-    turn.out.send_all(turn.links,
-                      gossip::RevocationNews{.removals = {gossip::make_removal(key_.id(), key_)}});
+    turn.out.send_all(turn.links, gossip::RevocationNews{.removals = {farewell_}});
+    turn.out.hold_until_durable(Kind::revocations);  // so that it follows this node's last writes
 }
 
 void DepartureService::give_up(const Error& error, const Turn& turn) {
@@ -120,7 +112,7 @@ void DepartureService::give_up(const Error& error, const Turn& turn) {
 }
 
 std::optional<BootTime> DepartureService::next_deadline() const {
-    if (stage_ == Stage::staying || stage_ == Stage::writes) return std::nullopt;
+    if (stage_ == Stage::staying) return std::nullopt;
     return stage_ == Stage::farewell ? std::min(until_, repeat_) : until_;
 }
 

@@ -1,13 +1,13 @@
 // Takes this node out of its mesh for ever, without losing what it holds.
 //
-//   staying ──call──> vote ──no seat──> work ──drained──> writes ──replicated──> farewell
-//      ^               │ timeout                                                    │ notice
-//      └───────────────┘                                     ended <──── grace ── gone
+//   staying ──call──> vote ──no seat──> work ──drained──> farewell ──notice──> gone
+//      ^               │ timeout                            │ timeout
+//      └───────────────┴────────────────────────────────────┘
 //
 // Invariants:
 //   I1  Until its seat is handed over, the node can stay as if nothing had happened.
-//   I2  The node signs its removal only when another member has all its writes.  From `writes` on,
-//       it accepts no requests.
+//   I2  Its removal names its position, and a member accepts it only when it has all those writes.
+//       From `farewell` on, the node accepts no requests.
 //   I3  The call succeeds only when another member has stored the removal.
 //
 // Not thread safe.
@@ -37,25 +37,27 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
     // I2.  The node also keeps running meanwhile, so that its owner can get the response.
-    [[nodiscard]] bool is_closed() const { return stage_ >= Stage::writes; }
+    [[nodiscard]] bool is_closed() const { return stage_ >= Stage::farewell; }
 
 private:
-    enum class Stage : std::uint8_t { staying, vote, work, writes, farewell, gone };
+    enum class Stage : std::uint8_t { staying, vote, work, farewell, gone };
 
     [[nodiscard]] std::optional<Error> obstacle() const;
     void hand_over_vote(const Turn& turn);
-    void replicate_writes(const Turn& turn);
+    void begin_farewell(const Turn& turn);
     void say_farewell(const Turn& turn);
     void give_up(const Error& error, const Turn& turn);
 
     const SigningKey& key_;
     gossip::Gossip& gossip_;
+    crdt::Store& store_;
     const quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
     Stage stage_ = Stage::staying;
     std::set<CallId> callers_;
     Bytes attributes_;  // of the claim before
+    gossip::Removal farewell_;
     CallId draining_{};
     BootTime until_{};   // the end of this stage
     BootTime repeat_{};  // of the farewell

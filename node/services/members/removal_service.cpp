@@ -3,6 +3,7 @@
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/departures.hpp"
+#include "node/kit/position.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -77,8 +78,17 @@ void RemovalService::on(const NodeId& from, const gossip::RevocationNews& news, 
     gossip_.rotate(news.rotations, from, turn.now, turn.out);
     for (const gossip::Removal& removal : news.removals) {
         if (gossip_.revocations().removals().contains(removal.node)) continue;
-        if (is_authentic(removal)) gossip_.remove(removal, from, turn.now, turn.out);
+        const bool is_farewell = removal.node == from && removal.signer == from;
+        if (!is_authentic(removal) || (is_farewell && !has_writes_of(removal, turn))) continue;
+        gossip_.remove(removal, from, turn.now, turn.out);
+        if (is_farewell) turn.out.hold_until_durable(Kind::revocations);  // those writes first
     }
+}
+
+// Asks at once for what is missing.  The node that leaves repeats its farewell.
+bool RemovalService::has_writes_of(const gossip::Removal& farewell, const Turn& turn) {
+    const BootTime since = turn.now.boot_time - Position::asks_after;
+    return Position(store_).look(farewell.proof, farewell.node, since, turn) == Sight::clear;
 }
 
 // I1

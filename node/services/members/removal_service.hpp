@@ -51,6 +51,7 @@ private:
     [[nodiscard]] std::optional<Error> fault_in_signer(const gossip::Removal& removal,
                                                        const Turn& turn) const;
     [[nodiscard]] std::optional<Error> fault_in_target(const NodeId& node) const;
+    [[nodiscard]] bool has_writes_of(const gossip::Removal& farewell, const Turn& turn);
     [[nodiscard]] bool is_needed(const NodeId& node) const;
     // Answers the call, unless it has to wait for a change of the voters.
     bool settle(CallId call, const Waiting& waiting, const Turn& turn);
@@ -64,7 +65,7 @@ private:
     gossip::Gossip& gossip_;
     const quorum::Quorum& quorum_;
     const Verifier& verifier_;
-    const crdt::Store& store_;
+    crdt::Store& store_;
     MeshId mesh_;
     TokenRecords tokens_;
     StrictRecords rotations_;  // by number: the step, with its pins
