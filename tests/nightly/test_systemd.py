@@ -39,20 +39,12 @@ def test_the_unit_permits_every_system_call_of_a_node(network: Network) -> None:
         allowed = allowed - calls if line.startswith("~") else allowed | calls
     a, b = network.add("a", "b")
     secret = a.run("starling", "cluster", "secret").stdout
-    node = [
-        "starling",
-        "node",
-        "--secret-file",
-        "secret",
-        "--peers",
-        "a,b",
-        "--api",
-        "0.0.0.0:7900",
-    ]
+    node = ["starling", "node", "--secret-file=secret", "--peers=a,b", "--api=0.0.0.0:7900"]
     for host in a, b:
         host.write("secret", secret, mode=0o600)
     b.start(*node)
-    traced = a.start("strace", "-fo", "calls", *node, "--socket-group", "users")
+    shared = ["--http", "unix:/run/starling/node.sock", "--socket-group", "users"]
+    traced = a.start("strace", "-fo", "calls", *node, *shared)
     wait_for("the mesh", lambda: "node.ready" in traced.output())
     for command in "set key value", "doctor", f"backup {a.home}/backup.db", "metrics", "leave":
         a.run("starling", *command.split(), "--timeout", "1m")
@@ -80,7 +72,7 @@ def test_the_watchdog_is_not_fed_while_the_disk_hangs(network: Network) -> None:
             return False
 
         variables = {"NOTIFY_SOCKET": inbox.getsockname(), "WATCHDOG_USEC": "1000000"}
-        host.start("starling", "node", env=variables)
+        node = host.start("starling", "node", env=variables)
         assert is_fed(PATIENCE)
         pid = host.run("pidof", "starling").stdout.strip()
         delay = "inject=fsync,fdatasync:delay_enter=600s"
@@ -89,7 +81,7 @@ def test_the_watchdog_is_not_fed_while_the_disk_hangs(network: Network) -> None:
         write = host.start("starling", "set", "key", "value", "--timeout", "2m")
         wait_for("the silence", lambda: not is_fed(3))
         assert write.poll() is None
-        assert host.run("starling", "status", "--timeout", "1s", check=False).returncode != 3
+        assert node.poll() is None
         tracer.kill()
         assert write.wait() == 0
         assert is_fed(PATIENCE)
