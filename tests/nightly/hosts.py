@@ -23,6 +23,7 @@ SET_UP = """
 mount -t tmpfs -o mode=755 run /run
 mkdir -p /run/etc/upper /run/etc/work /run/user/0
 chmod 700 /run/user/0
+mkdir -m 1777 /run/tmp
 mount -t overlay -o lowerdir=/etc,upperdir=/run/etc/upper,workdir=/run/etc/work etc /etc
 hostname "$1"
 """
@@ -79,6 +80,7 @@ class Host:
             "PATH": f"{home}/bin:{SYSTEM_PATH}",
             "HOME": str(home),
             "XDG_RUNTIME_DIR": "/run/user/0",
+            "TMPDIR": "/run/tmp",  # clients would also find the machine's nodes in /tmp
             "LANG": "C.UTF-8",
         }
         self.is_on = True
