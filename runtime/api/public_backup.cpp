@@ -66,6 +66,9 @@ Result<void> stage_backup(const std::string& file, const std::string& staged,
     remove_journal_files(staged);
     std::error_code error;
     fs::copy_file(file, staged, error);
+    if (!error && io::file_exists(file + "-wal")) {  // a journal from a disk snapshot
+        fs::copy_file(file + "-wal", staged + "-wal", error);
+    }
     if (!error) fs::permissions(staged, fs::perms::owner_read | fs::perms::owner_write, error);
     if (error) {
         return failure(ErrorCode::failed, "file_unwritable",

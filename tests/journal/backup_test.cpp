@@ -3,6 +3,7 @@
 
 #include "journal/journal.hpp"
 #include "journal/mending.hpp"
+#include "journal/shrinking.hpp"
 #include <catch2/catch.hpp>
 #include <sqlite3.h>
 #include <sys/wait.h>
@@ -31,6 +32,20 @@ bool commit(Journal& journal, int number) {
                     view_of(std::string(1000, static_cast<char>('a' + number % 26))));
     const Effects* turns[] = {&effects};
     return journal.commit(turns).has_value();
+}
+
+bool erase(Journal& journal, int count) {
+    Effects effects;
+    for (int i = 0; i < count; ++i) effects.erase(Table::values, view_of(std::to_string(i)));
+    const Effects* turns[] = {&effects};
+    return journal.commit(turns).has_value();
+}
+
+void settle_and_measure(Journal& journal) {
+    journal.begin_pass();
+    while (journal.has_chores()) REQUIRE(journal.do_chores());
+    REQUIRE(journal.checkpoint());
+    REQUIRE(journal.measure());
 }
 
 // -1: a read failed.
@@ -87,6 +102,40 @@ TEST_CASE("a copy has all that was committed until its last step", "[journal][ba
     CHECK(records_in(copy) == count);
     CHECK_FALSE(std::filesystem::exists(copy + ".part"));
     REQUIRE(commit(*journal, count));
+}
+
+TEST_CASE("a backup has its mark, and follows erasures in its copied part", "[journal][backup]") {
+    const Scratch scratch;
+    const std::string copy = scratch.file("copy.db");
+    const auto journal = opened(scratch.file("journal.db"));
+    for (int i = 0; i < first_records; ++i) REQUIRE(commit(*journal, i));
+    const auto backup = journal->begin_backup(copy);
+    REQUIRE(backup);
+    (*backup)->add_mark(view_of("backup"), view_of("monday"));
+    REQUIRE_FALSE((*backup)->step().value());
+    REQUIRE(erase(*journal, first_records - 10));
+    REQUIRE((*backup)->step().value());
+    CHECK(read_mark(copy, view_of("backup")).value().has_value());
+    CHECK_FALSE(journal->read(Table::meta, view_of("backup")).has_value());
+    CHECK(records_in(copy) == 10);
+}
+
+TEST_CASE("a mostly unused journal shrinks, and keeps its records", "[journal][backup]") {
+    const Scratch scratch;
+    const std::string path = scratch.file("journal.db");
+    auto journal = opened(path);
+    Shrinking shrinking(1);
+    for (int i = 0; i < first_records; ++i) REQUIRE(commit(*journal, i));
+    settle_and_measure(*journal);
+    CHECK_FALSE(shrinking.is_due(*journal));
+    const auto largest = std::filesystem::file_size(path);
+    REQUIRE(erase(*journal, first_records - 10));
+    settle_and_measure(*journal);
+    while (shrinking.is_due(*journal)) REQUIRE(shrinking.step(journal));
+    CHECK(std::filesystem::file_size(path) < largest / 10);
+    REQUIRE(commit(*journal, 0));
+    journal.reset();
+    CHECK(records_in(path) == 11);
 }
 
 TEST_CASE("a file that is there is never taken for a copy", "[journal][backup]") {

@@ -1,0 +1,149 @@
+"""Backups, restores and forced recovery on real nodes."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from recovery_nodes import Node, make_mesh, must, refusal
+
+import starling
+
+
+@pytest.fixture
+def place() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="starling-") as name:
+        yield Path(name)
+
+
+@pytest.fixture
+def nodes(place: Path) -> Iterator[list[Node]]:
+    """The test adds its nodes, and they are killed at its end."""
+    started: list[Node] = []
+    yield started
+    for node in started:
+        node.kill()
+
+
+def start_alone(nodes: list[Node], directory: Path) -> Node:
+    node = Node(directory, "--bind", "127.0.0.1:0")
+    nodes.append(node)
+    node.start()
+    node.wait_for(ready=True)
+    return node
+
+
+def next_fence(node: Node) -> int:
+    with node.connect() as mesh, mesh.lease("nightly") as lease:
+        return lease.fence
+
+
+def test_each_restore_of_a_single_node_raises_fences(place: Path, nodes: list[Node]) -> None:
+    backup = place / "monday.db"
+    node = start_alone(nodes, place / "first")
+    node.must("register", "cas", "seats", 1, "--if-version", 0)
+    assert node.must("backup", backup)["complete"]
+    version = node.must("register", "cas", "seats", 2, "--if-version", "any")["version"]
+    fence = next_fence(node)
+    assert "journal_locked" in refusal("restore", backup, "--dir", node.directory)
+    assert "quorum_alive" in node.refusal("mesh", "recover", "--force")
+    node.kill()
+
+    shutil.copy(backup, node.directory / "journal.db")
+    (node.directory / "journal.db-wal").unlink(missing_ok=True)
+    must("restore", backup, "--dir", place / "second")
+    for directory in (place / "first", place / "second"):
+        node = start_alone(nodes, directory)
+        seats = node.must("register", "get", "seats")
+        assert seats["value"] == 1
+        assert seats["version"] > version
+        assert next_fence(node) > fence
+        version, fence = seats["version"], next_fence(node)
+        node.kill()
+
+    # A journal from a disk snapshot has no mark, and part of it is in the write-ahead log.
+    must("restore", node.directory / "journal.db", "--dir", node.directory)
+    assert start_alone(nodes, node.directory).must("register", "get", "seats")["version"] > fence
+
+
+def test_a_subscriber_learns_of_the_gap(place: Path, nodes: list[Node]) -> None:
+    node = start_alone(nodes, place / "node")
+    node.must("backup", place / "monday.db")
+    with node.connect() as mesh:
+        mesh.publish("tick", "lost")
+        events = mesh.events("tick", since="start")
+        assert next(events).data == "lost"
+        node.kill()
+        must("restore", place / "monday.db", "--dir", node.directory)
+        node.start()
+        with pytest.raises(starling.CursorInvalid):
+            next(events)
+
+
+def test_a_refused_restore_changes_nothing(place: Path, nodes: list[Node]) -> None:
+    backup, other = place / "monday.db", place / "other"
+    start_alone(nodes, place / "node").must("backup", backup)
+    must("id", "new", "--dir", other, "--address", "127.0.0.1:1")
+    before = {path.name: path.read_bytes() for path in other.iterdir()}
+    (place / "text.db").write_text("not a backup\n" * 500)
+    (place / "short.db").write_bytes(backup.read_bytes()[:-4096])
+    for name, error in [
+        ("absent.db", "file_missing"),
+        ("text.db", "journal_damaged"),
+        ("short.db", "journal_damaged"),
+        ("monday.db", "journal_foreign"),
+    ]:
+        assert error in refusal("restore", place / name, "--dir", other)
+    assert {path.name: path.read_bytes() for path in other.iterdir()} == before
+
+
+def test_a_backup_of_a_spare_rebuilds_the_mesh(place: Path, nodes: list[Node]) -> None:
+    nodes += make_mesh(place, 2)
+    for node in nodes:
+        node.start()
+    for node in nodes:
+        node.wait_for(ready=True, voters_available=1)
+    spare, voter = sorted(nodes, key=lambda node: node.must("status")["voter"])
+    runs: list[int] = []
+
+    def pay(amount: int) -> int:
+        runs.append(amount)
+        return amount
+
+    with voter.connect() as mesh:
+        mesh.skill("pay")(pay)
+        assert mesh.offer("pay", 7, id="invoice-1") == 7
+        mesh.register_cas("seats", 1, if_version=0)
+        mesh.set_limit("credit", 10)
+    assert spare.must("backup", place / "spare.db")["complete"]
+    voter.must("backup", place / "voter.db")
+    fence = next_fence(voter)
+
+    # The only voter cannot know what it has forgotten, so both nodes name the command.
+    voter.kill()
+    must("restore", place / "voter.db", "--dir", voter.directory)
+    voter.start()
+    for node in nodes:
+        node.wait_for(needs_recovery=True, ready=False)
+    assert "starling mesh recover" in spare.refusal("register", "get", "seats", "--timeout", "1s")
+    for node in nodes:
+        node.kill()
+
+    must("restore", place / "spare.db", "--dir", place / "new", "--recover")
+    node = start_alone(nodes, place / "new")
+    assert next_fence(node) > fence
+    with node.connect() as mesh:
+        mesh.skill("pay")(pay)
+        assert mesh.register_get("seats").value == 1
+        assert mesh.offer("pay", 7, id="invoice-1") == 7
+        assert mesh.offer("pay", 8, id="invoice-2") == 8
+        with mesh.reserve("credit", 10):
+            pass
+        mesh.on("raw", group="double", out="doubled")(lambda event: event.data * 2)
+        mesh.ready()
+        mesh.publish("raw", 21, copies=1)
+        assert next(mesh.events("doubled", since="start")).data == 42
+    assert runs == [7, 8]
