@@ -13,7 +13,7 @@ from typing import Any
 
 import starling
 
-PATIENCE = 60.0
+PATIENCE = 30.0
 
 
 def run(*words: object) -> subprocess.CompletedProcess[str]:
