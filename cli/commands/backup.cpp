@@ -94,7 +94,8 @@ std::string recovery_text(const Value& report, const Value::List& members) {
     }
     return found + fmt::format(
                        "recovered: this node is the only voter, with {} registers and {} tasks\n"
-                       "versions and fencing tokens continue above {}\n",
+                       "versions and fencing tokens continue above {}\n"
+                       "next: starling member remove NAME, for each node that will not return\n",
                        number_at(report, "registers"), number_at(report, "tasks"),
                        number_at(report, "floor"));
 }

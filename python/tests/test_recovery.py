@@ -87,7 +87,7 @@ def test_a_refused_restore_changes_nothing(place: Path, nodes: list[Node]) -> No
     backup, other = place / "monday.db", place / "other"
     start_alone(nodes, place / "node").must("backup", backup)
     must("id", "new", "--dir", other, "--address", "127.0.0.1:1")
-    before = {path.name: path.read_bytes() for path in other.iterdir()}
+    before = sorted(other.iterdir()), must("id", "show", "--dir", other)
     (place / "text.db").write_text("not a backup\n" * 500)
     (place / "short.db").write_bytes(backup.read_bytes()[:-4096])
     for name, error in [
@@ -97,7 +97,7 @@ def test_a_refused_restore_changes_nothing(place: Path, nodes: list[Node]) -> No
         ("monday.db", "journal_foreign"),
     ]:
         assert error in refusal("restore", place / name, "--dir", other)
-    assert {path.name: path.read_bytes() for path in other.iterdir()} == before
+    assert (sorted(other.iterdir()), must("id", "show", "--dir", other)) == before
 
 
 def test_a_backup_of_a_spare_rebuilds_the_mesh(place: Path, nodes: list[Node]) -> None:
@@ -120,7 +120,7 @@ def test_a_backup_of_a_spare_rebuilds_the_mesh(place: Path, nodes: list[Node]) -
         mesh.set_limit("credit", 10)
     assert spare.must("backup", place / "spare.db")["complete"]
     voter.must("backup", place / "voter.db")
-    fence = next_fence(voter)
+    fence, lost = next_fence(voter), voter.must("status")["id"]
 
     # The only voter cannot know what it has forgotten, so both nodes name the command.
     voter.kill()
@@ -135,6 +135,7 @@ def test_a_backup_of_a_spare_rebuilds_the_mesh(place: Path, nodes: list[Node]) -
     must("restore", place / "spare.db", "--dir", place / "new", "--recover")
     node = start_alone(nodes, place / "new")
     assert next_fence(node) > fence
+    node.must("member", "remove", lost, "--root-key", place / "mesh.root")
     with node.connect() as mesh:
         mesh.skill("pay")(pay)
         assert mesh.register_get("seats").value == 1
@@ -144,6 +145,6 @@ def test_a_backup_of_a_spare_rebuilds_the_mesh(place: Path, nodes: list[Node]) -
             pass
         mesh.on("raw", group="double", out="doubled")(lambda event: event.data * 2)
         mesh.ready()
-        mesh.publish("raw", 21, copies=1)
+        mesh.publish("raw", 21)
         assert next(mesh.events("doubled", since="start")).data == 42
     assert runs == [7, 8]

@@ -43,6 +43,7 @@ void BallotCheck::on_started(std::uint32_t host, Boot boot, Duration) {
 
 void BallotCheck::on_traced(std::uint32_t host, const TraceRecord& record, Duration now) {
     if (record.event == Event::electorate_changed) sizes_[record.fields[0]] = record.fields[2];
+    if (record.event == Event::mesh_recovered) unannounced_.insert(host);
     if (record.event != Event::register_changed) return;
     const Ballot ballot{record.fields[2], ids_[host], boots_[host]};
     const std::string& name = names_[record.fields[0]];
@@ -81,6 +82,7 @@ void BallotCheck::on_said(const Told& frame) {
         const auto news = decoded<quorum::ElectorateNews>(decoder_, frame.body);
         if (news && news->electorate.is_recovered_by(ids_[frame.host])) {
             on_electorate(encoded(news->electorate));
+            unannounced_.erase(frame.host);
         }
     }
 }
@@ -113,6 +115,7 @@ std::optional<Duration> BallotCheck::lease_proposed(std::uint32_t host,
 }
 
 void BallotCheck::on_promise(const Told& frame, const quorum::Promise& message) {
+    if (unannounced_.contains(frame.host)) add_voter({ids_[frame.host], message.journal});
     const auto number = voter(ids_[frame.host], message.journal);
     if (!number) return;
     Bound& bound = bounds_[{*number, message.name}];
@@ -233,13 +236,14 @@ void BallotCheck::on_electorate(const Bytes& value) {
         proposed_sizes_.try_emplace(electorate->epoch(), limits::voters).first->second;
     size = std::min(size, electorate->size());
     for (const quorum::Seat& seat : electorate->seats()) {
-        if (!seat.is_vacant() && !voter(seat.voter.node, seat.voter.journal)) {
-            voters_.push_back(seat.voter);
-            if (std::ranges::find(nodes_, seat.voter.node) == nodes_.end()) {
-                nodes_.push_back(seat.voter.node);
-            }
-        }
+        if (!seat.is_vacant()) add_voter(seat.voter);
     }
+}
+
+void BallotCheck::add_voter(const Voter& added) {
+    if (voter(added.node, added.journal)) return;
+    voters_.push_back(added);
+    if (std::ranges::find(nodes_, added.node) == nodes_.end()) nodes_.push_back(added.node);
 }
 
 // One for all memories of a node.

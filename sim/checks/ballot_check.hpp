@@ -103,10 +103,12 @@ private:
     void violated(const char* invariant, const Told& frame, const std::string& what);
 
     void on_electorate(const Bytes& value);
+    void add_voter(const Voter& added);
     [[nodiscard]] std::uint64_t bit_of(std::uint32_t voter) const;
 
-    std::vector<Voter> voters_;                   // the latest memory of a node stands last
-    std::vector<NodeId> nodes_;                   // of these, each once
+    std::vector<Voter> voters_;            // the latest memory of a node stands last
+    std::vector<NodeId> nodes_;            // of these, each once
+    std::set<std::uint32_t> unannounced_;  // hosts that have recovered, and have told nobody yet
     std::map<std::uint64_t, std::size_t> sizes_;  // of the electorate, by epoch
     std::map<std::uint64_t, std::size_t> proposed_sizes_;
     std::vector<NodeId> ids_;  // of hosts
