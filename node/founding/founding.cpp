@@ -241,7 +241,8 @@ std::string Founding::waiting_for(BootTime now) const {
         const bool is_needed = entry < setup_.founders || founders_.empty();
         if (setup_.entries[entry] == record_.entry || !(is_needed || refuses)) continue;
         const std::string why = obstacle(entry, now);
-        if (!why.empty()) awaited.push_back(setup_.entries[entry] + " (" + why + ")");
+        if (why.empty()) continue;
+        awaited.emplace_back(setup_.entries[entry]).append(" (").append(why).append(")");
         if (awaited.size() == founders_max) break;
     }
     if (!awaited.empty()) return "waiting for " + comma_list(awaited, ", ");

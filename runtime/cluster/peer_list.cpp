@@ -78,6 +78,7 @@ Result<PeerList> slurm_peers(const PeerWords& words) {
     const auto step = read_slurm_step();
     if (!step) return tl::unexpected<Error>(step.error());
     std::vector<std::string> texts;
+    texts.reserve(step->tasks.size());
     for (const SlurmTask& task : step->tasks) {
         texts.push_back(fmt::format("{}:{}", task.host, port + task.local_id));
     }
@@ -109,6 +110,7 @@ Result<PeerList> statefulset_peers(const PeerWords& words) {
     };
     const std::size_t founders = std::min<std::size_t>(replicas, node::founders_max);
     std::vector<std::string> texts;
+    texts.reserve(founders + 2);
     for (std::size_t number = 0; number < founders; ++number) texts.push_back(entry_of(number));
     if (*ordinal >= founders) texts.push_back(entry_of(*ordinal));
     texts.push_back(fmt::format("{}:{}", words[1], words[2]));
