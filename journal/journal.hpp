@@ -119,9 +119,12 @@ public:
 
     [[nodiscard]] const Space& space() const { return space_; }
 
-    // An erased record takes its space until a pass over the recent records, which only further
-    // writes would cause. begin_pass() makes that a chore.
-    [[nodiscard]] bool has_recent_erasures() const { return has_erased_; }
+    // An erased or overwritten record takes its space until a pass over the recent records, which
+    // only further writes would cause. begin_pass() makes that a chore.
+    [[nodiscard]] bool may_free_space() const {
+        constexpr std::size_t records_worth_a_pass = 256;
+        return has_erased_ || recent_.records().size() >= records_worth_a_pass;
+    }
 
     void begin_pass();
 

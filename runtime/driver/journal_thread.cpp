@@ -111,7 +111,7 @@ bool JournalThread::may_linger() const {
 void JournalThread::await_work(std::unique_lock<std::mutex>& lock) {
     const auto has_work = [this] { return closing_ || !waiting_.empty() || !copies_.empty(); };
     const bool may_shrink =
-        journal_->has_recent_erasures() && file_bytes_ >= journal::Shrinking::waste_min;
+        journal_->may_free_space() && file_bytes_ >= journal::Shrinking::waste_min;
     if (may_shrink && !changed_.wait_for(lock, idle_before_pass, has_work)) {
         return journal_->begin_pass();
     }

@@ -5,6 +5,7 @@
 #include "node/calls/state.hpp"
 #include "quorum/messages.hpp"
 #include "quorum/names.hpp"
+#include "quorum/seat_messages.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -92,7 +93,17 @@ void RecoveryCheck::on_recovered(std::uint32_t host, std::uint64_t floor, Durati
                        {now, host, std::to_string(voting) + " voters were running"});
 }
 
+// A commit that a crash interrupts may be on the disk all the same.
+void RecoveryCheck::on_electorate(const Told& frame) {
+    const auto news = decoded<quorum::ElectorateNews>(decoder_, frame.body);
+    if (!news) return;
+    const auto found = floors_.find(news->electorate.recovery().floor);
+    if (found == floors_.end()) return;
+    lineages_.at(frame.host) = std::max(lineages_.at(frame.host), found->second);
+}
+
 void RecoveryCheck::on_said(const Told& frame) {
+    if (frame.kind == Kind::electorate) return on_electorate(frame);
     if (frame.kind != Kind::accepted || !is_undisturbed_) return;
     const auto vote = decoded<quorum::Accepted>(decoder_, frame.body);
     if (vote && floors_.empty()) holders_[vote->name].insert(frame.host);

@@ -59,6 +59,7 @@ public:
 
 private:
     void on_recovered(std::uint32_t host, std::uint64_t floor, Duration now);
+    void on_electorate(const Told& frame);
 
     const World& world_;
     Findings& findings_;

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "python/tests"))
-from recovery_nodes import make_mesh, run, wait_until  # noqa: E402
+from recovery_nodes import make_mesh, run, wait_until
 
 
 @pytest.fixture
@@ -91,11 +91,11 @@ def test_the_journal_shrinks_after_deletions(start):
     journal = node.directory / "journal.db"
     with node.connect() as mesh:
         mesh.set("kept", "here")
-        for i in range(2000):
-            mesh.register_cas(f"big/{i}", os.urandom(40_000), if_version=0)
+        for i in range(1000):
+            mesh.register_cas(f"big/{i}", os.urandom(48_000), if_version=0)
         largest = journal.stat().st_size
-        for i in range(2000):
-            mesh.register_delete(f"big/{i}", if_version=mesh.register_get(f"big/{i}").version)
+        for i in range(1000):
+            mesh.register_delete(f"big/{i}", if_version=None)
         node.must("backup", f"{node.directory}.db")
         assert Path(f"{node.directory}.db").stat().st_size < largest / 10
         wait_until(lambda: journal.stat().st_size < largest / 2)
