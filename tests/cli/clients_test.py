@@ -158,7 +158,7 @@ def node(ask):
     assert ask("GET /v1/mesh")["mesh_file"]
     assert ask("GET /healthz") and ask("GET /readyz") and "# HELP" in ask("GET /metrics")
     assert os.path.exists(ask("POST /v1/backup", file=ask.place + "/copy")["file"])
-    ask("POST /v1/recover", status=409, force=True)  # the quorum is alive
+    ask("POST /v1/recover", status=412, force=True)  # the quorum is alive
     ask("POST /v1/admit", status=400, certificate="00")
     assert ask("GET /v1/mesh/authority")["rotations"] == 0
     ask("POST /v1/mesh/authority", status=400, rotation="00")
