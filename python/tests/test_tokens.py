@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -43,11 +44,14 @@ def pair(mesh: TokenMesh) -> Iterator[tuple[Client, Client]]:
         yield mesh.agent("ann", allow, stack), mesh.agent("bob", allow, stack)
 
 
-def operations() -> Iterator[tuple[str, Json]]:
+@cache
+def operations() -> list[tuple[str, Json]]:
     document = json.loads(subprocess.check_output([PROGRAM, "openapi"]))
-    for path, methods in document["paths"].items():
-        for method, operation in methods.items():
-            yield f"{method.upper()} {re.sub('{.*}', 'x', path)}", operation
+    return [
+        (f"{method.upper()} {re.sub('{.*}', 'x', path)}", operation)
+        for path, methods in document["paths"].items()
+        for method, operation in methods.items()
+    ]
 
 
 def revoke(mesh: TokenMesh, client: Client) -> None:
@@ -93,6 +97,7 @@ def test_every_route_refuses_wrong_expired_revoked_and_narrow_tokens(mesh: Token
 
 def test_each_documented_scope_is_enough_to_read_its_routes(mesh: TokenMesh) -> None:
     clients = {scope: mesh.agent("ann", scope) for scope in SCOPES} | {"admin": mesh.admin("ops")}
+    kept = mesh.stack.enter_context(closing(clients["admin"].connect()))
     for route, operation in operations():
         streams = "text/event-stream" in operation["responses"].get("200", {}).get("content", {})
         if not route.startswith("GET") or streams:
@@ -104,7 +109,9 @@ def test_each_documented_scope_is_enough_to_read_its_routes(mesh: TokenMesh) -> 
             # The scope work reads only the leases of claims.
             path = route.replace("leases/x", "leases/claim%2Fx") if scope == "work" else route
             fields = {"within_ms": 0} if route.endswith("/value") else {}
-            assert clients[scope].refusal(path, **fields) != NARROW, (route, scope)
+            response = clients[scope].begin(path, fields, kept).getresponse()
+            body = response.read()
+            assert response.status not in (401, 403), (route, scope, body)
 
 
 def test_the_loopback_port_accepts_access_tokens(mesh: TokenMesh) -> None:
