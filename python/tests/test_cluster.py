@@ -135,7 +135,7 @@ def test_founders_make_one_mesh_that_others_and_an_emptied_founder_join(site: Si
     mesh = site.one_mesh()
     assert site.ask("d", "status")["voters"] == 3
     (site.directory / "policy.json").write_text('{"records": {"plan/": {"strict": true}}}')
-    assert site.ask("d", "apply", "policy.json", "--secret-file", "secret")
+    wait_until("a policy", lambda: site.ask("d", "apply", "policy.json", "--secret-file", "secret"))
     wait_until("a write", lambda: site.ask("d", "set", "plan/route", "north"))
 
     site.kill("a")
