@@ -249,7 +249,7 @@ const std::vector<Command> transfer_table{
      .examples = {"starling export > keys.jsonl",
                   "starling export price/ | gzip > prices.jsonl.gz"},
      .notes = "Each line holds one value, or one element of a set. The export reads one node's "
-              "replicas while writes continue, so it is no snapshot. It omits the policy, "
+              "replicas while writes continue, so it is not a snapshot. It omits the policy, "
               "contracts, events, tasks and history; starling backup holds everything.",
      .run = export_lines},
     {.name = "import",
