@@ -31,7 +31,7 @@ std::span<const Guess> guesses() {
         {{"patch"}, "update"},
         {{"incr", "increment"}, "add"},
         {{"policy apply", "policy set"}, "apply"},
-        {{"nodes", "peers", "cluster", "node ls", "node list"}, "members"},
+        {{"nodes", "peers", "node ls", "node list"}, "members"},
         {{"workers", "skills", "ps"}, "agents"},
         {{"info", "health", "ping", "node status"}, "status"},
         {{"up", "dev up", "dev start"}, "dev"},

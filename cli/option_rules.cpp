@@ -79,7 +79,7 @@ std::vector<OptionRule> common_rules() {
          {},
          "--name names the node that it starts"},
         {{"cluster up", "cluster status", "cluster down"},
-         {"node"},
+         {"node", "url"},
          OptionRule::unused,
          {},
          "--hosts selects the nodes"},
