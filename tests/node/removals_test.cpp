@@ -4,6 +4,7 @@
 #include "gossip/revocations.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/token_grant.hpp"
 #include "node/links/envelope.hpp"
 #include "tests/node/village.hpp"
 
@@ -129,6 +130,43 @@ TEST_CASE("after a rotation the old key neither admits nor removes", "[node][rem
     CHECK(mesh.ask<AdmitAnswer>(3, newcomer).error().name == "certificate_refused");
     CHECK(mesh.remove(3, 2).error().name == "root_key_foreign");
     CHECK(mesh.remove(3, 2, other_key(3)));
+}
+
+TEST_CASE("a rotation is refused if the members changed, or past the limit", "[node][removals]") {
+    Removing mesh(2);
+    const RotateAuthorityAsk stale{mesh.rotation(Village::root_key(), other_key(0))};
+    REQUIRE(mesh.remove(0, 1));
+    CHECK(mesh.ask<MeshAuthority>(0, stale).error().name == "members_changed");
+    SigningKey current = Village::root_key();
+    for (std::size_t step = 0; step < gossip::Rotations::steps_max; ++step) {
+        const SigningKey next(SigningKey::Seed{0, 0, 1, static_cast<std::uint8_t>(step)});
+        REQUIRE(mesh.ask<MeshAuthority>(0, RotateAuthorityAsk{mesh.rotation(current, next)}));
+        current = next;
+    }
+    const RotateAuthorityAsk last{mesh.rotation(current, other_key(1))};
+    CHECK(mesh.ask<MeshAuthority>(0, last).error().name == "too_large");
+}
+
+TEST_CASE("only a valid admin token of the root key removes a member", "[node][removals]") {
+    Removing mesh(3);
+    const MeshId id = MeshId::from_hex(mesh.status(0).mesh).value_or(MeshId{});
+    const SigningKey holder = other_key(1);
+    const auto grant = [&](const SigningKey& signer, Duration age) {
+        return signed_grant(id, signer, holder.id(), {"ops", {"admin"}, 1h}, mesh.now().wall - age);
+    };
+    const auto remove = [&](const TokenGrant& own) {
+        const auto removal = gossip::make_removal(mesh.id(2), holder, encoded(TokenChain{{own}}));
+        return mesh.ask<MemberRemoval>(0, RemoveMemberAsk{encoded(removal)});
+    };
+    CHECK(remove(grant(other_key(2), 0s)).error().name == "token_refused");
+    CHECK(remove(grant(Village::root_key(), 2h)).error().name == "token_expired");
+    const TokenGrant revoked = grant(Village::root_key(), 1min);
+    REQUIRE(mesh.ask<TokenInfo>(0, TokenRecordAsk{grant_text(TokenChain{{revoked}})}));
+    REQUIRE(mesh.ask<TokenInfo>(0, TokenRevokeAsk{revoked.id()}));
+    CHECK(remove(revoked).error().name == "token_revoked");
+    REQUIRE(remove(grant(Village::root_key(), 0s)));
+    mesh.run(100ms);
+    CHECK(mesh.status(1).removed == 1);
 }
 
 }  // namespace
