@@ -1,6 +1,7 @@
 // Removed nodes are refused, and a rotation retires the root key.
 #include "node/calls/removals.hpp"
 
+#include "base/mutant.hpp"
 #include "gossip/revocations.hpp"
 #include "node/calls/agreement.hpp"
 #include "node/calls/state.hpp"
@@ -71,29 +72,61 @@ TEST_CASE("a removed node reads and writes nothing, even after restarts", "[node
     CHECK(mesh.ask<AdmitAnswer>(0, again).error().name == "node_removed");
 }
 
-TEST_CASE("a removal reaches peers without a comparison of tables", "[node][removals]") {
+bool spreads_without_comparing_tables() {
     Removing mesh(4);
     mesh.lost = {Kind::table_digest, Kind::table_entries};
     mesh.kill(2);
     REQUIRE(mesh.remove(0, 3));
     mesh.run(100ms);
-    CHECK(mesh.status(1).removed == 1);
+    const bool reached_link = mesh.status(1).removed == 1;
     mesh.start(2);
     mesh.run(500ms);
-    CHECK(mesh.status(2).removed == 1);
+    return reached_link && mesh.status(2).removed == 1;
 }
 
-TEST_CASE("a member cannot remove another without the root key", "[node][removals]") {
+bool refuses_removal_by_a_member() {
     Removing mesh(3);
     CHECK(mesh.remove(0, 2, other_key(1)).error().name == "root_key_foreign");
     const auto header = header_bytes({.kind = Kind::revocations});
     Bytes frame(header.begin(), header.end());
     Writer body(frame);
-    gossip::RevocationNews{.removals = {gossip::make_removal(mesh.id(2), other_key(1))}}.encode(
-        body);
+    const gossip::RevocationNews news{.removals = {gossip::make_removal(mesh.id(2), other_key(1))}};
+    news.encode(body);
     CHECK(mesh.inject(0, 1, frame) == FrameVerdict::handled);
-    CHECK(mesh.status(0).removed == 0);
+    return mesh.status(0).removed == 0;
 }
+
+bool refuses_certificate_of_a_retired_key() {
+    Removing mesh(1);
+    const RotateAuthorityAsk rotate{mesh.rotation(Village::root_key(), other_key(1))};
+    REQUIRE(mesh.ask<MeshAuthority>(0, rotate));
+    return !mesh.ask<AdmitAnswer>(0, AdmitAsk{encoded(mesh.certificate_for(7)), {}});
+}
+
+TEST_CASE("a removal reaches peers without a comparison of tables", "[node][removals]") {
+    CHECK(spreads_without_comparing_tables());
+}
+
+TEST_CASE("only the current key admits and removes members", "[node][removals]") {
+    CHECK(refuses_removal_by_a_member());
+    CHECK(refuses_certificate_of_a_retired_key());
+}
+
+#ifdef STARLING_MUTANTS
+bool holds_with(std::uint32_t mutant, bool (*holds)()) {
+    choose_mutant(mutant);
+    const bool result = holds();
+    choose_mutant(0);
+    return result;
+}
+
+TEST_CASE("the tests of removals find their mutants", "[node][removals]") {
+    CHECK_FALSE(holds_with(366, spreads_without_comparing_tables));
+    CHECK_FALSE(holds_with(367, spreads_without_comparing_tables));
+    CHECK_FALSE(holds_with(368, refuses_certificate_of_a_retired_key));
+    CHECK_FALSE(holds_with(370, refuses_removal_by_a_member));
+}
+#endif
 
 TEST_CASE("the only voter is not removed, but can leave for ever", "[node][removals]") {
     Removing mesh(2);
