@@ -140,6 +140,7 @@ class RemoteNode(LocalNode):
     def _on_chosen(self, session: RemoteSession) -> None:
         """Runs in the session's thread, before any call can use the session."""
         before, self._last = self._last, session
+        session.slowness = before.next_slowness if before else 1
         if before is not None and before.node != session.node:
             self.moves += 1
             log.warning("moved from the node at %s to %s", before.address, session.address)

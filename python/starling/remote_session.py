@@ -27,6 +27,10 @@ from .wire import HOST_HEADER, document_in, request_bytes
 
 HEARTBEATS = 5  # in one term
 QUICK = 1.0  # seconds that a node gets in the first round
+# A request that stalls each node in turn would make a client move for ever. So the patience doubles
+# with each session that times out, until one has had CALM heartbeats.
+SLOWNESS_MAX = 8
+CALM = 30
 DRIFT = 0.0005  # the most by which two clocks differ in speed
 
 _BROKEN = (OSError, http.client.HTTPException)
@@ -48,6 +52,8 @@ class RemoteSession:
         self.node = ""
         self.endpoints: list[dict[str, Any]] = []
         self.has_ended = False
+        self.slowness = 1  # multiplies the patience for a heartbeat
+        self.next_slowness = 1  # of the session after this one
         self._pins = url.pins
         self._term = url.term
         self._offset = -math.inf  # this machine's clock minus the node's, never too large
@@ -91,14 +97,20 @@ class RemoteSession:
     def keep_alive(self, is_wanted: Callable[[], bool]) -> None:
         """Sends heartbeats until the session is over, and closes it."""
         beats = 0
-        with suppress(*_BROKEN):
+        try:
             while self._stays_quiet(self._term / HEARTBEATS) and is_wanted():
                 beats += 1
+                if beats == CALM:
+                    self.slowness = 1
                 with suppress(Error):  # the node is alive; the client's own calls report the error
                     if beats % HEARTBEATS:
                         self._heartbeat("/v1/endpoints?max=0")
                     else:
                         self.endpoints = self._heartbeat("/v1/endpoints")["items"]
+        except TimeoutError:
+            self.next_slowness = min(2 * self.slowness, SLOWNESS_MAX)
+        except _BROKEN:
+            pass
         self.close()
 
     def get(self, path: str) -> Any:
@@ -128,7 +140,7 @@ class RemoteSession:
         try:
             self._socket.recv(1)
         except TimeoutError:
-            self._socket.settimeout(patience_of(self._term))
+            self._socket.settimeout(patience_of(self._term) * self.slowness)
             return not self.has_ended
         return False
 

@@ -34,6 +34,8 @@ namespace {
 using SessionClock = std::chrono::steady_clock;
 
 constexpr int heartbeats_per_term = 5;
+constexpr std::uint64_t heartbeats_until_calm = 30;
+constexpr int slowness_max = 8;
 constexpr std::chrono::milliseconds quick_patience{1000};
 
 struct OpenMeshes {
@@ -157,8 +159,8 @@ Result<std::unique_ptr<RemoteConnection>> RemoteMesh::connect() {
         const auto current = session();
         if (!current) return tl::unexpected(current.error());
         NodeSession& chosen = **current;
-        auto socket =
-            TlsSocket::dial(context_, chosen.target, chosen.pins, SessionClock::now() + patience_);
+        auto socket = TlsSocket::dial(context_, chosen.target, chosen.pins,
+                                      SessionClock::now() + patience_ * slowness_.load());
         if (socket) return std::make_unique<RemoteConnection>(*current, std::move(*socket));
         end_node_session(chosen);
         cause = socket.error().message;
@@ -250,13 +252,17 @@ Result<void> RemoteMesh::greet(const std::string& address, RemoteTarget target, 
 // that the node is alive; the client's own requests report it.
 void RemoteMesh::keep_alive(const std::shared_ptr<NodeSession>& session, TlsSocket& socket) {
     const auto pause = std::chrono::milliseconds(given_.term) / heartbeats_per_term;
-    for (int beat = 1; !socket.await(POLLIN, SessionClock::now() + pause); ++beat) {
+    for (std::uint64_t beat = 1; !socket.await(POLLIN, SessionClock::now() + pause); ++beat) {
         if (!is_session_open(*session)) return;
-        const bool lists = beat == heartbeats_per_term;
-        if (lists) beat = 0;
-        auto answer = send_heartbeat(*session, socket,
-                                     lists ? "/v1/endpoints" : "/v1/endpoints?max=0", patience_);
-        if (!answer && answer.error().name == "node_unreachable") break;
+        const bool lists = beat % heartbeats_per_term == 0;
+        if (beat == heartbeats_until_calm) slowness_ = 1;
+        auto answer =
+            send_heartbeat(*session, socket, lists ? "/v1/endpoints" : "/v1/endpoints?max=0",
+                           patience_ * slowness_.load());
+        if (!answer && answer.error().name == "node_unreachable") {
+            slowness_ = std::min(2 * slowness_.load(), slowness_max);
+            break;
+        }
         const std::scoped_lock held(lock_);
         if (answer && lists) endpoints_ = std::move(*answer);
     }

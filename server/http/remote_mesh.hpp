@@ -19,6 +19,7 @@
 #include <starling/error.hpp>
 #include <starling/value.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -90,6 +91,10 @@ private:
     const ConnectionString given_;
     const TlsContext context_;
     const std::chrono::milliseconds patience_;  // for a connection or a heartbeat
+
+    // Multiplies that patience. It doubles with each session that fails until one stays calm,
+    // because a request that stalls each node in turn would make the client move for ever.
+    std::atomic<int> slowness_ = 1;
 
     std::mutex choosing_;
     std::shared_ptr<NodeSession> session_;  // guarded by choosing_
