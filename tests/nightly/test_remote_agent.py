@@ -14,8 +14,8 @@ async def main():
     async with starling.connect() as mesh:
         @mesh.skill("double")
         async def double(task):
-            await mesh.set(f"price/{task.payload}", task.payload * 2, copies=2)
-            return task.payload * 2
+            await mesh.set(f"price/{task.data}", task.data * 2, copies=2)
+            return task.data * 2
 
         await mesh.ready()
         print("serving", flush=True)
