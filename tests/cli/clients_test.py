@@ -163,7 +163,7 @@ def node(ask):
     assert ask("GET /v1/mesh/authority")["rotations"] == 0
     ask("POST /v1/mesh/authority", status=400, rotation="00")
     ask("POST /v1/members/remove", status=400, removal="00")
-    ask("POST /v1/leave/forever", status=409)  # it is the only voter
+    ask("POST /v1/leave/forever", status=412)  # it is the only voter
     ask("POST /v1/connect", status=400)  # only the C++ library can upgrade the connection
     ask("POST /v1/disturb", status=400, peer=own, cut=True)
     ask.stream("GET /v1/session", agent=TEXT)
