@@ -170,6 +170,8 @@ void Gossip::set_attributes(Bytes attributes, Moment now, Effects& out) {
     ClaimTerms terms = own_claim();
     terms.attributes = std::move(attributes);
     claim_anew(std::move(terms), now, out);
+    const Claim& own = own_claim();
+    out.trace(Event::member_alive, self_.prefix(), own.boot.value, own.incarnation.value);
 }
 
 Verdict Gossip::admit(const Introduction& introduction, Moment now, Effects& out) {

@@ -31,7 +31,7 @@ struct Removal {
 
     NodeId node;
     NodeId signer;  // an authority, the node itself, or the holder of an admin token
-    Bytes proof;    // the grants of the admin token; otherwise empty
+    Bytes proof;    // the admin token's grants, or the position of the node itself
     Signature signature;
 
     STARLING_FIELDS(node, signer, proof, signature)

@@ -59,6 +59,7 @@ void RemovalLoad::act(Duration now, Clients& clients) {
     if (*next_ >= plan.healed_at) next_ = survey_time(plan);
     for (Wish& wish : wishes_) operate(wish, now, clients);
     const std::string key = "r/" + std::to_string(++writes_);
+    if (left_.contains(writes_ % clients.hosts())) return;  // its real process would have ended
     ask(clients, writes_ % clients.hosts(), {Purpose::write, key},
         node::request_bytes(node::WriteAsk{{WriteStep::set(key, Value(true))}}));
 }
