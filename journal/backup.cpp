@@ -66,10 +66,16 @@ Result<std::optional<Bytes>> read_mark(const std::string& path, ByteView key) {
         if (cursor.with(2, key).next()) mark = copy_of(cursor.field(0));
         is_read = mark || cursor.done();
     }
+    const bool is_corrupted = sqlite3_extended_errcode(database) == SQLITE_IOERR_DATA;
     const std::string why = is_read ? "" : sqlite3_errmsg(database);
     sqlite3_finalize(statement);
     sqlite3_close_v2(database);
     if (is_read) return mark;
+    if (is_corrupted) {
+        return failure(ErrorCode::failed, "journal_damaged",
+                       path + " is corrupted: its data does not match its checksum",
+                       "restore another copy of it, or an older backup");
+    }
     return failure(ErrorCode::failed, "journal_damaged", path + " is not a valid backup: " + why,
                    "pass a file that starling backup has written");
 }

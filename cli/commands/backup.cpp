@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 namespace starling::cli {
 namespace {
@@ -27,11 +28,20 @@ constexpr std::string_view recovery_losses =
     "acknowledged. Finished tasks among them may run again. All leases end, and all versions\n"
     "change.\n";
 
+constexpr const char* undone_by_restore =
+    "warning: unless a surviving node has them, later secret rotations, member removals and token\n"
+    "revocations are undone; repeat them when the node runs";
+
 HttpClient patient(const HttpClient& node, const Invocation& call) {
     return {node.path(), std::max<std::chrono::milliseconds>(call.timeout, copied_within)};
 }
 
 Result<Exit> backup(const Invocation& call, Terminal& terminal) {
+    if (call.words[0] == "-") {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "a backup cannot be written to standard output",
+                       "pass the path of a new file, which the node then writes");
+    }
     const auto node = client_for(call);
     if (!node) return tl::unexpected(node.error());
     std::error_code ignored;
@@ -44,13 +54,31 @@ Result<Exit> backup(const Invocation& call, Terminal& terminal) {
     });
 }
 
+std::set<std::string> replaced_journals(const std::string& directory) {
+    std::set<std::string> paths;
+    std::error_code ignored;
+    for (const auto& entry : std::filesystem::directory_iterator(directory, ignored)) {
+        const std::string name = entry.path().filename().string();
+        if (name.starts_with("journal.db.replaced") && !name.ends_with("-wal")) {
+            paths.insert(entry.path().string());
+        }
+    }
+    return paths;
+}
+
 Result<Exit> restore(const Invocation& call, Terminal& terminal) {
     const auto directory = call.has("dir") ? call.text("dir") : state_dir("node");
     if (!directory) return tl::unexpected(directory.error());
     const bool recovers = call.has("recover");
+    const auto replaced_earlier = replaced_journals(*directory);
     const auto info = restore_backup(call.words[0], *directory, recovers);
     if (!info) return tl::unexpected(info.error());
     if (recovers && !info->complete) terminal.note(incomplete_backup);
+    for (const std::string& path : replaced_journals(*directory)) {
+        if (replaced_earlier.contains(path)) continue;
+        terminal.note("the previous journal is kept as " + printable(path));
+    }
+    terminal.note(undone_by_restore);
     const Value taken = time_value(info->taken_ms);
     const auto text = [&] {
         const auto* when = taken.as<std::string>();
@@ -95,7 +123,8 @@ std::string recovery_text(const Value& report, const Value::List& members) {
     return found + fmt::format(
                        "recovered: this node is the only voter, with {} registers and {} tasks\n"
                        "versions and fencing tokens continue above {}\n"
-                       "next: starling member remove NAME, for each node that will not return\n",
+                       "next: starling member remove NAME, for each node that will not return\n"
+                       "then: starling limit reconcile, for each share of a limit that they held\n",
                        number_at(report, "registers"), number_at(report, "tasks"),
                        number_at(report, "floor"));
 }
@@ -147,7 +176,8 @@ const std::vector<Command> backup_table{
      .examples = {"starling backup ann.db", "starling backup /backups/monday.db --node ann"},
      .notes = "The file has the node's live data, the registers and keyed tasks of a quorum of "
               "the voters, the mesh file, and the keys in the node's data directory. Protect it "
-              "like that directory. Without a quorum the backup is still written, with a warning.",
+              "like that directory. Without a quorum the backup is still written, with a warning. "
+              "It does not have the reservations that other nodes granted.",
      .run = backup},
     {.name = "restore",
      .group = "run",
@@ -158,8 +188,9 @@ const std::vector<Command> backup_table{
                  {"recover", "", "when the node starts, recover the mesh from a lost majority"}},
      .examples = {"starling restore monday.db --dir /var/lib/starling",
                   "starling restore monday.db --dir /var/lib/starling --recover"},
-     .notes = "An existing journal is renamed to journal.db.replaced. A single-node mesh recovers "
-              "by itself when it starts. In a larger mesh the node catches up from the others, "
+     .notes = "An existing journal is renamed to journal.db.replaced, with a number if that name "
+              "is taken. A single-node mesh recovers by itself when it starts. In a larger mesh "
+              "the node catches up from the others, "
               "and does not use its old votes. If the mesh has lost its quorum, add --recover at "
               "one node.",
      .run = restore},

@@ -108,6 +108,7 @@ Result<Exit> rotate_cluster_secret(const Invocation& call, Terminal& terminal) {
                            printable(call.text("out")), number_at(*rotated, "members"));
     });
     terminal.note("the access tokens that the old secret signed are no longer valid");
+    terminal.note("take a new backup: a mesh that is rebuilt from an older one has the old secret");
     return Exit::ok;
 }
 

@@ -69,6 +69,7 @@ void explain_removal(const Value& removed, Terminal& terminal) {
         terminal.note("no other member is connected; each learns of the removal when it connects");
     }
     terminal.note("the access tokens that it issued are no longer valid; see starling token ls");
+    terminal.note("take a new backup: a mesh that is rebuilt from an older one has this member");
     if (flag_at(removed, "voter")) {
         terminal.note("its vote goes to a spare; without one, the number of voters drops");
     }

@@ -100,12 +100,21 @@ Result<void> write_missing_files(const node::BackupMark& mark, const std::string
     return {};
 }
 
+// A journal that an earlier restore replaced may be the only copy of its writes.
+std::string unused_replaced_path(const std::string& path) {
+    std::string replaced = path + ".replaced";
+    for (int number = 2; io::file_exists(replaced) || io::file_exists(replaced + "-wal");
+         ++number) {
+        replaced = path + ".replaced." + std::to_string(number);
+    }
+    return replaced;
+}
+
 // The old journal gets a second name first, so that the directory is never without one.
 Result<void> replace_journal(const std::string& staged, const std::string& path) {
-    const std::string replaced = path + ".replaced";
+    const std::string replaced = unused_replaced_path(path);
     std::error_code error;
     if (io::file_exists(path)) {
-        remove_journal_files(replaced);
         std::filesystem::create_hard_link(path, replaced, error);
         if (error) std::filesystem::rename(path, replaced, error);
     }

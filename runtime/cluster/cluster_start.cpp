@@ -21,6 +21,7 @@ namespace {
 
 constexpr Duration waiting_logged_after = std::chrono::milliseconds{500};
 constexpr Duration waiting_logged_again = std::chrono::seconds{30};
+constexpr std::size_t cluster_name_bytes_max = 256;
 
 // The node's trace log does not exist yet, and its records hold only numbers.
 void log_cluster_warning(const LogOptions& log, std::string_view event, std::string text) {
@@ -176,6 +177,40 @@ Result<DatagramSocket> later_start(const Options& options, const PeerList& list,
     return std::move(place->socket);
 }
 
+// The name may come from --peers, which a member does not need to restart. It is only a label, so
+// a failure to store it does not stop the node.
+void keep_cluster_name(DriverOptions& driver) {
+    const std::string path = driver.data_dir + "/cluster.name";
+    const std::string stored = read_file(path, cluster_name_bytes_max).value_or("");
+    if (driver.name.empty()) driver.name = stored;
+    if (driver.name == stored) return;
+    static_cast<void>(write_file(path, driver.name, Secrecy::secret, Existing::replace));
+}
+
+bool is_joined_by_secret(const MeshFile& mesh) {
+    return mesh.genesis.has_secret || !mesh.rotations.steps.empty();
+}
+
+// A member admits nodes without knowing the secret. The driver reports faults in these files.
+std::optional<ClusterPort> start_without_secret(DriverOptions& driver) {
+    const std::string path =
+        driver.mesh_file.empty() ? driver.data_dir + "/mesh.json" : driver.mesh_file;
+    if (!file_exists(path)) return std::nullopt;
+    const auto mesh = read_mesh_file(path);
+    if (!mesh || !is_joined_by_secret(*mesh)) return std::nullopt;
+    const auto identity = read_identity(driver.data_dir);
+    const node::Contact* self = identity ? mesh->find(identity->key.id()) : nullptr;
+    if (self == nullptr) return std::nullopt;
+    auto socket = open_cluster_port(driver.bind, PortInUse::wait);
+    if (!socket) {
+        log_cluster_warning(driver.log, "cluster.not_admitting",
+                            "new nodes cannot join through this node: " + socket.error().message);
+        return std::nullopt;
+    }
+    driver.bind = socket->bound().text();
+    return ClusterPort{std::move(*socket), identity->key, self->certificate};
+}
+
 // `socket` is the one of a first start, if this is one.
 Result<std::optional<ClusterPort>> start_member(const Options& options, const PeerList& list,
                                                 std::optional<DatagramSocket> socket,
@@ -186,7 +221,7 @@ Result<std::optional<ClusterPort>> start_member(const Options& options, const Pe
     if (!mesh) return tl::unexpected<Error>(mesh.error());
     const node::Contact* self = mesh->find(identity->key.id());
     if (self == nullptr) return std::nullopt;  // the driver reports it
-    if (!mesh->genesis.has_secret && mesh->rotations.steps.empty()) {
+    if (!is_joined_by_secret(*mesh)) {
         return failure(ErrorCode::invalid, "mesh_foreign",
                        fmt::format("{} belongs to mesh {}, which was not started with a secret",
                                    driver.data_dir, mesh->genesis.mesh_id().brief()),
@@ -198,10 +233,8 @@ Result<std::optional<ClusterPort>> start_member(const Options& options, const Pe
     return ClusterPort{std::move(*reopened), identity->key, self->certificate};
 }
 
-}  // namespace
-
-Result<std::optional<ClusterPort>> enter_cluster(const Options& options, DriverOptions& driver) {
-    if (options.secret_file.empty() && options.peers.empty()) return std::nullopt;
+Result<std::optional<ClusterPort>> cluster_port_of(const Options& options, DriverOptions& driver) {
+    if (options.secret_file.empty() && options.peers.empty()) return start_without_secret(driver);
     if (auto checked = check_cluster_options(options); !checked) {
         return tl::unexpected<Error>(std::move(checked.error()));
     }
@@ -217,6 +250,14 @@ Result<std::optional<ClusterPort>> enter_cluster(const Options& options, DriverO
     auto socket = first_start(options, *list, SigningKey(*seed), driver);
     if (!socket) return tl::unexpected<Error>(std::move(socket.error()));
     return start_member(options, *list, std::move(*socket), driver);
+}
+
+}  // namespace
+
+Result<std::optional<ClusterPort>> enter_cluster(const Options& options, DriverOptions& driver) {
+    auto port = cluster_port_of(options, driver);
+    if (port && port->has_value()) keep_cluster_name(driver);
+    return port;
 }
 
 }  // namespace starling::io

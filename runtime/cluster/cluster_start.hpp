@@ -15,7 +15,8 @@
 namespace starling::io {
 
 // Blocks until the node has a mesh file, and sets the directory, the addresses and the name in
-// `driver`. Returns nothing, and changes nothing, if the options name no secret and no peers.
+// `driver`. A member of a mesh with a secret gets its port even if the options name no secret and
+// no peers. For any other node without them, it returns nothing and changes nothing.
 // Errors: those that Options::peers lists, and those of the identity and the journal.
 [[nodiscard]] Result<std::optional<ClusterPort>> enter_cluster(const Options& options,
                                                                DriverOptions& driver);

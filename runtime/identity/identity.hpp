@@ -86,8 +86,9 @@ struct OpenJournal {
 [[nodiscard]] Result<Token> token_of(const std::string& directory);
 
 // The files of a data directory that a backup carries, if they exist.
-inline constexpr std::array<std::string_view, 7> backed_up_files{
-    "node.key", "curve.key", "root.key", "mesh.json", "api.key", "api.crt", "cluster.state"};
+inline constexpr std::array<std::string_view, 8> backed_up_files{
+    "node.key", "curve.key", "root.key",      "mesh.json",
+    "api.key",  "api.crt",   "cluster.state", "cluster.name"};
 
 // The node that a journal belongs to; nothing before its first start.
 [[nodiscard]] std::optional<NodeId> owner_of(const journal::Journal& journal);

@@ -339,7 +339,8 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "name the limit with --limit, or settle each grant at its own node"},
     {"E457", "reservation_unreachable", Exit::no_quorum,
      "The reservation may be at a node that does not respond.",
-     "retry when that node is back; until then the reservation counts in full"},
+     "retry when that node is back, or run starling limit reconcile if it is gone; until then "
+     "the reservation counts in full"},
     {"E458", "share_in_use", Exit::precondition,
      "The node may still grant from its share, so the share cannot be reconciled.",
      "stop the node, then pass --stopped"},

@@ -2,6 +2,7 @@
 #include "auction/auctions.hpp"
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
+#include "node/kit/key_records.hpp"
 #include "node/services/recovery/recovery_service.hpp"
 #include "quorum/names.hpp"
 #include "quorum/quorum.hpp"
@@ -36,7 +37,8 @@ void merge_strict_replicas(quorum::StoredRegisters& registers, crdt::Store& stor
             if (view.type != crdt::Type::agreed) continue;
             quorum::Snapshot& snapshot = registers[quorum::plain_name(view.key)].state.snapshot;
             if (snapshot.version >= view.agreed) continue;
-            snapshot = {view.agreed, std::move(view.value), {}, view.time.ms()};
+            const auto written_ms = shown_trace(view.author.trace, view.time.ms()).written_ms;
+            snapshot = {view.agreed, std::move(view.value), {}, written_ms};
         }
     }
     for (auto& [name, stored] : registers) {  // listings leave out the replicas of removals

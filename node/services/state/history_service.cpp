@@ -61,9 +61,13 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     if (!operation.value.empty()) change.value = detail::unpacked(operation.value);
     change.amount = operation.amount;
     change.version = version_text(place.dot);
+    change.written_ms = batch.time.ms();
     if (operation.type == crdt::Type::agreed) {
         if (const auto record = quorum::Record::from(operation.value)) {
             change.act = quorum::name_of(record->step);
+            if (record->trace != section.trace) {  // a recovery has spread the write again
+                change.written_ms = shown_trace(section.trace, change.written_ms).written_ms;
+            }
         }
         const bool removes = operation.value.empty() && !operation.piece;
         if (removes) change.action = WriteAction::erase;
@@ -73,8 +77,7 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     change.agent = section.agent;
     change.reason = section.reason;
     change.trace = shown_trace(section.trace, 0).trace;
-    change.written_ms = batch.time.ms();
-    change.age = age_of(batch.time, now);
+    change.age = age_of(HybridTime::of(change.written_ms, 0), now);
     return change;
 }
 

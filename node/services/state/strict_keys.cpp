@@ -6,6 +6,7 @@
 #include "base/probes.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/stamped_id.hpp"
+#include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/agreement/agreement_service.hpp"
 #include "node/services/state/state_operations.hpp"
@@ -74,6 +75,17 @@ bool may_be_void(std::uint64_t copy, std::uint64_t own, const quorum::Registers&
         return copy > acceptor->ceiling() + quorum::floor_leap;
     }
     return own != 0 || copy > acceptor->ceiling();
+}
+
+// A recovery spreads old writes under new versions, all of which are above floor_leap. Readers
+// must still see the time of the write.
+void keep_time_of_write(AgreedCopy& copy, std::uint64_t agreed_ms) {
+    if (copy.version < quorum::floor_leap || copy.record.empty()) return;
+    ShownTrace shown = shown_trace(copy.options.trace, agreed_ms);
+    KeyRecord original;
+    original.trace = std::move(shown.trace);
+    original.written_ms = shown.written_ms;
+    copy.options.trace = stamped_trace(original);
 }
 
 // What is wrong with a write, whatever its key holds.
@@ -271,7 +283,10 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
     if (reader) readers_.emplace_back(*reader, asked.key);
     const std::uint64_t here = store_.agreed_version(asked.key, turn.out);
     const std::uint64_t agreed = ended.snapshot.version;
-    if (agreed > here) return spread(ended.snapshot, std::move(asked), turn);
+    if (agreed > here) {
+        spread(ended.snapshot, std::move(asked), turn);
+        return keep_time_of_write(copies_.back(), ended.snapshot.wall_ms);
+    }
     if (agreed == here || here != asked.here) return;
     // It came after the removal had been forgotten, or from voters that a recovery has replaced.
     STARLING_PROBE(stale_copy_ended);
