@@ -1,5 +1,6 @@
 // Claims that last while a program runs, and the hook with which an editor checks them.
 #include "cli/client/asking.hpp"
+#include "cli/client/remote.hpp"
 #include "cli/commands.hpp"
 #include "cli/exec/lease_keeper.hpp"
 #include "cli/exec/leased_child.hpp"
@@ -115,8 +116,26 @@ std::string this_program() {
     return error ? "starling" : path.string();
 }
 
-Value hook_entry(const Invocation& call) {
-    std::string command = shell_word(this_program()) + " hook check";
+// The option that selects this call's node. Settings are often shared, so they get no token.
+Result<std::string> hook_node_option(const Invocation& call) {
+    const std::string url = url_option(call);
+    if (url.empty()) {
+        const bool is_flag = call.has("node") && call.text("node") != variable("STARLING_NODE");
+        return is_flag ? " --node " + shell_word(call.text("node")) : std::string();
+    }
+    std::error_code error;
+    if (!std::filesystem::is_regular_file(url, error)) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "the hook needs its connection string in a file, so that the editor's "
+                       "settings do not contain the token",
+                       "save the string in a file outside the project, and pass --url FILE");
+    }
+    if (const auto opened = open_url(url); !opened) return tl::unexpected(opened.error());
+    return " --url " + shell_word(std::filesystem::absolute(url, error).string());
+}
+
+Value hook_entry(const Invocation& call, const std::string& node_option) {
+    std::string command = shell_word(this_program()) + " hook check" + node_option;
     for (const std::string option : {"as", "in"}) {
         if (call.has(option)) command += " --" + option + " " + shell_word(call.text(option));
     }
@@ -162,7 +181,7 @@ Result<Value> with_hook(const Value& settings, const Value& entry, const std::st
     return Value(std::move(all));
 }
 
-Result<Exit> install_hook(const Invocation& call, Terminal& terminal) {
+Result<Exit> install_hook(const Invocation& call, const Value& entry, Terminal& terminal) {
     const std::string named =
         call.has("settings") ? call.text("settings") : ".claude/settings.json";
     std::error_code error;
@@ -175,7 +194,7 @@ Result<Exit> install_hook(const Invocation& call, Terminal& terminal) {
     const bool is_blank = text->find_first_not_of(" \t\r\n") == std::string::npos;
     auto settings = json_value(is_blank ? "{}" : *text);
     if (!settings) settings.error().message = printable(file) + ": " + settings.error().message;
-    if (settings) settings = with_hook(*settings, hook_entry(call), file);
+    if (settings) settings = with_hook(*settings, entry, file);
     if (!settings) return tl::unexpected(settings.error());
     std::filesystem::create_directories(real.parent_path(), error);
     const auto written = write_text_file(file, json_pages(*settings) + "\n");
@@ -188,9 +207,11 @@ Result<Exit> install_hook(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> hook_settings(const Invocation& call, Terminal& terminal) {
-    if (call.has("install") || call.has("settings")) return install_hook(call, terminal);
-    const Value settings =
-        Value::Map{{"hooks", Value::Map{{"PreToolUse", Value::List{hook_entry(call)}}}}};
+    const auto node_option = hook_node_option(call);
+    if (!node_option) return tl::unexpected(node_option.error());
+    const Value entry = hook_entry(call, *node_option);
+    if (call.has("install") || call.has("settings")) return install_hook(call, entry, terminal);
+    const Value settings = Value::Map{{"hooks", Value::Map{{"PreToolUse", Value::List{entry}}}}};
     terminal.result(map_of(settings), [&] { return json_text(settings) + "\n"; });
     return Exit::ok;
 }
@@ -219,18 +240,29 @@ std::vector<std::string> names_of_file(const Value& question) {
     return names;
 }
 
-// Prints nothing if the edit is allowed, or if no node responds: the hook must not block an editor.
+// The hook must not block an editor. It is normal that no local node runs, but a remote client's
+// failure is shown to the editor's user.
+Exit allow_unchecked_edit(const Invocation& call, const Error& why, Terminal& terminal) {
+    if (url_option(call).empty()) return Exit::ok;
+    const Value answer = Value::Map{
+        {"systemMessage", "starling allowed this edit without checking claims: " + why.message}};
+    terminal.result(map_of(answer), [&] { return json_text(answer) + "\n"; });
+    return Exit::ok;
+}
+
+// Prints nothing if the file is not claimed.
 Result<Exit> hook_check(const Invocation& call, Terminal& terminal) {
     const std::string text{std::istreambuf_iterator<char>(std::cin), {}};
     const auto question = json_value(text);
     const auto client = client_for(call);
-    if (!question || !client) return Exit::ok;
+    if (!question) return Exit::ok;
+    if (!client) return allow_unchecked_edit(call, client.error(), terminal);
     for (const std::string& file : names_of_file(*question)) {
         const auto claims =
             client->get("/v1/claims" + query_of({{"of", file},
                                                  {"in", call.text("in")},
                                                  {"against", variable(claim_variable)}}));
-        if (!claims) break;
+        if (!claims) return allow_unchecked_edit(call, claims.error(), terminal);
         for (const Value& claim : list_at(*claims, "items")) {
             const std::string agent = text_at(claim, "agent");
             if (call.has("as") && agent == call.text("as")) continue;
@@ -284,7 +316,8 @@ const std::vector<Command> claim_table{
                  editor_option,
                  in_option},
      .examples = {"starling hook claude-code --install"},
-     .notes = "Installing keeps all other settings and hooks in the file, and sorts its keys.",
+     .notes = "Installing keeps all other settings and hooks in the file, and sorts its keys. "
+              "The hook uses the --node or --url FILE of this command.",
      .run = hook_settings},
     {.name = "hook check",
      .group = "models",
