@@ -30,6 +30,13 @@ Report stopped_report(const char* why) {
     return {"fail", {{"reason", why}, {"retry", true}}, why, true};
 }
 
+// Another worker of the same node may have finished the task. A node that has restarted may have
+// submitted this report's result under a later epoch.
+bool ended_with_report(const Value& task, const Value& report) {
+    return at(task, "epoch") == at(report, "epoch") ||
+           json_text(at(task, "result")) == json_text(at(report, "result"));
+}
+
 }  // namespace
 
 Worker::Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal)
@@ -123,6 +130,7 @@ void Worker::perform(Run& run) {
     while (is_overtaken) {
         Report report = report_on(run);
         const Result<Value> answer = deliver(run, report);
+        if (answer && !flag_at(*answer, "counts")) forget_if_done(run);
         tell(run, report, answer);
         const std::scoped_lock held(lock_);
         // The award of the next attempt can arrive before the response to this report.
@@ -205,7 +213,7 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
             report = {"fail", {{"reason", reason}, {"retry", false}}, reason};
             continue;
         }
-        if (answer && !flag_at(*answer, "counts") && unsure && was_accepted(run, epoch)) {
+        if (answer && !flag_at(*answer, "counts") && unsure && was_accepted(run, report.body)) {
             answer = Value(Value::Map{{"counts", true}});
         }
         held.lock();
@@ -224,7 +232,8 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
 }
 
 // Whether the task ended with a report whose answer was lost.  The node may still be settling it.
-bool Worker::was_accepted(const Run& run, const std::string& epoch) {
+bool Worker::was_accepted(const Run& run, const Value& report) {
+    const std::string epoch = text_at(report, "epoch");
     Pauses pauses;
     const auto until = ReportClock::now() + reported_within;
     while (ReportClock::now() < until) {
@@ -232,14 +241,24 @@ bool Worker::was_accepted(const Run& run, const std::string& epoch) {
         const std::string state = task ? text_at(*task, "state") : "";
         const std::string winner = task ? text_at(*task, "winner") : "";
         const RemoteMesh* remote = RemoteMesh::at_path(client_.path());
-        if (state == "done")
-            return remote != nullptr ? remote->has_used(winner) : winner == work_.node;
+        if (state == "done") {
+            const bool is_here =
+                remote != nullptr ? remote->has_used(winner) : winner == work_.node;
+            return is_here && ended_with_report(*task, report);
+        }
         if (state == "dead" || state == "cancelled") return false;
         std::unique_lock held(lock_);
         if (ending_ || run.epoch != epoch) return false;
         changed_.wait_for(held, pauses.next());
     }
     return false;
+}
+
+// A task that is done is never assigned again, so its saved result is of no use.
+void Worker::forget_if_done(const Run& run) const {
+    if (!results_.find(run.task)) return;
+    const auto task = client_.get("/v1/tasks/" + run.id);
+    if (task && text_at(*task, "state") == "done") results_.forget(run.id);
 }
 
 void Worker::keep(const Run& run, const Report& report) {

@@ -85,7 +85,8 @@ private:
     [[nodiscard]] const char* take_slot(Run& run);
     [[nodiscard]] Result<Value> deliver(Run& run, Report& report);
     [[nodiscard]] Result<Value> post(const std::string& id, const Report& report) const;
-    [[nodiscard]] bool was_accepted(const Run& run, const std::string& epoch);
+    [[nodiscard]] bool was_accepted(const Run& run, const Value& report);
+    void forget_if_done(const Run& run) const;
     void keep(const Run& run, const Report& report);
     void tell(const Run& run, const Report& report, const Result<Value>& answer);
 
