@@ -111,6 +111,7 @@ Result<Exit> follow_items(const Invocation& call, const HttpClient& client,
          .ended = [&](const Error& why) { end = end.value_or(why); },
          .away =
              [&] {
+                 if (end) return;  // the node has said why it ended the stream
                  terminal.note("lost the connection to the node at " + node_text(client.path()) +
                                "; reconnecting");
                  follower.away();

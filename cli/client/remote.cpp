@@ -38,9 +38,10 @@ Result<std::string> open_url(const std::string& url_or_file) {
 }
 
 Result<void> name_agent_by_token(Invocation& call) {
-    constexpr auto naming =
-        std::to_array<std::string_view>({"acp", "inbox", "inbox answer", "mcp", "run", "wait"});
-    const bool needs_name = std::ranges::find(naming, call.command->name) != naming.end();
+    constexpr auto naming = std::to_array<std::string_view>(
+        {"acp", "inbox", "inbox answer", "mail ls", "mail read", "mcp", "run", "send"});
+    const bool needs_name = std::ranges::find(naming, call.command->name) != naming.end() ||
+                            (call.command->name == "wait" && call.has("mail"));
     if (call.help || !needs_name || url_option(call).empty()) return {};
     const auto option = std::ranges::find(call.command->options, "as", &Option::name);
     if (option == call.command->options.end() || call.text("as") != option->fallback) return {};

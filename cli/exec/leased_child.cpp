@@ -110,6 +110,8 @@ TenantEnd watch_over(const Tenant& tenant, const LeaseKeeper& keeper, const Sign
         }
     }
     end.code = tenant.reap();
+    const auto why = keeper.over();
+    if (end.lost && why && entry_of(*why).exit == Exit::not_permitted) end.refusal = why;
     return end;
 }
 
@@ -139,6 +141,13 @@ Result<TenantEnd> run_tenant(const std::vector<std::string>& words,
 
 Result<Exit> verdict_of(const TenantEnd& end, const std::string& lease,
                         const std::string& program) {
+    if (end.refusal) {
+        return failure(
+            end.refusal->code, end.refusal->name,
+            fmt::format("{}, so lease {} was lost and {} was stopped", end.refusal->message,
+                        shell_word(printable(lease)), shell_word(printable(program))),
+            end.refusal->hint, Changed::unknown);
+    }
     if (end.lost) {
         return failure(ErrorCode::failed, "lease_lost",
                        fmt::format("lease {} was lost while {} ran, so the program was stopped",

@@ -11,15 +11,17 @@
 #include "server/common/catalogue.hpp"
 #include <starling/error.hpp>
 
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace starling::cli {
 
 struct TenantEnd {
-    int code = 0;           // 128 and the signal that it died of
-    bool lost = false;      // the lease, before the program ended
-    bool asked_to = false;  // by a signal to this process
+    int code = 0;                    // 128 and the signal that it died of
+    bool lost = false;               // the lease, before the program ended
+    bool asked_to = false;           // by a signal to this process
+    std::optional<Error> refusal{};  // of the access token, if that ended the lease
 };
 
 // False: a signal came first.

@@ -101,6 +101,7 @@ private:
 
     void on_away() {
         runner_.on_node_lost();
+        if (error_) return;  // the node has said why it ended the stream
         runner_.note("lost the connection to the node at " + node_text(impatient_.path()) +
                      "; reconnecting");
     }

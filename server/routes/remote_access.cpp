@@ -4,6 +4,7 @@
 #include "server/common/json.hpp"
 #include "server/routes/port.hpp"
 #include "server/routes/route_scopes.hpp"
+#include <starling/mail.hpp>
 #include <starling/token.hpp>
 
 #include <fmt/format.h>
@@ -19,7 +20,17 @@
 namespace starling::cli {
 namespace {
 
-std::optional<Error> refusal_of_route(const Route& route, const TokenInfo& token) {
+bool follows_own_mail(const Route& route, const HttpRequest& request, const TokenInfo& token) {
+    if (route.path != "/v1/events/stream") return false;
+    const auto type = request.query.find("type");
+    return type != request.query.end() && type->second == mail_type(token.agent);
+}
+
+std::optional<Error> refusal_of_route(const Route& route, const HttpRequest& request,
+                                      const TokenInfo& token) {
+    if (follows_own_mail(route, request, token)) {
+        return node::missing_scope(token, node::scope::work, "waiting for messages");
+    }
     const RouteAccess access = access_of(route);
     const std::string name = fmt::format("{} {}", route.method, route.path);
     if (access.kind == RouteAccess::scoped) return node::missing_scope(token, access.scopes, name);
@@ -117,7 +128,7 @@ private:
 void TokenHolders::Holder::serve(const HttpRequest& request, const Exchange& exchange) {
     const Route* route = route_of(routes(), request);
     if (route == nullptr) return dispatch(routes(), served, request, exchange);
-    if (const auto refusal = refusal_of_route(*route, *served.token))
+    if (const auto refusal = refusal_of_route(*route, request, *served.token))
         return exchange.fail(*refusal);
     if (open.size() >= prune_at) {
         std::erase_if(open, [](const auto& each) { return !each.first.is_open(); });

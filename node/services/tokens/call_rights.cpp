@@ -48,7 +48,6 @@ void token_rule(CallCheck& check, EscalationsAsk& ask) {
 }
 
 void token_rule(CallCheck& check, WriteAsk& ask) {
-    check.needs(scope::write | scope::events);
     check.acts_as(ask.options.agent);
     for (const WriteStep& step : ask.steps) {
         if (step.action == WriteAction::publish) {
@@ -61,6 +60,7 @@ void token_rule(CallCheck& check, WriteAsk& ask) {
             check.needs(scope::admin, "a step of an act outside /v1/acts");
         }
     }
+    check.needs(scope::write | scope::events);  // last, because a step's refusal is more exact
 }
 
 void token_rule(CallCheck& check, ConflictResolveAsk& ask) {
