@@ -7,6 +7,7 @@
 #include <starling/node.hpp>
 #include <starling/run_agent.hpp>
 #include <starling/text_file.hpp>
+#include <starling/token.hpp>
 
 #include <catch2/catch.hpp>
 
@@ -70,6 +71,13 @@ TEST_CASE("an invitation on an address of no interface", "[api][errors]") {
     const auto invitation = Invitation::open(
         {.mesh = std::string(64, 'a'), .addresses = {"127.0.0.1:0"}, .bind = "192.0.2.1:0"});
     CHECK(name_in(invitation) == "cannot_listen");
+}
+
+TEST_CASE("a node signs no admin token and revokes no unknown one", "[api][errors]") {
+    const cli::TestPlace place;
+    Node node = open_at(place / "ann");
+    CHECK(name_in(node.ask(calls::create_token({"ops", {"admin"}})).wait()) == "scope_missing");
+    CHECK(name_in(node.ask(calls::revoke_token("0123456789abcdef")).wait()) == "token_missing");
 }
 
 TEST_CASE("an event that the log does not have", "[api][errors]") {

@@ -252,19 +252,21 @@ TEST_CASE("a commit of more than SQLite keeps in memory is kept whole", "[journa
     CHECK(readable(path) == 8000);
 }
 
-TEST_CASE("a journal without sums is of an earlier version", "[journal][damage]") {
+TEST_CASE("a journal of another format is refused as older or newer", "[journal][damage]") {
+    const bool is_newer = GENERATE(false, true);
     const Scratch scratch;
     const std::string path = scratch.file("journal.db");
     sqlite3* database = nullptr;
     REQUIRE(sqlite3_open(path.c_str(), &database) == SQLITE_OK);
-    const char* sql =
-        "PRAGMA journal_mode = WAL; PRAGMA application_id = 1398035020; PRAGMA user_version = 1;"
-        "CREATE TABLE records (place, key, value);";
-    CHECK(sqlite3_exec(database, sql, nullptr, nullptr, nullptr) == SQLITE_OK);
+    const std::string sql =
+        "PRAGMA journal_mode = WAL; PRAGMA application_id = 1398035020;"
+        "CREATE TABLE records (place, key, value); PRAGMA user_version = " +
+        std::to_string(is_newer ? 99 : 1);
+    CHECK(sqlite3_exec(database, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK);
     sqlite3_close(database);
     const auto journal = Journal::open({path, {}});
     REQUIRE_FALSE(journal);
-    CHECK(journal.error().name == "journal_older");
+    CHECK(journal.error().name == (is_newer ? "journal_newer" : "journal_older"));
 }
 
 }  // namespace

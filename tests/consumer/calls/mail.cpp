@@ -28,6 +28,7 @@ void use_contract_calls(starling::Node& node) {
     use(node.ask(calls::list_contracts()));
     use(node.ask(calls::export_keys("price/")));
     use(node.ask(calls::import_keys({{.key = "price/a"}}, starling::ExistingKeys::keep)));
+    static_cast<void>(starling::ImportProgress{}.handled());
     static_cast<void>(starling::ContractVersion{}.label());
 }
 
