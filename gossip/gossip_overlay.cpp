@@ -35,7 +35,9 @@ void Gossip::stop_expecting(BootTime now) {
     if (!expected_until_ || now < *expected_until_) return;
     expected_until_.reset();
     members_.for_each([&](const NodeId& id, const Members::Record& record) {
-        if (record.state() == MemberState::introduced) doubt_ring(id);
+        if (record.state() != MemberState::introduced) return;
+        doubt_ring(id);
+        ++reaches_changed_;  // see may_answer()
     });
 }
 

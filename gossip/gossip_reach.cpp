@@ -32,6 +32,8 @@ void Gossip::on_reached(Peer& peer, BootTime now) {
 bool Gossip::may_answer(const NodeId& id) const {
     if (id == self_) return true;
     if (unreached_ || !is_present(id) || detector_.is_suspect(id)) return false;
+    // A member without a claim is never declared dead, so it counts only while it is expected.
+    if (!expected_until_ && members_.state(id) == MemberState::introduced) return false;
     if (heartbeats_.watches(id)) {
         return !heartbeats_.is_silent(id, judge_.now(), limits::pause_tolerance);
     }

@@ -66,6 +66,27 @@ TEST_CASE("a spare replaces a voter, and has its registers and tasks", "[node][v
     CHECK_FALSE(mesh.status(0).voter);
 }
 
+TEST_CASE("a voter that nobody has met is unavailable, and is replaced", "[node][voters]") {
+    Village mesh(4);
+    const auto status = [&](std::size_t node) {
+        return mesh.ask<Status>(node, StatusAsk{}).value();
+    };
+    mesh.kill(0);
+    mesh.run(1s);
+    REQUIRE(status(1).absent == 1);
+    CHECK(status(1).voters_available == 2);
+    mesh.run(2s);
+    const Map policy{{"voters", Map{{"replace_after", "1s"}}}};
+    REQUIRE(mesh.ask<Written>(1, WriteAsk{{WriteStep::set(std::string(policy_key), policy)}}));
+    mesh.run(12s);
+    CHECK(status(3).voter);
+    CHECK(status(1).voters_available == 3);
+    mesh.start(0);
+    mesh.run(2s);
+    CHECK_FALSE(status(0).voter);
+    CHECK(mesh.ask<RegisterState>(0, RegisterCasAsk{"leader", Value("ann")}));
+}
+
 TEST_CASE("a new voter counts as available only when it has copied the tasks", "[node][voters]") {
     Voters mesh(4, Map{{"replace_after", "1s"}});
     mesh.lost = {Kind::tasks_given};
