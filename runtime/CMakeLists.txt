@@ -32,6 +32,7 @@ target_sources(starling_runtime PRIVATE
   cluster/greeter.cpp
   cluster/joining.cpp
   cluster/peer_list.cpp
+  cluster/petition.cpp
   cluster/placement.cpp
   cluster/slurm.cpp
   driver/backups.cpp

@@ -14,6 +14,7 @@
 #include <chrono>
 #include <fstream>
 #include <iostream>
+#include <set>
 #include <utility>
 
 namespace starling::io {
@@ -211,8 +212,27 @@ std::optional<ClusterPort> start_without_secret(DriverOptions& driver) {
     return ClusterPort{std::move(*socket), identity->key, self->certificate};
 }
 
+// The members of the mesh file come first, because the node can connect only to those.
+PetitionSetup petition_of(const MeshFile& mesh, const node::Contact& self, const PeerList& list,
+                          const SigningKey& root) {
+    const ClusterRequest request{{}, 0, encoded(self.certificate)};
+    PetitionSetup setup{signed_datagram(DatagramKind::request, encoded(request), root), {}};
+    std::vector<std::string> texts;
+    for (const node::Contact& member : mesh.members) {
+        if (!member.addresses.empty()) texts.push_back(member.addresses.front());
+    }
+    for (const Address& entry : list.entries) texts.push_back(entry.text());
+    std::set<std::string> seen(self.addresses.begin(), self.addresses.end());
+    for (const std::string& text : texts) {
+        const auto address = parse_address(text);
+        if (address && seen.insert(text).second) setup.peers.push_back(*address);
+    }
+    return setup;
+}
+
 // `socket` is the one of a first start, if this is one.
 Result<std::optional<ClusterPort>> start_member(const Options& options, const PeerList& list,
+                                                const SigningKey& root,
                                                 std::optional<DatagramSocket> socket,
                                                 DriverOptions& driver) {
     const auto identity = read_identity(driver.data_dir);
@@ -227,10 +247,11 @@ Result<std::optional<ClusterPort>> start_member(const Options& options, const Pe
                                    driver.data_dir, mesh->genesis.mesh_id().brief()),
                        "choose another data directory with --dir");
     }
-    if (socket) return ClusterPort{std::move(*socket), identity->key, self->certificate};
+    const PetitionSetup petition = petition_of(*mesh, *self, list, root);
+    if (socket) return ClusterPort{std::move(*socket), identity->key, self->certificate, petition};
     auto reopened = later_start(options, list, *mesh, *self, driver);
     if (!reopened) return tl::unexpected<Error>(std::move(reopened.error()));
-    return ClusterPort{std::move(*reopened), identity->key, self->certificate};
+    return ClusterPort{std::move(*reopened), identity->key, self->certificate, petition};
 }
 
 Result<std::optional<ClusterPort>> cluster_port_of(const Options& options, DriverOptions& driver) {
@@ -244,12 +265,13 @@ Result<std::optional<ClusterPort>> cluster_port_of(const Options& options, Drive
     if (!seed) return tl::unexpected<Error>(seed.error());
     warn_of_open_secret(options.secret_file, driver.log);
     driver.data_dir = directory_in_cluster(options.data_dir, *list);
+    const SigningKey root(*seed);
     if (file_exists(driver.data_dir + "/mesh.json")) {
-        return start_member(options, *list, std::nullopt, driver);
+        return start_member(options, *list, root, std::nullopt, driver);
     }
-    auto socket = first_start(options, *list, SigningKey(*seed), driver);
+    auto socket = first_start(options, *list, root, driver);
     if (!socket) return tl::unexpected<Error>(std::move(socket.error()));
-    return start_member(options, *list, std::move(*socket), driver);
+    return start_member(options, *list, root, std::move(*socket), driver);
 }
 
 }  // namespace

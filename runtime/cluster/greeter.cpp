@@ -3,6 +3,7 @@
 #include "node/calls/members.hpp"
 #include "runtime/identity/mesh_file.hpp"
 #include "runtime/os/clocks.hpp"
+#include "runtime/os/tcp_stream.hpp"
 #include "runtime/os/thread.hpp"
 
 #include <poll.h>
@@ -39,13 +40,18 @@ std::optional<Result<typename Ask::Answer>> call_and_wait(Driver& driver, const 
 
 }  // namespace
 
-Greeter::Greeter(Driver& driver, ClusterPort port) : driver_(driver), port_(std::move(port)) {
+Greeter::Greeter(Driver& driver, ClusterPort port)
+    : driver_(driver),
+      port_(std::move(port)),
+      petition_(std::make_unique<Petition>(std::move(port_.petition), port_.socket,
+                                           read_clocks().boot_time)) {
     thread_ = std::make_unique<std::thread>(start_thread("starling-greet", [this] { run(); }));
 }
 
 Greeter::~Greeter() {
     if (driver_.is_in_child()) {  // the thread exists only in the parent
         new std::unique_ptr<std::thread>(std::move(thread_));
+        new std::unique_ptr<Petition>(std::move(petition_));
         return;
     }
     stop_.ring();
@@ -54,13 +60,25 @@ Greeter::~Greeter() {
 
 void Greeter::run() {
     while (true) {
-        std::array<pollfd, 2> inputs{{{stop_.fd(), POLLIN, 0}, {port_.socket.fd(), POLLIN, 0}}};
-        ::poll(inputs.data(), inputs.size(), -1);
+        std::array<pollfd, 3> inputs{{{stop_.fd(), POLLIN, 0},
+                                      {port_.socket.fd(), POLLIN, 0},
+                                      {petition_->fd(), POLLIN, 0}}};
+        const auto due = petition_->next_deadline();
+        ::poll(inputs.data(), inputs.size(), due ? poll_ms(*due) : -1);
         if (inputs[0].revents != 0) return;
+        if (inputs[2].revents != 0) petition_->on_names();
+        if (due && read_clocks().boot_time >= *due) tick_petition();
         const auto datagram = port_.socket.receive();
         if (!datagram) continue;
         if (const auto bytes = respond(datagram->bytes)) port_.socket.send(datagram->from, *bytes);
     }
+}
+
+void Greeter::tick_petition() {
+    const auto answer = call_and_wait(driver_, node::StatusAsk{});
+    const bool is_known = answer && answer->has_value();
+    petition_->on_status(is_known ? std::optional(**answer) : std::nullopt,
+                         read_clocks().boot_time);
 }
 
 std::optional<Bytes> Greeter::respond(ByteView datagram) {

@@ -1,12 +1,13 @@
 // Answers the datagrams of joining nodes on behalf of a running member.
 //
 // It needs no secret: it compares a request's signer with the public key that certifies members.
-// Its thread sleeps until a datagram arrives.
+// Its thread also runs the node's own Petition, and otherwise sleeps until a datagram arrives.
 //
 // Constructed and destroyed by one thread. Close the driver first, so that no call is awaited.
 #pragma once
 
 #include "runtime/cluster/datagrams.hpp"
+#include "runtime/cluster/petition.hpp"
 #include "runtime/driver/driver.hpp"
 #include "runtime/os/datagram_socket.hpp"
 #include "runtime/os/descriptor.hpp"
@@ -23,6 +24,7 @@ struct ClusterPort {
     DatagramSocket socket;
     SigningKey key;
     gossip::Certificate certificate;
+    PetitionSetup petition;
 };
 
 class Greeter {
@@ -35,12 +37,14 @@ public:
 
 private:
     void run();
+    void tick_petition();
     [[nodiscard]] std::optional<Bytes> respond(ByteView datagram);
     [[nodiscard]] bool refresh();
     [[nodiscard]] std::optional<Bytes> admit(const ClusterRequest& request);
 
     Driver& driver_;
     ClusterPort port_;
+    std::unique_ptr<Petition> petition_;
     Wake stop_;
     NodeId authority_;
     std::string mesh_file_;
