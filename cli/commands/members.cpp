@@ -31,9 +31,20 @@ Result<HttpClient> client_of(const Invocation& call) {
     return HttpClient(*socket, call.timeout);
 }
 
+// A node announces itself on this machine only once it has a mesh.
+Result<HttpClient> client_once_announced(const Invocation& call, Clock::time_point until) {
+    while (true) {
+        auto client = client_for(call);
+        if (client || until - Clock::now() <= listens_again) return client;
+        const std::string& name = client.error().name;
+        if (name != "no_node" && name != "node_not_found" && name != "dev_not_running")
+            return client;
+        std::this_thread::sleep_for(listens_again);
+    }
+}
+
 // A node that has just started may not listen yet.
-Result<Value> status_once_ready(const HttpClient& client, milliseconds timeout) {
-    const auto until = Clock::now() + timeout;
+Result<Value> status_once_ready(const HttpClient& client, Clock::time_point until) {
     while (true) {
         const auto left = std::chrono::duration_cast<milliseconds>(until - Clock::now());
         auto answer = client.get(
@@ -46,10 +57,11 @@ Result<Value> status_once_ready(const HttpClient& client, milliseconds timeout) 
 }
 
 Result<Exit> show_status(const Invocation& call, Terminal& terminal) {
-    const auto client = client_for(call);
+    const Clock::time_point until = Clock::now() + call.timeout;
+    const auto client = call.has("wait") ? client_once_announced(call, until) : client_for(call);
     if (!client) return tl::unexpected(client.error());
     const auto answer =
-        call.has("wait") ? status_once_ready(*client, call.timeout) : client->get("/v1/status");
+        call.has("wait") ? status_once_ready(*client, until) : client->get("/v1/status");
     return print(answer, terminal, [&](const Value& status) {
         const auto policy = standing_policy(*client);
         return status_text(status, policy ? rules_text(policy->version, policy->rules) : "unknown");
