@@ -99,6 +99,15 @@ bool could_have_more_voters(const Value& status) {
            number_at(status, "spares") >= 2;
 }
 
+// A node that is joining reaches no quorum yet, nor does a mesh whose second voter is copying.
+bool has_lost_quorum(const Value& status) {
+    const bool is_short =
+        number_at(status, "voters_available") < number_at(status, "voters_needed");
+    const bool is_cut_off = number_at(status, "links") == 0;
+    if (is_cut_off) return is_short && flag_at(status, "ready");
+    return is_short && !trouble_text(status).empty();
+}
+
 std::string free_text(const Value& status) {
     if (at(status, "free_bytes").is_null()) return {};
     return fmt::format(", {} MiB free", number_at(status, "free_bytes") / (1024 * 1024));
@@ -180,7 +189,7 @@ std::string status_text(const Value& status, const std::string& rules) {
         rows.push_back({"advice",
                         "too many voters lost or restored their disks: run starling "
                         "mesh recover"});
-    } else if (number_at(status, "voters_available") < number_at(status, "voters_needed")) {
+    } else if (has_lost_quorum(status)) {
         rows.push_back({"advice",
                         "start the missing voters; if they are lost for good, run "
                         "starling mesh recover"});

@@ -81,8 +81,10 @@ void Driver::Parts::fail(const Error& why) {
         is_asked = close_begun;
     }
     failed = true;
-    const TraceRecord record{Event::node_failed, 1, {journal::free_bytes_at(directory)}};
-    log->write(std::span(&record, 1));
+    if (why.name != "node_removed") {  // a removal is no fault of the node
+        const TraceRecord record{Event::node_failed, 1, {journal::free_bytes_at(directory)}};
+        log->write(std::span(&record, 1));
+    }
     if (is_asked) return;  // close() gives the error
     if (on_failure) on_failure();
     if (on_closed) log->tell([tell = on_closed, why] { tell(why); });

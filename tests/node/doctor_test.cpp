@@ -118,6 +118,24 @@ TEST_CASE("a lone voter beside spares and nearly full registers are warnings", "
     CHECK(troubles(diagnosis_of(exam)) == "warning few_voters, warning registers_large");
 }
 
+TEST_CASE("draining nodes are warnings", "[node][doctor]") {
+    Three mesh;
+    mesh.call(0, DrainAsk{});
+    mesh.call(1, DrainAsk{});
+    mesh.run(1s);
+    CHECK(troubles(mesh.diagnosis()) == "warning draining, warning draining");
+}
+
+TEST_CASE("a node that has not joined advises no removal and no recovery", "[node][doctor]") {
+    Examination exam = healthy_pair();
+    exam.status.ready = false;
+    exam.status.voters_available = 0;
+    exam.peers = {{"ab", "bob", "bob:7847"}};
+    for (const Finding& finding : diagnosis_of(exam).findings) {
+        CHECK_THAT(finding.advice, !Catch::Contains("remove") && !Catch::Contains("recover"));
+    }
+}
+
 TEST_CASE("the most urgent state of the voters is the one that is reported", "[node][doctor]") {
     Examination exam = healthy_pair();
     exam.status.removed_voters = 1;

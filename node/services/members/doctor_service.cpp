@@ -54,6 +54,7 @@ void DoctorService::diagnose(CallId call, const ProtocolRefusals& refusals, cons
         peer.id = member.id.hex();
         if (member.claim) peer.name = member.claim->name;
         if (!member.addresses->empty()) peer.address = member.addresses->front();
+        peer.is_draining = member.mode() == gossip::Mode::draining;
         const auto refusal = refusals.find(member.id);
         peer.has_other_protocol =
             refusal != refusals.end() && now - refusal->second < refusal_remembered;

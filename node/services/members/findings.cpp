@@ -52,6 +52,22 @@ std::string respondents_text(const Examination& exam) {
     return peers == 0 ? "1 node" : std::to_string(peers + 1) + " nodes";
 }
 
+// Such a node cannot tell whether the other members are down, or only it is cut off.
+bool has_met_nobody(const Status& status) {
+    return !status.ready && status.links == 0;
+}
+
+constexpr const char* advice_before_joining =
+    "this node has not joined yet: open the port for TCP and UDP, and run starling doctor on "
+    "another member";
+
+Finding draining_finding(const std::string& id, const std::string& label) {
+    return finding_about(id, Severity::warning, "draining",
+                         label + " is draining, so it takes no new work",
+                         "unless it is stopping, restart it, or retire it with starling leave "
+                         "--forever");
+}
+
 Findings check_readiness(const Examination& exam) {
     const Status& status = exam.status;
     Findings found;
@@ -62,6 +78,13 @@ Findings check_readiness(const Examination& exam) {
                               ? "this node is not ready until the mesh is recovered"
                               : "this node has not joined its mesh, or is still copying the state",
                           "fix the other findings, then wait with starling status --wait"));
+    }
+    if (status.mode == MemberMode::draining) {
+        found.push_back(draining_finding(status.id, "this node"));
+    }
+    for (const ProbedPeer& peer : exam.peers) {
+        if (!peer.is_draining || !peer.vitals) continue;
+        found.push_back(draining_finding(peer.id, peer_label(peer)));
     }
     return or_passed(std::move(found), "this node is ready");
 }
@@ -82,11 +105,12 @@ Finding silent_peer_finding(const ProbedPeer& peer, const Status& status) {
             label + " connects to this node, but this node cannot connect to " + address,
             "open the firewall for that address, or correct the --advertise of " + label);
     }
+    const std::string advice =
+        "start it or repair the network; if it will not return, run starling member remove " +
+        peer.id.substr(0, 8);
     return finding_about(peer.id, Severity::warning, "member_offline",
                          label + " at " + address + " is not reachable in either direction",
-                         "start it or repair the network; if it will not return, run starling "
-                         "member remove " +
-                             peer.id.substr(0, 8));
+                         has_met_nobody(status) ? advice_before_joining : advice);
 }
 
 Findings check_reachability(const Examination& exam) {
@@ -127,8 +151,10 @@ Findings check_quorum(const Examination& exam) {
         return {finding_about(
             {}, Severity::problem, "no_quorum",
             available + ", but a quorum is " + std::to_string(status.voters_needed),
-            "start the missing voters or repair the network; only if they are permanently lost, "
-            "run starling mesh recover --force on one surviving node")};
+            has_met_nobody(status) ? advice_before_joining
+                                   : "start the missing voters or repair the network; only if they "
+                                     "are permanently lost, "
+                                     "run starling mesh recover --force on one surviving node")};
     }
     if (status.removed_voters > 0) {
         return {finding_about({}, Severity::warning, "removed_voter",

@@ -39,6 +39,7 @@ struct ProbedPeer {
     bool has_other_protocol = false;
     std::optional<Vitals> vitals{};  // nothing: it did not respond
     std::int64_t ahead_ms = 0;       // its clock minus this node's (I2)
+    bool is_draining = false;
 };
 
 struct Examination {

@@ -121,7 +121,12 @@ Status MemberService::status(const NodeFacts& facts, const Turn& turn) const {
     answer.vacant_seats =
         static_cast<std::uint32_t>(electorate.size() - electorate.seated().size());
     answer.voters = static_cast<std::uint32_t>(electorate.size());
-    answer.voters_available = static_cast<std::uint32_t>(registers_.complete(turn.now.boot_time));
+    // Just after a first start, requests also wait for voters that this node has not met.
+    const auto met = std::ranges::count_if(electorate.seated(), [&](const NodeId& node) {
+        return gossip_.state(node) != gossip::MemberState::introduced;
+    });
+    answer.voters_available = static_cast<std::uint32_t>(
+        std::min(registers_.complete(turn.now.boot_time), static_cast<std::size_t>(met)));
     answer.voters_needed = static_cast<std::uint32_t>(electorate.majority());
     answer.failures_tolerated =
         answer.voters_available - std::min(answer.voters_available, answer.voters_needed);
@@ -307,7 +312,7 @@ Member MemberService::member_of(const gossip::MemberView& view, BootTime now) co
     if (view.heard) record.last_heard = now - *view.heard;
     const quorum::Seat* seat = registers_.electorate().seat_of(view.id);
     record.vacant = seat != nullptr && seat->is_vacant();
-    record.spare = seat == nullptr && voting_of(view) == Voting::spare;
+    record.spare = seat == nullptr && is_fit_to_vote(view);
     return record;
 }
 
