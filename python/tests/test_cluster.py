@@ -153,6 +153,19 @@ def test_founders_make_one_mesh_that_others_and_an_emptied_founder_join(site: Si
     assert all(secret not in site.log(name) for name in "abcd")
 
 
+def test_a_restored_member_keeps_its_name_and_admits_nodes_without_the_secret(site: Site) -> None:
+    a = f"127.0.0.1:{free_ports(1)[0]}"
+    site.start("a", "--dir", "a", "--name", "ann", "--peers", a)
+    mesh = site.one_mesh()
+    assert site.ask("a", "backup", "a.db")
+    site.kill("a")
+    assert site.run("restore", "a.db", "--dir", "new").returncode == 0
+    site.start("a", "--dir", "new", STARLING_SECRET_FILE="")
+    site.start("b", "--dir", "b", "--name", "bob", "--peers", f"dns:{a}", "--bind", "127.0.0.1:0")
+    assert site.one_mesh() == mesh
+    assert {member["name"] for member in site.alive("b")} == {"ann", "bob"}
+
+
 def test_a_waiting_node_names_a_wrong_secret_and_a_different_list(site: Site) -> None:
     a, b, c = (f"127.0.0.1:{port}" for port in free_ports(3))
     site.run("cluster", "secret", "--out", "other")

@@ -6,9 +6,10 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
-from recovery_nodes import Node, make_mesh, must, refusal
+from recovery_nodes import Node, make_mesh, must, refusal, run, wait_until
 
 import starling
 
@@ -34,6 +35,10 @@ def start_alone(nodes: list[Node], directory: Path) -> Node:
     node.start()
     node.wait_for(ready=True)
     return node
+
+
+def entry(node: Node, key: str) -> Any:
+    return node.must("get", key)["items"][0]
 
 
 def next_fence(node: Node) -> int:
@@ -69,6 +74,34 @@ def test_each_restore_of_a_single_node_raises_fences(place: Path, nodes: list[No
     assert start_alone(nodes, node.directory).must("register", "get", "seats")["version"] > fence
 
 
+def test_restores_keep_replaced_journals_and_write_times(place: Path, nodes: list[Node]) -> None:
+    backup, policy = place / "monday.db", place / "policy.json"
+    node = start_alone(nodes, place / "node")
+    policy.write_text('{"records": {"plan/": {"strict": true}}}')
+    node.must("apply", policy, "--root-key", node.directory / "root.key")
+    node.must("set", "plan/route", "north")
+    first = entry(node, "plan/route")
+    assert "standard output" in node.refusal("backup", "-")
+    node.must("backup", backup)
+    node.must("set", "later", 1)
+    node.kill()
+
+    for kept in ("journal.db.replaced", "journal.db.replaced.2"):
+        notes = run("restore", backup, "--dir", node.directory).stderr
+        assert f"kept as {node.directory / kept}\n" in notes
+        assert "secret rotations" in notes
+    must("restore", node.directory / "journal.db.replaced", "--dir", node.directory)
+    node.start()
+    node.wait_for(ready=True)
+    assert entry(node, "later")["value"] == 1
+
+    # The time of the agreement precedes that of the first replica by a few milliseconds.
+    wait_until(lambda: entry(node, "plan/route")["version"] != first["version"])
+    assert entry(node, "plan/route")["written_at"] <= first["written_at"]
+    changes = node.must("history", "plan/route")["items"]
+    assert max(change["written_at"] for change in changes) == first["written_at"]
+
+
 def test_a_subscriber_learns_of_the_gap(place: Path, nodes: list[Node]) -> None:
     node = start_alone(nodes, place / "node")
     node.must("backup", place / "monday.db")
@@ -90,7 +123,9 @@ def test_a_refused_restore_changes_nothing(place: Path, nodes: list[Node]) -> No
     before = sorted(other.iterdir()), must("id", "show", "--dir", other)
     (place / "text.db").write_text("not a backup\n" * 500)
     (place / "short.db").write_bytes(backup.read_bytes()[:-4096])
+    (place / "changed.db").write_bytes(backup.read_bytes().replace(b"node.key", b"node.kez"))
     for name, error in [
+        ("changed.db", "does not match its checksum"),
         ("absent.db", "file_missing"),
         ("text.db", "journal_damaged"),
         ("short.db", "journal_damaged"),

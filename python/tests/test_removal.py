@@ -69,6 +69,7 @@ def remove_a_voter_while_a_member_is_offline(cluster: Cluster) -> None:
     removed = cluster.at("a", "member", "remove", "c", "--secret-file", "secret")
     assert "is removed" in removed.stdout
     assert "cluster rotate-secret" in removed.stderr
+    assert "take a new backup" in removed.stderr
     assert cluster.exit_code("c") == NOT_PERMITTED
     assert "was removed from its mesh" in cluster.log("c")
     cluster.join("c")
