@@ -166,6 +166,24 @@ def test_a_restored_member_keeps_its_name_and_admits_nodes_without_the_secret(si
     assert {member["name"] for member in site.alive("b")} == {"ann", "bob"}
 
 
+def test_a_node_joins_although_the_member_that_admitted_it_dies(site: Site) -> None:
+    a, b, c = (f"127.0.0.1:{port}" for port in free_ports(3))
+    peers = ("--peers", f"{a},{b},{c}")
+    for name, address in zip("abc", (a, b, c), strict=True):
+        site.start(name, "--dir", name, "--name", name, "--bind", address, *peers)
+    # The node announces its name only after the founding.
+    assert site.run("status", "--wait", "--timeout", "50s", "--node", "c").returncode == 0
+    site.one_mesh()
+    site.kill("b")
+    site.kill("c")
+    site.start("d", "--dir", "d", "--bind", "127.0.0.1:0", *peers)
+    wait_until("d knows the members", lambda: len(site.ask("d", "members").get("items", [])) == 4)
+    site.kill("a")
+    site.start("b", "--dir", "b", "--bind", b, *peers)
+    site.start("c", "--dir", "c", "--bind", c, *peers)
+    wait_until("d reaches a quorum", lambda: site.ask("d", "lease", "acquire", "door"))
+
+
 def test_a_waiting_node_names_a_wrong_secret_and_a_different_list(site: Site) -> None:
     a, b, c = (f"127.0.0.1:{port}" for port in free_ports(3))
     site.run("cluster", "secret", "--out", "other")
