@@ -25,7 +25,7 @@ files = ["a.py", "lib/b.py", "lib/c.py"]
 rng = random.Random(name)
 
 def log(what, file, at=None):
-    line = json.dumps([at or time.monotonic(), name, what, file]) + "\\n"
+    line = json.dumps([at or time.monotonic(), name, what, file, time.monotonic()]) + "\\n"
     with open("log.jsonl", "a") as book:
         book.write(line)
 
@@ -78,7 +78,7 @@ def holders(log: list[list]) -> dict[str, tuple[str, float, float]]:
     """Of each file that was claimed: by whom, from when to when."""
     spans = []
     open_spans: dict[tuple[str, str], float] = {}
-    for at, name, what, file in log:
+    for at, name, what, file, _ in log:
         if what == "begins":
             open_spans[name, file] = at
         elif what == "ends":
@@ -93,11 +93,16 @@ def test_nobody_edits_what_another_one_claimed(dev: PrivateMesh, tmp_path: Path)
     log = sorted(json.loads(line) for line in (tmp_path / "log.jsonl").read_text().splitlines())
     spans = holders(log)
     assert {name for _, name, _, _ in spans} == {"ann", "bob"}
-    for at, name, what, file in log:
+    for at, name, what, file, answered in log:
         if what != "edits":
             continue
         others = [span for span in spans if span[0] == file and span[1] != name]
-        assert not any(begin < at < end for _, _, begin, end in others), (at, name, file)
+        # The hook may allow the edit if the claim ended while it ran.
+        assert not any(begin < at <= answered < end for _, _, begin, end in others), (
+            at,
+            name,
+            file,
+        )
 
 
 def test_a_dead_agent_leaves_no_claim_behind(dev: PrivateMesh) -> None:
