@@ -20,6 +20,7 @@ from .events import Event, Since, Subscriber, moment
 from .handlers import SLOTS_MAX, Handler, check_handler
 from .inputs import check_batch, decoding
 from .local_node import log
+from .named_errors import ScopeMissing
 from .records import Document, seconds
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
@@ -165,11 +166,16 @@ class Consumer(Serving):
         return {"end": outcome.end, "reason": outcome.reason}
 
     async def _report(self, fields: Document) -> None:
-        """An output that cannot be sent rejects the events."""
+        """An output that cannot be sent rejects the events, unless the token is at fault."""
         try:
             await self._post(self._report_path, fields)
         except PASSING:
             raise
+        except ScopeMissing as error:  # another consumer may have the scope
+            if self.failure is None:
+                self._fail(error)
+            await self.drain()
+            await self._post(self._report_path, {"id": fields["id"], "end": "released"})
         except Exception as error:
             if fields["end"] != "done" or getattr(error, "changed", "no") == "yes":
                 raise  # with "yes", the node has dead-lettered the events itself

@@ -21,7 +21,7 @@ from collections.abc import AsyncGenerator, Callable
 from typing import Any, TypeVar
 
 from . import forks
-from .errors import Error, Invalid, Overloaded
+from .errors import Error, Invalid, Overloaded, error_of
 from .named_errors import (
     ConnectionLost,
     NodeUnreachable,
@@ -304,7 +304,7 @@ class LocalNode:
                 stream = await self.open_stream(path if isinstance(path, str) else path())
                 try:
                     while True:
-                        yield await stream.next()
+                        yield _unless_refused(await stream.next())
                         pause, was_told = FIRST_PAUSE, False
                 finally:
                     stream.close()
@@ -344,3 +344,25 @@ class LocalNode:
         self._idle.clear()
         while self._connections or self._streams:
             await asyncio.sleep(0)  # until the loop has closed their sockets
+
+
+# A stream that ended with one of these errors may succeed when it is opened again.
+_PASSING_ERRORS = (
+    "calls_waiting",
+    "connection_lost",
+    "disk_low",
+    "node_closed",
+    "node_unreachable",
+    "not_ready",
+    "overloaded",
+    "timed_out",
+    "too_many_connections",
+)
+
+
+def _unless_refused(event: Event) -> Event:
+    """The node may refuse a stream after it has sent the status 200."""
+    name, document = event
+    if name == "error" and document.get("name") not in _PASSING_ERRORS:
+        raise error_of(400, document)
+    return event

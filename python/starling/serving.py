@@ -20,7 +20,16 @@ from typing import Any
 from .errors import Error, Failed, Overloaded
 from .handlers import is_async
 from .local_node import LAST_PAUSE, log
-from .named_errors import ConnectionLost, NodeClosed, NodeUnreachable, NotReady, TimedOut
+from .named_errors import (
+    ConnectionLost,
+    NodeClosed,
+    NodeUnreachable,
+    NotReady,
+    TimedOut,
+    TokenExpired,
+    TokenRefused,
+    TokenRevoked,
+)
 from .records import Document
 from .runs import CLOSED, Outcome, Run, current_run, is_ctrl_c, keys, outcome_of
 from .session import Session
@@ -104,6 +113,9 @@ class Serving:
                 await asyncio.wait(after)
             await self._read()
         except Exception as error:
+            if isinstance(error, TokenExpired | TokenRefused | TokenRevoked):
+                for run in self._runs:  # their work goes to other workers
+                    self._stop(run, "lost")
             if not (self._is_closing or self._is_retired or self._node.is_closed):
                 self._fail(error)
 

@@ -75,6 +75,25 @@ class Cluster:
         pins = pins or ",".join(self.url.pins)
         return f"starling://{token or self.url.token}@{addresses}?pin={pins}&term={term}"
 
+    def token(self, agent: str, allow: str) -> tuple[str, str]:
+        """The id of a new token, and a connection string for the first node."""
+        words = ["token", "create", "--agent", agent, "--allow", allow, "--node", "./0.sock"]
+        made = json.loads(self.must(*words, "--json"))
+        return made["id"], self.text(0, token=made["token"])
+
+    def revoke(self, id: str) -> None:
+        self.must("token", "revoke", id, "--node", "./0.sock")
+
+    def spawn(self, *words: str, url: str) -> subprocess.Popen[str]:
+        return subprocess.Popen(
+            [self.program, *words],
+            cwd=self.folder,
+            env=self.variables | {"STARLING_URL": url},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+
     def run(self, *words: str, url: str = "") -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [self.program, *words],
@@ -230,6 +249,127 @@ def test_a_lock_outlives_its_broken_connection_but_not_its_block(cluster: Cluste
     with starling.connect_sync(url=cluster.text(0)) as mesh:
         with mesh.lease("ended", within=30):
             assert mesh.lease_info("broken").held
+
+
+async def test_a_watch_outside_the_prefix_raises(cluster: Cluster) -> None:
+    url = cluster.token("narrow", "write:price/")[1]
+    async with asyncio.timeout(60), starling.connect(url=url) as mesh:
+        with pytest.raises(starling.ScopeMissing, match="other/"):
+            await anext(mesh.watch("other/"))
+
+
+async def test_a_consumer_without_the_scope_leaves_its_events_to_others(cluster: Cluster) -> None:
+    def store(event: starling.Event) -> None:
+        event.set("stored", event.data)
+
+    async with (
+        asyncio.timeout(60),
+        starling.connect(url=cluster.token("narrow", "events")[1]) as narrow,
+        starling.connect(url=cluster.text(0)) as wide,
+        aclosing(wide.watch("stored")) as changes,
+    ):
+        narrow.on("scoped", group="scoped")(store)
+        await narrow.ready()
+        await wide.publish("scoped", 7)
+        with pytest.raises(starling.ScopeMissing, match="stored"):
+            await narrow.run()
+        assert not await wide.dead_events("scoped")
+        wide.on("scoped", group="scoped")(store)
+        assert (await anext(changes)).value == 7
+
+
+async def test_a_revocation_stops_running_handlers(cluster: Cluster) -> None:
+    id, url = cluster.token("revoked", "work")
+    began, ended = asyncio.Event(), asyncio.Event()
+    async with asyncio.timeout(60), starling.connect(url=url) as mesh:
+
+        @mesh.skill("endless")
+        async def endless(_: int) -> None:
+            began.set()
+            try:
+                await asyncio.Event().wait()
+            finally:
+                ended.set()
+
+        await mesh.ready()
+        cluster.must("task", "offer", "endless", "1", url=url)
+        await began.wait()
+        cluster.revoke(id)
+        await ended.wait()
+
+
+def test_commands_name_a_revocation_as_their_cause(cluster: Cluster) -> None:
+    id, url = cluster.token("revoked", "write,events")
+    cluster.must("set", "watched", "1", url=url)
+    commands = [
+        ["lease", "run", "revoked", "--", "sh", "-c", "echo held; sleep 60"],
+        ["watch", "watched"],
+        ["run", "--on", "watched", "--group", "watched", "--", "true"],
+    ]
+    with ExitStack() as stack:
+        running = [stack.enter_context(cluster.spawn(*words, url=url)) for words in commands]
+        for each in running:
+            stack.callback(each.kill)
+        until(lambda: "watched" in cluster.must("group", "ls", url=url))
+        cluster.must("event", "publish", "watched", "1", url=url)
+        for each in running:
+            assert each.stdout
+            assert each.stdout.readline()
+        cluster.revoke(id)
+        for each in running:
+            said = each.communicate(timeout=60)[0]
+            assert (each.returncode, "E821" in said, "reconnecting" in said) == (8, True, False)
+
+
+def test_the_scope_work_is_enough_for_mail_and_names_the_agent(cluster: Cluster) -> None:
+    url = cluster.token("reader", "work")[1]
+    id = cluster.must("send", "reader", "hello", url=url).strip()
+    assert "1 unread" in cluster.must("wait", "--mail", "--for", "30s", url=url)
+    assert id in cluster.must("mail", "ls", url=url)
+    assert "hello" in cluster.must("mail", "read", id, url=url)
+    refused = cluster.run("wait", "--event", "other", url=url).stderr
+    assert "E822" in refused
+    assert "--as" not in refused
+    fields = {"arguments": {"key": "k", "value": 1, "reason": "test"}}
+    with starling.connect_sync(url=url) as mesh:
+        said = mesh.request("POST", "/v1/tools/state_set", fields)
+    assert "changing 'k' needs the scope write" in json.dumps(said)
+
+
+def test_an_installed_hook_keeps_its_url_and_warns_of_a_refusal(cluster: Cluster) -> None:
+    id, url = cluster.token("editor", "work")
+    assert cluster.run("hook", "claude-code", url=url).returncode == 2  # it would show the token
+    (cluster.folder / "editor.url").write_text(url)
+    settings = json.loads(cluster.must("hook", "claude-code", "--url", "editor.url"))
+    hook = settings["hooks"]["PreToolUse"][0]["hooks"][0]["command"]
+
+    def check() -> str:
+        question = json.dumps({"cwd": "/", "tool_input": {"file_path": "edited.txt"}})
+        return subprocess.check_output(hook, shell=True, input=question, env={}, text=True)
+
+    with starling.connect_sync(url=cluster.text(0)) as mesh, mesh.claim("edited.txt"):
+        assert "deny" in check()
+    cluster.revoke(id)
+    assert "revoked" in json.loads(check())["systemMessage"]
+
+
+def test_a_paused_worker_says_that_its_result_came_too_late(cluster: Cluster) -> None:
+    program = ["sh", "-c", "touch began; until [ -e go ]; do sleep 0.02; done; echo late"]
+    url = cluster.text(0, term=1)
+    with cluster.spawn("run", "--skill", "paused", "--", *program, url=url) as worker:
+        try:
+            cluster.must("task", "offer", "paused", "1", "--key", "paused", url=cluster.text(0))
+            until((cluster.folder / "began").exists)
+            worker.send_signal(signal.SIGSTOP)
+            (cluster.folder / "go").touch()
+            with starling.connect_sync(url=cluster.text(0), timeout=60) as mesh:
+                mesh.skill("paused")(lambda _: "first")
+                assert mesh.offer("paused", 1, key="paused") == "first"
+            worker.send_signal(signal.SIGCONT)
+            assert worker.stdout
+            assert "too late" in next(line for line in worker.stdout if "  done" in line)
+        finally:
+            worker.kill()
 
 
 def test_the_package_works_without_unix_calls(cluster: Cluster) -> None:
