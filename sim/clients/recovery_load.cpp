@@ -176,7 +176,7 @@ void RecoveryLoad::survey(Clients& clients) {
         const std::string name = "last/" + std::to_string(host);
         ask(clients, host, {Purpose::last_write, name}, blind_write(name));
         ask(clients, host, {Purpose::replica, recovered_key},
-            node::request_bytes(node::GetAsk{recovered_key}));
+            node::request_bytes(node::GetAsk{recovered_key, {}}));
     }
     ask(clients, reader, {Purpose::reread, recovered_key}, read(recovered_key));
     for (const std::string& name : written_once_) {

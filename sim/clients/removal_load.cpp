@@ -51,7 +51,7 @@ void RemovalLoad::act(Duration now, Clients& clients) {
         next_.reset();
         for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
             ask(clients, host, {Purpose::status}, node::request_bytes(node::StatusAsk{}));
-            ask(clients, host, {Purpose::list}, node::request_bytes(node::ListAsk{"r/"}));
+            ask(clients, host, {Purpose::list}, node::request_bytes(node::ListAsk{"r/", {}}));
         }
         return;
     }
