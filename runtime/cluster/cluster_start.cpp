@@ -209,7 +209,7 @@ std::optional<ClusterPort> start_without_secret(DriverOptions& driver) {
         return std::nullopt;
     }
     driver.bind = socket->bound().text();
-    return ClusterPort{std::move(*socket), identity->key, self->certificate};
+    return ClusterPort{std::move(*socket), identity->key, self->certificate, {}};
 }
 
 // The members of the mesh file come first, because the node can connect only to those.

@@ -46,7 +46,7 @@ struct Removing : Village {
     }
 
     bool has(std::size_t at, const std::string& key) {
-        return !ask<EntryPage>(at, ListAsk{key}).value().entries.empty();
+        return !ask<EntryPage>(at, ListAsk{key, {}}).value().entries.empty();
     }
 
     Status status(std::size_t at) { return ask<Status>(at, StatusAsk{}).value(); }
