@@ -259,7 +259,7 @@ const std::vector<Command> transfer_table{
      .options = {{"existing", "RULE", "if a key has a different value: fail, keep or overwrite",
                   "fail"}},
      .examples = {"starling import keys.jsonl",
-                  "starling export --node old | starling import --node new --existing overwrite"},
+                  "starling import --node new --existing overwrite < keys.jsonl"},
      .notes = "A line needs key and value, and may have type, agent, reason, trace and written_at. "
               "A line of type set has element instead of value. Without FILE, or with -, the "
               "command reads standard input. It checks the form of a whole file first, writes "

@@ -399,6 +399,6 @@ def connect(
     Raises:
         NoNode: None of your nodes is running on this machine.
         NodeUnreachable: No node is listening on the socket, or at any address of the string.
-        CertificateRefused: No node has a certificate that the connection string accepts.
+        ServerUntrusted: No node has a certificate that the connection string accepts.
     """
     return Mesh(agent, selected_node(node, url), timeout, grace)

@@ -51,7 +51,7 @@ class AddressUnsupported(Invalid):
     """node= must be a node name, a node id prefix, unix:PATH or a path."""
 
 
-class CertificateRefused(Invalid):
+class ServerUntrusted(Invalid):
     """No node has a certificate that the connection string accepts. The token was not sent."""
 
 

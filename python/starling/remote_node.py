@@ -19,7 +19,7 @@ from typing import Any
 from . import forks
 from .connection_string import ConnectionString
 from .local_node import Dialled, LocalNode, log
-from .named_errors import CertificateRefused, NodeUnreachable
+from .named_errors import NodeUnreachable, ServerUntrusted
 from .remote_session import RemoteSession, begin_session
 from .wire import Connection, EventStream, unreachable
 
@@ -90,7 +90,7 @@ class RemoteNode(LocalNode):
                     return await self._dial_to(session, protocol)
                 finally:
                     del self._dials[limit]
-        except (OSError, CertificateRefused) as cause:
+        except (OSError, ServerUntrusted) as cause:
             if not isinstance(cause, TimeoutError | ConnectionResetError):
                 session.end()  # otherwise the heartbeats decide
             why = str(getattr(cause, "message", cause)) or "no response in time"

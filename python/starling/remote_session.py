@@ -21,7 +21,7 @@ from . import forks
 from .clock import since_boot
 from .connection_string import ConnectionString, host_and_port, pin_of
 from .errors import Error
-from .named_errors import CertificateRefused, NodeUnreachable, NotReady
+from .named_errors import NodeUnreachable, NotReady, ServerUntrusted
 from .tracing import fresh_id
 from .wire import HOST_HEADER, document_in, request_bytes
 
@@ -87,7 +87,7 @@ class RemoteSession:
             return
         pin = pin_of(certificate) if certificate else ""
         if pin not in self._pins:
-            raise CertificateRefused("its certificate matches no pin of the connection string")
+            raise ServerUntrusted("its certificate matches no pin of the connection string")
         self._pins = (pin,)
 
     def local_time(self, node_seconds: float) -> float:
@@ -178,9 +178,9 @@ def begin_session(url: ConnectionString, failed: str = "") -> RemoteSession:
         if isinstance(each, Error) and each.name.startswith("token_"):
             raise each
     listed = "; ".join(f"{address}: {_cause_text(each)}" for address, each in causes.items())
-    untrusted = CertificateRefused | ssl.SSLCertVerificationError
+    untrusted = ServerUntrusted | ssl.SSLCertVerificationError
     if not failed and any(isinstance(each, untrusted) for each in causes.values()):
-        raise CertificateRefused(
+        raise ServerUntrusted(
             f"no node could be verified, so the token was not sent: {listed}",
             "compare the pins with starling endpoints, run on a node",
             code="E240",

@@ -199,7 +199,7 @@ def test_a_node_without_a_pinned_key_gets_no_request(cluster: Cluster) -> None:
     before = refusals()
     wrong = cluster.text(0, pins="A" * 43, token=SECRET)
     for text in (wrong, wrong.partition("?")[0]):  # no authority has signed the certificate either
-        with pytest.raises(starling.CertificateRefused):
+        with pytest.raises(starling.ServerUntrusted):
             starling.connect_sync(url=text)
         assert "E240" in cluster.run("status", url=text).stderr
     assert before

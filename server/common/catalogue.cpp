@@ -101,7 +101,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E232", "owner_only", Exit::not_permitted,
      "A connected C++ client tried to drain, remove, back up or inject faults into the node.",
      "use the command line, or embed the node with Node::open"},
-    {"E240", "certificate_refused", Exit::not_permitted,
+    {"E240", "server_untrusted", Exit::not_permitted,
      "No node has a certificate that the connection string accepts. The token was not sent.",
      "run starling endpoints on a node for the current addresses and pins"},
     {"E241", "tls_required", Exit::usage, "A plain HTTP request was sent to the port of --api.",

@@ -33,7 +33,7 @@ Result<void> complete_handshake(TlsSocket& socket, TlsSocket::Deadline deadline)
             case TlsStream::Handshake::failed:
                 return dial_failure("TLS handshake failed: " + socket.tls.error());
             case TlsStream::Handshake::untrusted:
-                return failure(ErrorCode::invalid, "certificate_refused",
+                return failure(ErrorCode::invalid, "server_untrusted",
                                "its certificate is not trusted: " + socket.tls.error());
             case TlsStream::Handshake::pending:
                 break;
@@ -57,7 +57,7 @@ Result<TlsSocket> TlsSocket::dial(const TlsContext& context, const RemoteTarget&
     const auto done = complete_handshake(socket, deadline);
     if (!done) return tl::unexpected(done.error());
     if (!pins.empty() && std::ranges::find(pins, socket.tls.peer_pin()) == pins.end()) {
-        return failure(ErrorCode::invalid, "certificate_refused",
+        return failure(ErrorCode::invalid, "server_untrusted",
                        "its certificate matches no pin of the connection string");
     }
     return socket;

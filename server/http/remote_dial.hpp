@@ -1,6 +1,6 @@
 // Blocking steps of a TLS connection to a node on another machine, each with a deadline.
 //
-// Errors: node_unreachable and certificate_refused, whose message is only the cause.
+// Errors: node_unreachable and server_untrusted, whose message is only the cause.
 // Not thread safe.
 #pragma once
 

@@ -189,13 +189,13 @@ Result<void> RemoteMesh::begin_any(Round round) {
         const auto begun = begin_at(address, round);
         if (begun) return {};
         if (is_token_refusal(begun.error())) refusal = begun.error();
-        if (begun.error().name == "certificate_refused") has_wrong_certificate = true;
+        if (begun.error().name == "server_untrusted") has_wrong_certificate = true;
         causes +=
             fmt::format("{}{}: {}", causes.empty() ? "" : "; ", address, begun.error().message);
     }
     if (refusal) return tl::unexpected(*refusal);
     if (has_wrong_certificate && !session_) {
-        return failure(ErrorCode::invalid, "certificate_refused",
+        return failure(ErrorCode::invalid, "server_untrusted",
                        "no node could be verified, so the token was not sent: " + causes,
                        "compare the pins with starling endpoints, run on a node");
     }

@@ -65,7 +65,7 @@ public:
     [[nodiscard]] static RemoteMesh* at_path(const std::string& path);
 
     // Blocks for a few seconds for each node that is silent. Errors: node_unreachable,
-    // certificate_refused, and the refusals of the token.
+    // server_untrusted, and the refusals of the token.
     [[nodiscard]] Result<std::unique_ptr<RemoteConnection>> connect();
 
     // The connection string with the nodes learned since, the current one first.

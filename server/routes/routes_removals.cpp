@@ -41,7 +41,9 @@ void remove_mesh_member(Node& node, const HttpRequest& request, const Exchange& 
     const std::string given = in.text("removal");
     const RemovalOptions options{in.flag("force"),
                                  in.duration("timeout_ms", std::chrono::seconds{30})};
-    if (id.empty() == given.empty()) in.fault("exactly one of id and removal is required");
+    if (!in.error() && id.empty() == given.empty()) {
+        in.fault("exactly one of id and removal is required");
+    }
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto removal = id.empty() ? Result<std::string>(given) : removal_by_bearer(request, id);
     if (!removal) return exchange.fail(removal.error());

@@ -33,9 +33,10 @@ void record_signed_token(Node& node, Fields& in, const Exchange& exchange) {
 void post_token(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     if (in.has("grant")) return record_signed_token(node, in, exchange);
-    TokenSpec spec{in.required("agent"), in.texts("allow")};
+    TokenSpec spec{in.text("agent"), in.texts("allow")};
     spec.lifetime = in.duration(
         "expires_ms", std::chrono::duration_cast<std::chrono::milliseconds>(spec.lifetime));
+    if (!in.error() && spec.agent.empty()) in.fault("either agent or grant is required");
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::create_token(spec)), exchange, [](const CreatedToken& created) {
         Value::Map document = token_document(created.info);

@@ -204,7 +204,12 @@ TEST_CASE("a simulated run refuses a load or faults that it cannot have", "[cli]
 }
 
 TEST_CASE("metrics are Prometheus text", "[cli][show]") {
-    CHECK(metrics_text(some_metrics(), MetricNames::current) ==
+    const std::string text = metrics_text(some_metrics(), MetricNames::current);
+    CHECK(
+        text.starts_with("# HELP starling_build_info Always 1; the labels name the version.\n"
+                         "# TYPE starling_build_info gauge\n"
+                         "starling_build_info{version=\""));
+    CHECK(text.substr(text.find("\"} 1\n") + 5) ==
           "# HELP starling_events_total Internal events, by their name in the log.\n"
           "# TYPE starling_events_total counter\n"
           "starling_events_total{event=\"gossip.member_dead\"} 2\n"
