@@ -1,4 +1,4 @@
-// What the voters say to each other about tasks with a key.
+// The messages that voters exchange about tasks with a key.
 //
 //   voter ── tasks_wanted ──> other voters ── tasks_given ──> that voter          (copying.hpp)
 //   voter ── tasks_ended ──> all voters ── ends_confirmed ──> that voter          (tombstones.hpp)
@@ -18,7 +18,7 @@ namespace starling::auction {
 
 inline constexpr std::size_t tasks_per_page = 1024;
 
-// What remains of a task that ended.  A key can be used again, so it names one offer of the key.
+// The record of an expired task. A key can be used again, so it names one offer of the key.
 struct Tombstone {
     TaskId task;
     std::uint64_t offer = 0;

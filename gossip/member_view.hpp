@@ -15,7 +15,7 @@
 
 namespace starling::gossip {
 
-// What a program may see of a member.
+// The fields of a member that a program may see.
 struct MemberView {
     NodeId id;
     MemberState state{};

@@ -21,7 +21,7 @@ constexpr std::size_t bytes_per_page = 64 * 1024;
 constexpr std::size_t longest_key = 4096;
 constexpr unsigned tables_end = 256;
 
-// What a crash leaves is of no use anyway, so the copy needs no log of its own.
+// A crash leaves an unusable copy anyway, so the copy needs no log of its own.
 constexpr const char* prepare_sql =
     "PRAGMA journal_mode = OFF;"
     "PRAGMA locking_mode = EXCLUSIVE;"

@@ -99,7 +99,7 @@ public:
     RequestVerdict on_compare(const NodeId& from, const Compare& message, Moment now, Effects& out);
     VoteCounted on_compared(const NodeId& from, const Compared& message, Moment now, Effects& out);
 
-    // What this node, if it votes, changes the electorate for.
+    // If this node votes, it changes the electorate to meet these wishes.
     void wish(Wishes wishes) { seating_.wish(std::move(wishes)); }
 
     void on_task_replica(const TaskReplica& replica) { seating_.on_task_replica(replica); }

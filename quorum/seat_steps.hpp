@@ -21,7 +21,7 @@
 
 namespace starling::quorum {
 
-// What the policy and the members ask for.
+// The requests of the policy and of the members.
 struct Wishes {
     std::size_t count = 0;  // of seats, odd and at most limits::voters; 0: as many as there are
     Duration replace_after = limits::voter_replaced_after;

@@ -78,7 +78,7 @@ public:
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
-    // What this node says about itself.
+    // This node's report about itself.
     [[nodiscard]] Seats report() const;
 
     // This node's seat, if the memory in it belongs to this node's journal.
@@ -125,7 +125,7 @@ private:
     bool is_outdated_ = true;  // `absences_` and `wake_` must be worked out again
     std::optional<BootTime> wake_;
 
-    // What others said in this epoch.
+    // The reports of other nodes in this epoch.
     std::map<NodeId, Report> reports_;
     Handover handed_;
 };

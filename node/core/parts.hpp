@@ -73,7 +73,7 @@ struct NodeCore::Parts final : AddressBook {
 
     [[nodiscard]] NodeFacts facts(BootTime now) const;
 
-    // What operators and probes are told: a mesh that can agree on nothing is not ready.
+    // Readiness for operators and probes: a mesh that needs a recovery is not ready.
     [[nodiscard]] bool seems_ready() const {
         return ready && !the<RecoveryService>().is_pending() &&
                !quorum.registers().needs_recovery();

@@ -1,4 +1,4 @@
-// What must hold once a host knows that another one was removed.
+// The invariants that hold once a host knows that another one was removed.
 //
 // Invariants:
 //   removed_is_not_heard       it reads no HELLO of the removed host, and is never the first to

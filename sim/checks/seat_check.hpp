@@ -1,4 +1,4 @@
-// What must hold while the voters change.
+// The invariants that hold while the voters change.
 //
 // Invariants:
 //   one_electorate_an_epoch  all nodes tell of the same electorate for an epoch

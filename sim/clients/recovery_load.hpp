@@ -31,7 +31,7 @@
 
 namespace starling::sim {
 
-// What the hosts have done, for RecoveryLoad.
+// Records the actions of the hosts for RecoveryLoad.
 class RecoveryCheck final : public Check {
 public:
     RecoveryCheck(const World& world, Findings& findings);

@@ -28,7 +28,7 @@ struct SalvageWanted {
     STARLING_FIELDS(request, table, from)
 };
 
-// What a node knows about the voters, after it has read the page.
+// A node's knowledge of the voters after it has read the page.
 struct VoterState {
     Bytes electorate{};
     bool has_votes = false;  // its tables hold a voter's memory
