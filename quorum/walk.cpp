@@ -25,6 +25,16 @@ constexpr Duration pause_after_failure = 500ms;
 constexpr Duration last_replies_within = 50ms;
 constexpr unsigned page_doublings_max = 4;
 
+// Walkers start at different names, but with few names their pages overlap. Their rounds would then
+// defeat each other and those of clients, so they take turns: a later one finds the names settled.
+Duration delay_of_walk(const Registers& registers) {
+    const Acceptor& voter = *registers.acceptor();
+    const Electorate& electorate = registers.electorate();
+    if (voter.size() > limits::list_entries * electorate.size()) return {};
+    const auto rank = static_cast<unsigned>(electorate.index_of(voter.self()).value_or(0));
+    return registers.patience() * (2 * rank);
+}
+
 }  // namespace
 
 bool Walk::is_done() const {
@@ -48,15 +58,20 @@ bool Walk::may_start_round() const {
 
 void Walk::on_tick(Moment now, Effects& out) {
     if (!is_wanted()) return;
-    if (progress_.vacated != registers_->electorate().vacated()) begin();
+    if (progress_.vacated != registers_->electorate().vacated()) {
+        begin();
+        next_rounds_ = now.boot_time + delay_of_walk(*registers_);
+    }
     if (page_ && now.boot_time >= page_->until) {
         const bool has_quorum = page_->heard.count() >= registers_->needed();
         if (has_quorum) close_page(*page_);
         timeouts_ = has_quorum ? 0 : timeouts_ + 1;
         page_.reset();
     }
-    start_rounds(now, out);
-    if (may_open_page()) open_page(now.boot_time, out);
+    if (now.boot_time >= next_rounds_) {
+        start_rounds(now, out);
+        if (may_open_page()) open_page(now.boot_time, out);
+    }
     if (!progress_.pages_done || !progress_.unsettled.empty() || !progress_.rounds.empty()) return;
     STARLING_PROBE(seats_settled);
     walked_ = progress_.vacated;
@@ -64,11 +79,10 @@ void Walk::on_tick(Moment now, Effects& out) {
 
 std::optional<BootTime> Walk::next_deadline() const {
     if (!is_wanted()) return std::nullopt;
-    if (progress_.vacated != registers_->electorate().vacated() || may_open_page()) {
-        return BootTime{};
-    }
+    if (progress_.vacated != registers_->electorate().vacated()) return BootTime{};
     const auto page = page_ ? std::optional(page_->until) : std::nullopt;
-    return earlier(page, may_start_round() ? std::optional(next_rounds_) : std::nullopt);
+    const bool has_work = may_start_round() || may_open_page();
+    return earlier(page, has_work ? std::optional(next_rounds_) : std::nullopt);
 }
 
 void Walk::begin() {
@@ -147,7 +161,6 @@ void Walk::close_page(Page& page) {
 }
 
 void Walk::start_rounds(Moment now, Effects& out) {
-    if (now.boot_time < next_rounds_) return;
     for (std::size_t i = 0; i < rounds_per_pause && may_start_round(); ++i) {
         Round round{std::move(progress_.unsettled.front())};
         progress_.unsettled.pop_front();
