@@ -119,7 +119,7 @@ struct Desk {
     // How long to wait for the others once a majority answered and that decides nothing.
     [[nodiscard]] static Duration patience_for_stragglers(const Pace& pace) {
         using namespace std::chrono_literals;
-        return std::clamp<Duration>(2 * pace.mean(), 1ms, 50ms);
+        return std::max(pace.mean(), std::clamp<Duration>(2 * pace.mean(), 1ms, 50ms));
     }
 
     // How long to wait for a majority before trying again.

@@ -70,7 +70,9 @@ struct Put {
 };
 
 // Changes nothing: shows what is chosen.
-struct Identity {};
+struct Identity {
+    bool rewrites = false;  // sends the chosen state to all voters, even if a quorum has it
+};
 
 // Decides whether the named operation happened; if it did not, it never will.
 struct Settle {

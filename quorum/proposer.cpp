@@ -247,6 +247,8 @@ bool Proposer::needs_round(Base how) const {
         const auto waiting = std::ranges::find(queue_, done.ticket, &Waiting::ticket);
         const bool frees = freeing_of(*waiting) != nullptr && !best_.is_zero() &&
                            done.result.outcome == Outcome::applied;
+        const auto* identity = std::get_if<Identity>(&waiting->operation.change);
+        if (identity != nullptr && identity->rewrites) return true;
         return frees || waiting->first_accept != 0 || waiting->joined == ballot_.round;
     });
 }

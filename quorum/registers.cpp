@@ -283,6 +283,7 @@ VoteCounted Registers::on_read_ok(const NodeId& from, const ReadOk& message, Mom
 void Registers::look_at(std::uint64_t sequence, Moment now, Effects& out) {
     Reading& reading = readings_.at(sequence);
     const Ticket ticket = reading.ticket();
+    Identity identity;
     switch (reading.state(desk_, now)) {
         case ReadState::asking:
             if (reading.asks_again(now)) {
@@ -293,6 +294,10 @@ void Registers::look_at(std::uint64_t sequence, Moment now, Effects& out) {
             return;
         case ReadState::settled: {
             const Snapshot& shown = reading.shown();
+            // A voter refuses all edits while it holds a newer policy than the agreed one.
+            identity.rewrites = acceptor_ && reading.name() == plain_name(rules_key) &&
+                                acceptor_->version(reading.name()) > shown.version;
+            if (identity.rewrites) break;
             end_read(sequence, {ticket,
                                 Outcome::applied,
                                 Reason::none,
@@ -313,7 +318,7 @@ void Registers::look_at(std::uint64_t sequence, Moment now, Effects& out) {
             break;
     }
     STARLING_PROBE(read_contested);
-    Request round{ticket, reading.name(), {{}, 0, Identity{}, false}, reading.deadline()};
+    Request round{ticket, reading.name(), {{}, 0, identity, false}, reading.deadline()};
     readings_.erase(sequence);
     reading_timers_.set(sequence, std::nullopt);
     change(std::move(round), now, out);

@@ -1,4 +1,5 @@
 // The schedules that broke other registers, one by one.
+#include "quorum/names.hpp"
 #include "sim/checks/check_chain.hpp"
 #include "sim/checks/check_linearizable.hpp"
 #include "tests/quorum/world.hpp"
@@ -71,6 +72,29 @@ TEST_CASE("an operation that reached one voter is settled once and for all", "[q
     CHECK(world.finish(settled, among(world, {0, 1})).outcome == Outcome::not_applied);
     CHECK(value_of(world.finish(world.read(2))) != "lost");
     check_history(world);
+}
+
+TEST_CASE("a voter that reads the policy drops a version that no quorum accepted",
+          "[quorum][named]") {
+    World world({3, 3, 4});
+    world.name = plain_name(rules_key);
+    world.finish(world.put(0, 0, "first"));
+    world.settle_down();
+    world.put(0, std::nullopt, "lost", 50ms);
+    world.settle_down(accepts_only_to(world, 2));
+    world.drop_all();
+    world.wait(60ms);
+    const Ticket read = world.read(2);
+    world.finish(read);
+    world.settle_down();
+    CHECK(world.core(2).acceptor()->version(world.name) == world.result(read).version);
+    check_history(world);
+}
+
+TEST_CASE("a split vote waits a response time for distant voters", "[quorum][named]") {
+    Pace pace;
+    for (int i = 0; i < 100; ++i) pace.note(200ms);
+    CHECK(Desk::patience_for_stragglers(pace) >= pace.mean());
 }
 
 TEST_CASE("an operation that a majority took is settled as applied", "[quorum][named]") {

@@ -287,6 +287,9 @@ void StrictKeys::take_looked(const quorum::CallEnded& ended, Asked asked, const 
         spread(ended.snapshot, std::move(asked), turn);
         return keep_time_of_write(copies_.back(), ended.snapshot.wall_ms);
     }
+    if (asked.key == policy_key && quorum_.accepted_version(asked.key) > agreed) {
+        accepted_.set(asked.key, turn.now.boot_time + look_again);  // the read has not replaced it
+    }
     if (agreed == here || here != asked.here) return;
     // It came after the removal had been forgotten, or from voters that a recovery has replaced.
     STARLING_PROBE(stale_copy_ended);
