@@ -250,6 +250,34 @@ TEST_CASE("missed events are waited for while the node that has them is away", "
     }
 }
 
+TEST_CASE("an event of a lost publisher is fetched from the only peer that has it",
+          "[node][events]") {
+    const std::size_t holder = GENERATE(1U, 2U, 3U);
+    const std::size_t taker = holder % 3 + 1;
+    const std::size_t other = taker % 3 + 1;
+    Mesh mesh(4);
+    mesh.history_bytes = 64 * 1024;
+    for (const std::size_t node : {std::size_t{0}, taker, other}) mesh.kill(node);
+    mesh.start(0);
+    REQUIRE(mesh.run_until([&] { return mesh.node(0).ready(); }));
+    mesh.run(2s);
+    mesh.publish(0, {.type = "log.raw", .data = "rare"});
+    mesh.kill(holder);
+    for (int i = 0; i < 100; ++i) {
+        REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::set("key", std::string(900, 'x'))}}));
+    }
+    mesh.lost = {Kind::events_wanted};
+    mesh.start(taker);
+    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_missed) == 1; }));
+    mesh.kill(0);
+    mesh.lost.clear();
+    mesh.start(other);
+    mesh.run(20s);  // so these two stop waiting before the holder does
+    mesh.start(holder);
+    mesh.run(50s);
+    for (const std::size_t node : {holder, taker, other}) CHECK(mesh.all(node) == Texts{"rare"});
+}
+
 TEST_CASE("who was away for too long gets the events from those who have them", "[node][events]") {
     Mesh mesh(2);
     mesh.kill(1);

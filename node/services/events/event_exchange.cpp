@@ -81,14 +81,15 @@ EventsGiven EventExchange::answer_to(const EventsWanted& wanted, std::uint64_t n
     return given;
 }
 
-// I2: leaves the gaps that this giver's answer closes.
+// I2: leaves the gaps whose events are taken from this giver.
 void EventExchange::narrow(const EventsGiven& given) {
     search_.answered.insert(asking_->giver);
-    if (STARLING_MUTANT(226, !given.has_gaps, true)) return;
+    const bool has_all = STARLING_MUTANT(226, !given.has_gaps, true);
     const auto asked = std::exchange(asking_->gaps, {});
     for (std::size_t place = 0; place < asked.size(); ++place) {
-        const bool is_whole = place < given.whole.size() && given.whole[place] == 1;
-        if (is_whole || (search_.is_over && search_.ends.contains(asked[place].last))) {
+        const bool is_whole = has_all || (place < given.whole.size() && given.whole[place] == 1);
+        if (is_whole) asking_->whole.push_back(asked[place]);
+        if (is_whole || (search_.is_last_round && search_.ends.contains(asked[place].last))) {
             asking_->gaps.push_back(asked[place]);
         }
     }
@@ -148,30 +149,43 @@ void EventExchange::on(const NodeId& from, const EventsGiven& given, const Turn&
     }
     asking_->from = std::max(given.next, asking_->from + 1);
     if (!given.is_last) return ask(turn);
-    if (STARLING_MUTANT(172, true, false)) {
-        for (const crdt::EventGap& gap : asking_->gaps) store_.close_gap(gap, turn.out);
-    }
+    close(asking_->whole, turn);
     turn.out.trace(Event::events_came, from.prefix(), asking_->events);
     asking_.reset();
+}
+
+void EventExchange::close(std::span<const crdt::EventGap> gaps, const Turn& turn) {
+    if (STARLING_MUTANT(172, true, false)) {
+        for (const crdt::EventGap& gap : gaps) store_.close_gap(gap, turn.out);
+    }
     if (!store_.event_gaps().empty()) return;
     came_.clear();
     tried_.clear();
+}
+
+// I2
+void EventExchange::end_round(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    const auto answered = std::exchange(search_.answered, {});
+    if (answered.empty()) search_.since = now;  // it is cut off
+    const bool is_late = now >= search_.since + given_up_after;
+    const bool is_complete = answered.size() + 1 >= gossip_.belonging_count();
+    if (search_.is_last_round && (is_complete || is_late)) {
+        auto gaps = store_.event_gaps().some(limits::event_gaps_asked);
+        std::erase_if(gaps, [&](const auto& gap) { return !search_.ends.contains(gap.last); });
+        close(gaps, turn);
+    }
+    if (is_complete) ++search_.rounds;
+    search_.is_last_round = (is_complete && search_.rounds >= rounds) || is_late;
+    tried_.clear();
+    rests_ = now + round_rest;
 }
 
 // Whoever comes next in this round; after the last one there is a rest.
 void EventExchange::begin(const Turn& turn) {
     const auto next = std::ranges::find_if(
         turn.links, [&](const NodeId& peer) { return !tried_.contains(peer); });
-    if (next == turn.links.end()) {
-        if (search_.answered.size() + 1 >= gossip_.belonging_count()) ++search_.rounds;
-        if (search_.answered.empty()) search_.since = turn.now.boot_time;  // it is cut off
-        search_.is_over =
-            search_.rounds >= rounds || turn.now.boot_time >= search_.since + given_up_after;
-        search_.answered.clear();
-        tried_.clear();
-        rests_ = turn.now.boot_time + round_rest;
-        return;
-    }
+    if (next == turn.links.end()) return end_round(turn);
     tried_.insert(*next);
     asking_ = {*next, store_.event_gaps().some(limits::event_gaps_asked), 0, 0, {}};
     const auto is_sought = [&](const crdt::EventGap& gap) {

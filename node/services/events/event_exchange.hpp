@@ -7,7 +7,8 @@
 // Invariants:
 //   I1  The giver keeps nothing between two questions.
 //   I2  One node is asked at a time.  Its answer closes the gaps that it has whole.  The others are
-//       given up once every member has answered some times, or after `given_up_after`.
+//       given up once every member has answered some times, or after `given_up_after`.  A last
+//       round first takes from every peer the part that it has.
 //   I3  An event is taken once, though a giver that moves unread messages gives it twice, and a
 //       node that restarts in the middle asks for all again.
 //
@@ -70,7 +71,7 @@ public:
     static constexpr std::size_t given_bytes = limits::fetch_bytes;
     static constexpr Duration answer_awaited = std::chrono::seconds{5};
     static constexpr Duration round_rest = std::chrono::milliseconds{500};
-    static constexpr int rounds = 4;  // of asking everybody
+    static constexpr int rounds = 3;  // of asking everybody, before the last one
     static constexpr Duration given_up_after = std::chrono::minutes{1};
 
     explicit EventExchange(const Cores& cores);
@@ -88,6 +89,7 @@ private:
         std::uint64_t from = 0;
         std::uint64_t events = 0;  // that came
         BootTime until{};
+        std::vector<crdt::EventGap> whole{};  // those of `gaps` that the giver has all of
     };
 
     struct Giving {
@@ -102,11 +104,13 @@ private:
         BootTime since{};
         int rounds = 0;               // in which every member answered
         std::set<NodeId> answered{};  // in this round
-        bool is_over = false;
+        bool is_last_round = false;
     };
 
     [[nodiscard]] EventsGiven answer_to(const EventsWanted& wanted, std::uint64_t next) const;
     void narrow(const EventsGiven& given);
+    void close(std::span<const crdt::EventGap> gaps, const Turn& turn);
+    void end_round(const Turn& turn);
     void begin(const Turn& turn);
     void ask(const Turn& turn);
 
