@@ -191,7 +191,7 @@ std::string status_text(const Value& status, const std::string& rules) {
                         "mesh recover"});
     } else if (has_lost_quorum(status)) {
         rows.push_back({"advice",
-                        "start the missing voters; if they are lost for good, run "
+                        "start the missing voters; if they are permanently lost, run "
                         "starling mesh recover"});
     }
     if (flag_at(status, "unreached")) rows.push_back({"advice", advice_text(status)});

@@ -118,9 +118,10 @@ void mark_foreign_meshes(const SshHosts& hosts, std::vector<HostReport>& reports
         const std::string own = text_at(report.status, "mesh");
         if (own.empty() || own == mesh) continue;
         report.state = "failed";
-        report.detail =
-            fmt::format("its node belongs to mesh {}, but that of {} to {}; use another --dir",
-                        own.substr(0, 8), name, mesh.substr(0, 8));
+        report.detail = fmt::format(
+            "its node belongs to mesh {}, but that of {} to {}; stop the node of the "
+            "unwanted mesh, and move its data directory away",
+            own.substr(0, 8), name, mesh.substr(0, 8));
     }
 }
 
@@ -164,6 +165,8 @@ Result<Exit> cluster_up(const Invocation& call, Terminal& terminal) {
     task.secret = *secret;
     std::vector<HostReport> reports = cluster->run(cluster->hosts);
     const bool has_started = std::ranges::count(reports, "started", &HostReport::state) > 0;
+    const bool are_all_new =
+        std::ranges::all_of(reports, [](const HostReport& each) { return each.detail == "new"; });
     std::vector<std::size_t> places;
     SshHosts running;
     for (std::size_t place = 0; place < reports.size(); ++place) {
@@ -180,8 +183,12 @@ Result<Exit> cluster_up(const Invocation& call, Terminal& terminal) {
         HostReport& report = reports[places[each]];
         if (later[each].state == "serving" && report.state == "running") {
             later[each].detail = "it was already running";
+            if (!call.words.empty()) later[each].detail += ", so the options were not applied";
         }
         report = std::move(later[each]);
+    }
+    if (are_all_new && reports.front().state == "serving") {
+        terminal.note("these hosts founded a new mesh; to add a host to it, pass the whole list");
     }
     return print_hosts(cluster->hosts, std::move(reports), "serving",
                        has_started ? Changed::yes : Changed::no, terminal);
@@ -249,8 +256,9 @@ const std::vector<Command> ssh_cluster_table{
      .summary = "stop the node on each host through ssh, and keep its data",
      .options = host_options_and({}),
      .examples = {"starling cluster down --hosts a,b,c,d,e", "starling cluster down --hosts e"},
-     .notes = "Each node gets SIGTERM and finishes its work in flight. The command waits until "
-              "they have exited, for 30 s or --timeout. starling cluster up starts them again.",
+     .notes = "Each node gets SIGTERM, and waits for its work in flight as long as its --drain "
+              "says. The command waits until they have exited, for 30 s or --timeout. starling "
+              "cluster up starts them again.",
      .run = cluster_down},
 };
 

@@ -21,6 +21,7 @@ number() { printf '%s\n' "$status" | sed -n "s/.*\"$1\":\([0-9]*\).*/\1/p"; }
 
 last_words() {
     words=$(tail -n 1 "$dir/node.log")
+    case $words in '  see: '*) words=$(grep '^error' "$dir/node.log" | tail -n 1) ;; esac
     words=${words:-no message yet}
     case $words in
     '{'*) printf '%s' "$words" ;;
@@ -44,6 +45,7 @@ start() {
     halt  # a node that has no mesh yet starts again, with the present secret and peers
     cause=$(umask 077; mkdir -p -- "$dir" 2>&1 && touch -- "$dir/node.lock" "$dir/node.log" 2>&1) ||
         report failed "$cause"
+    [ -e "$dir/mesh.json" ] && age=member || age=new
     exec 9>>"$dir/node.lock"
     flock -n 9 || report running
     printf '%s\n' "$secret" | setsid "$program" node --dir "$dir" --secret-file /dev/stdin \
@@ -52,7 +54,7 @@ start() {
     exec 9>&-
     sleep 0.3
     runs || report failed "$(last_words)"
-    report started
+    report started $age
 }
 
 ask() {
@@ -81,6 +83,7 @@ inspect() {
 }
 
 stop() {
+    [ -e "$dir/node.log" ] || report stopped "no node was started in $dir"
     runs || report stopped "it was not running"
     halt
     report stopped

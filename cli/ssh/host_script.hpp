@@ -35,8 +35,8 @@ struct HostTask {
 struct HostReport {
     // started, running, serving, unready, waiting, stopped, failed or unreachable
     std::string state;
-    std::string detail{};
-    Value status{};  // of a node that responded
+    std::string detail{};  // of started: "new" if the node has no mesh yet
+    Value status{};        // of a node that responded
 };
 
 [[nodiscard]] HostReport host_report_in(const RemoteOutput& output);

@@ -66,6 +66,9 @@ def test_up_is_idempotent_and_paths_stay_text(operator: Operator) -> None:
     try:
         first = operator.report("up", *start, "--", "--name", odd)
         again = operator.report("up", *start)
+        changed = operator.report("up", *start, "--", "--log=debug")
+        assert all("options were not applied" in each["detail"] for each in changed)
+        assert all("no node was started in" in e["detail"] for e in operator.report("down", HOSTS))
         assert [each["status"]["name"] for each in first] == [odd] * 3
         assert [each["status"]["id"] for each in again] == [each["status"]["id"] for each in first]
         assert {each["detail"] for each in again} == {"it was already running"}
@@ -86,6 +89,18 @@ def test_each_failure_names_its_host_and_cause(operator: Operator) -> None:
     start = ("--hosts=127.0.0.1", f"--program={operator.program}")
     (refused,) = operator.report("up", *start, "--", "--log=loud", code=1)
     assert "--log must be" in refused["detail"]
+    (mistyped,) = operator.report("up", *start, "--", "--lgo", code=1)
+    assert "has no option --lgo" in mistyped["detail"]
+
+
+def test_up_says_when_it_founds_a_mesh(operator: Operator) -> None:
+    start = ("--hosts=127.0.0.1", f"--program={operator.program}")
+    try:
+        assert "founded a new mesh" in operator.run("up", *start).stderr
+        operator.report("down", start[0])
+        assert "founded a new mesh" not in operator.run("up", *start).stderr
+    finally:
+        operator.report("down", start[0])
 
 
 def test_host_files_of_mpi_and_slurm_are_read(operator: Operator) -> None:
