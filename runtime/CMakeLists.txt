@@ -20,6 +20,7 @@ target_sources(starling_runtime PRIVATE
   api/subscription.cpp
   api/task_handling.cpp
   api/tokens.cpp
+  api/trace_scope.cpp
   backend/connected.cpp
   backend/discovery.cpp
   backend/embedded.cpp

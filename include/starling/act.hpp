@@ -62,6 +62,8 @@ struct ActState {
     // Why it was refused: not_applied (Error::agent runs another act), deferred or not_owner.
     Error refusal{};
 
+    std::string traceparent{};  // the cause of the calls that are made during the act (trace.hpp)
+
     [[nodiscard]] bool won() const { return phase == LockPhase::acquired; }
 };
 

@@ -34,6 +34,7 @@
 #include <starling/request.hpp>
 #include <starling/state.hpp>
 #include <starling/task.hpp>
+#include <starling/trace.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
@@ -76,7 +77,8 @@ struct Assignment {
     std::chrono::nanoseconds deadline_left{};  // when this attempt began; zero: none
     // This node cannot read everything that the offering node could: see Task::behind.
     bool behind = false;
-    std::optional<Bid> bid{};  // with which this worker won; empty: the worker does not bid
+    std::optional<Bid> bid{};   // with which this worker won; empty: the worker does not bid
+    std::string traceparent{};  // the cause of the calls that are made for this attempt
 };
 
 // Names a stream or a timer of one agent.
@@ -135,9 +137,20 @@ public:
     // stream lags as in Node::follow.
     template <class T>
     StreamId follow(calls::Stream<T> stream, std::type_identity_t<Then<T>> handler) {
+        Then<T> traced = [this, handler = std::move(handler)](Result<T> item) {
+            if (item) context_ = detail::context_for(*item, context_);
+            if (handler) handler(std::move(item));
+        };
         return open_stream(std::move(stream.call),
-                           reader(std::move(stream.read), std::move(handler)));
+                           reader(std::move(stream.read), std::move(traced)));
     }
+
+    // ---- causes: see trace.hpp. A handler begins with the context of the task, event, message or
+    // change that it handles. A `then` or a timer continues the context in which it was set up.
+    [[nodiscard]] const CallContext& context() const { return context_; }
+
+    // It holds for the calls that follow in the same handler.
+    void set_context(CallContext context) { context_ = std::move(context); }
 
     // ---- state: as in node.hpp
     void write(const std::vector<WriteStep>& steps, const WriteOptions& options = {},
@@ -226,6 +239,7 @@ private:
 
     detail::AgentPlace& place_;
     Agent& agent_;
+    CallContext context_;
 };
 
 class STARLING_EXPORT Agent {

@@ -49,6 +49,7 @@ struct BidRequest {
     std::string agent{};  // who offers the task
     std::string trace{};
     std::chrono::nanoseconds within{};  // an answer after this time is late
+    std::string traceparent{};          // the step that offered the task (trace.hpp)
 };
 
 // One of several answers to bid requests, for calls::answer_bids.

@@ -42,7 +42,8 @@ struct Consultation {
     Value data{};
     std::chrono::nanoseconds within{};  // the time that is left for the answer
     std::string trace{};
-    bool behind = false;  // this node lacks state that the requester had seen
+    bool behind = false;        // this node lacks state that the requester had seen
+    std::string traceparent{};  // the cause of the handler's calls (trace.hpp)
 };
 
 namespace calls {

@@ -53,6 +53,8 @@ struct CloudEvent {
     // Of a group's work: it came more than a second after its time, and an event with a later one
     // was handled before.
     bool late = false;
+
+    std::string traceparent{};  // the step that published it: the cause of a reaction (trace.hpp)
 };
 
 // Which events to read, in the order in which they came to this node.

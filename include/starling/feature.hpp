@@ -50,8 +50,9 @@ struct FeatureWork {
     FeaturePhase phase{};
     std::string id{};  // of the computation
     std::string subject{};
-    std::string trace{};  // of the request that started it
-    bool behind = false;  // this node lacks state that the node of that request had seen
+    std::string trace{};        // of the request that started it
+    bool behind = false;        // this node lacks state that the node of that request had seen
+    std::string traceparent{};  // the cause of that request, if it had one (trace.hpp)
 };
 
 struct FeatureQuery {

@@ -69,6 +69,8 @@ struct GroupWork {
     // In later notices: the id of a delivery whose handler must stop. Its report is not accepted.
     std::string stop{};
     bool timed_out = false;  // otherwise its partition moved, or the group was reset
+
+    std::string traceparent{};  // the cause of the handler's calls (trace.hpp)
 };
 
 // A batch of several events that is rejected, fails or times out is split and redelivered, so that

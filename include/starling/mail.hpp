@@ -58,7 +58,8 @@ struct STARLING_EXPORT Mail {
     std::string trace;
     std::string place;  // in this node's log of events
     MailState state{};
-    std::string failure{};  // why its recipient gave it up; otherwise empty
+    std::string failure{};      // why its recipient gave it up; otherwise empty
+    std::string traceparent{};  // the step that sent it: the cause of a reaction (trace.hpp)
 };
 
 // Selects a message. Ids are unique per sender only: if several messages match, the oldest unread
@@ -88,6 +89,7 @@ struct STARLING_EXPORT MailDelivery {
     Mail message;
     std::uint32_t attempt = 1;
     std::uint32_t failures = 0;  // earlier attempts that count against max_attempts
+    std::string traceparent{};   // the cause of the handler's calls (trace.hpp)
 };
 
 // How the node treats the failures that one reader reports.

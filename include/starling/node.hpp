@@ -33,6 +33,7 @@
 #include <starling/state.hpp>
 #include <starling/status.hpp>
 #include <starling/task.hpp>
+#include <starling/trace.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -101,11 +102,14 @@ public:
     // get an item with Phase::lagged instead, and start again.
     template <class T, class Handler>
     [[nodiscard]] Result<Watch> follow(calls::Stream<T> stream, Handler handler) const {
-        return open_stream(std::move(stream.call),
-                           [read = std::move(stream.read), handler = std::move(handler)](
-                               std::span<const std::uint8_t> body) mutable {
-                               handler(read(body, detail::since_boot()));
-                           });
+        return open_stream(
+            std::move(stream.call),
+            [read = std::move(stream.read), handler = std::move(handler),
+             opener = current_context()](std::span<const std::uint8_t> body) mutable {
+                Result<T> item = read(body, detail::since_boot());
+                const TraceScope scope(item ? detail::context_for(*item, opener) : opener);
+                handler(std::move(item));
+            });
     }
 
     // Takes no new work, and is answered once what was taken on is done: tasks have their results

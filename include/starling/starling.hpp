@@ -51,6 +51,7 @@
 #include <starling/status.hpp>
 #include <starling/task.hpp>
 #include <starling/token.hpp>
+#include <starling/trace.hpp>
 #include <starling/transfer.hpp>
 #include <starling/value.hpp>
 #include <starling/version.hpp>

@@ -154,7 +154,9 @@ struct STARLING_EXPORT Entry {
     std::chrono::nanoseconds age{};  // by this node's clock
     bool conflicted = false;         // a concurrent write lost against it, or siblings exist
     std::vector<Act> acts{};         // of a strict key; the oldest first
-    bool behind = false;  // of a strict key: this node lacks state that its writer had seen
+    bool behind = false;        // of a strict key: this node lacks state that its writer had seen
+    std::string traceparent{};  // the step that wrote it: the cause of a reaction (trace.hpp)
+    std::string cause{};        // the id of the step that caused the write; empty: none
 
     // The sum of a counter, the list of elements of a set, otherwise the first value.
     [[nodiscard]] Value value() const;

@@ -165,6 +165,8 @@ public:
     [[nodiscard]] const Value& payload() const;
     [[nodiscard]] const std::string& key() const;
     [[nodiscard]] const std::string& trace() const;
+    // The cause of the calls that are made for this attempt (trace.hpp).
+    [[nodiscard]] const std::string& traceparent() const;
     [[nodiscard]] std::uint32_t attempt() const;               // 1 for the first run of the task
     [[nodiscard]] std::chrono::nanoseconds deadline() const;   // from its offer; zero: none
     [[nodiscard]] std::chrono::nanoseconds run_limit() const;  // of this attempt; 30 days: none

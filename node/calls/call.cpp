@@ -1,5 +1,7 @@
 #include "node/calls/call.hpp"
 
+#include "base/limits.hpp"
+
 namespace starling::node {
 namespace {
 
@@ -9,6 +11,29 @@ constexpr std::size_t bearer_prefix_bytes = 2 + bearer_id_bytes;
 bool has_bearer(ByteView request) {
     return request.size() >= bearer_prefix_bytes && request[0] == first_long_number &&
            request[1] == bearer_number - first_long_number;
+}
+
+constexpr std::uint16_t context_number = 370;
+constexpr std::size_t context_header_bytes = 4;  // the number and two lengths
+constexpr std::size_t context_text_max = 255;
+
+// REQUIRES: the call has no token prefix.
+std::size_t context_prefix_size(ByteView request) {
+    if (request.size() < context_header_bytes || request[0] != first_long_number ||
+        request[1] != context_number - first_long_number) {
+        return 0;
+    }
+    const std::size_t size = context_header_bytes + request[2] + request[3];
+    return size <= request.size() ? size : 0;
+}
+
+// Cuts between two characters.
+ByteView context_text(std::string_view text) {
+    const ByteView bytes = view_of(text);
+    if (bytes.size() <= context_text_max) return bytes;
+    std::size_t size = context_text_max;
+    while (size > 0 && (bytes[size] & 0xc0U) == 0x80U) --size;
+    return bytes.first(size);
 }
 
 }  // namespace
@@ -35,8 +60,38 @@ ByteView without_bearer(ByteView request) {
     return has_bearer(request) ? request.subspan(bearer_prefix_bytes) : request;
 }
 
-std::uint16_t number_of(ByteView request) {
+Bytes with_context(const CallContext& context, Bytes request) {
+    const ByteView traceparent = context_text(context.traceparent);
+    const ByteView agent = context_text(context.agent);
+    if ((traceparent.empty() && agent.empty()) || context_prefix_size(request) != 0) return request;
+    const std::size_t size =
+        context_header_bytes + traceparent.size() + agent.size() + request.size();
+    if (bearer_prefix_bytes + size > limits::codec_bytes) return request;
+    Bytes bytes;
+    bytes.reserve(size);
+    bytes.push_back(first_long_number);
+    bytes.push_back(context_number - first_long_number);
+    bytes.push_back(static_cast<std::uint8_t>(traceparent.size()));
+    bytes.push_back(static_cast<std::uint8_t>(agent.size()));
+    for (const ByteView part : {traceparent, agent, ByteView(request)}) append(bytes, part);
+    return bytes;
+}
+
+CallContext context_of_call(ByteView request) {
     request = without_bearer(request);
+    if (context_prefix_size(request) == 0) return {};
+    const ByteView texts = request.subspan(context_header_bytes);
+    return {std::string(text_of(texts.first(request[2]))),
+            std::string(text_of(texts.subspan(request[2], request[3])))};
+}
+
+ByteView without_prefixes(ByteView request) {
+    request = without_bearer(request);
+    return request.subspan(context_prefix_size(request));
+}
+
+std::uint16_t number_of(ByteView request) {
+    request = without_prefixes(request);
     if (request.empty()) return 0;
     if (request[0] < first_long_number) return request[0];
     return request.size() < 2 ? 0 : static_cast<std::uint16_t>(first_long_number + request[1]);

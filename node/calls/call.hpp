@@ -4,7 +4,8 @@
 //   program ──[number][request]──> NodeCore::on_call ──[true, answer] or [false, error]──> program
 //
 // A number below 255 takes one byte. A larger one takes two: 255, and the rest. A call that is made
-// for an access token has a prefix: the number 343, and the id of the token.
+// for an access token has a prefix: the number 343, and the id of the token. A context
+// (starling/trace.hpp) is a second prefix: the number 370, two lengths, the traceparent and the agent.
 //
 // Invariants:
 //   I1  Every call is answered: once, or as a stream whose last item says so (Answer::last).
@@ -22,6 +23,7 @@
 #include "base/ids.hpp"
 #include "base/moment.hpp"
 #include <starling/error.hpp>
+#include <starling/trace.hpp>
 
 #include <cstdint>
 #include <optional>
@@ -75,6 +77,16 @@ inline constexpr std::size_t bearer_id_bytes = 16;
 [[nodiscard]] std::string bearer_of(ByteView request);
 [[nodiscard]] ByteView without_bearer(ByteView request);
 
+// The same call with this context. It is returned unchanged if the context is empty, if the call
+// already has one, or if it would become too long. REQUIRES: the call has no token prefix yet.
+[[nodiscard]] Bytes with_context(const CallContext& context, Bytes request);
+
+// Empty if the call has none.
+[[nodiscard]] CallContext context_of_call(ByteView request);
+
+// The number and the request.
+[[nodiscard]] ByteView without_prefixes(ByteView request);
+
 // The number of the call that these bytes make, or 0 if they are too short to have one.
 [[nodiscard]] std::uint16_t number_of(ByteView request);
 
@@ -97,7 +109,7 @@ template <class Request>
 [[nodiscard]] std::optional<Request> request_from(Decoder& decoder, ByteView request) {
     if (!is_call<Request>(request)) return std::nullopt;
     const std::size_t start = Request::call.number < first_long_number ? 1 : 2;
-    return decoded<Request>(decoder, without_bearer(request).subspan(start));
+    return decoded<Request>(decoder, without_prefixes(request).subspan(start));
 }
 
 // Give these to Effects::answer: `out.answer(call, Ok{Status{...}})`.

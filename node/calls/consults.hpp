@@ -16,7 +16,7 @@ constexpr ConsultPhase last_of(ConsultPhase) {
 }
 
 STARLING_DESCRIBE(ConsultOptions, agent, topic, session, slots)
-STARLING_DESCRIBE(Consultation, phase, id, data, within, trace, behind)
+STARLING_DESCRIBE(Consultation, phase, id, data, within, trace, behind, traceparent)
 
 }  // namespace starling
 

@@ -10,7 +10,7 @@ namespace starling {
 
 STARLING_DESCRIBE(Published, id, copies, version)
 STARLING_DESCRIBE(CloudEvent, type, subject, id, data, attributes, node, agent, reason, trace,
-                  published_ms, age, place, late)
+                  published_ms, age, place, late, traceparent)
 STARLING_DESCRIBE(EventQuery, type, after, since_ms, max, wait, by_time, subject)
 STARLING_DESCRIBE(EventPage, events, last, more)
 

@@ -16,7 +16,7 @@ constexpr FeaturePhase last_of(FeaturePhase) {
 }
 
 STARLING_DESCRIBE(FeatureServer, name, version, fingerprint, agent, session, slots, limit)
-STARLING_DESCRIBE(FeatureWork, phase, id, subject, trace, behind)
+STARLING_DESCRIBE(FeatureWork, phase, id, subject, trace, behind, traceparent)
 STARLING_DESCRIBE(FeatureQuery, name, subject, max_age, within, or_stale, parent, trace)
 STARLING_DESCRIBE(FeatureValue, name, subject, value, version, by, age, estimated, behind, stale,
                   why)

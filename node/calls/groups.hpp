@@ -14,7 +14,7 @@ constexpr WorkEnd last_of(WorkEnd) {
 
 STARLING_DESCRIBE(GroupOptions, group, type, agent, out, batch, slots, since_ms, limit,
                   max_attempts, backoff, ordered, grace)
-STARLING_DESCRIBE(GroupWork, id, events, attempt, failures, consumer, stop, timed_out)
+STARLING_DESCRIBE(GroupWork, id, events, attempt, failures, consumer, stop, timed_out, traceparent)
 STARLING_DESCRIBE(WorkReport, id, end, output, reason, after, agreed, set, group)
 STARLING_DESCRIBE(WorkReported, counts)
 STARLING_DESCRIBE(GroupInfo, group, type, lag, oldest, members, repeated, dead, dropped, alarm,

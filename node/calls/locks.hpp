@@ -17,7 +17,8 @@ constexpr LockPhase last_of(LockPhase) {
 }
 
 STARLING_DESCRIBE(ActOptions, agent, what, trace, wait, timeout, fields, id, fence)
-STARLING_DESCRIBE(ActState, phase, id, fence, remaining, record, unfinished, owners, refusal)
+STARLING_DESCRIBE(ActState, phase, id, fence, remaining, record, unfinished, owners, refusal,
+                  traceparent)
 STARLING_DESCRIBE(ActEnd, changes, merge, failed, timeout)
 
 STARLING_DESCRIBE(Claim, id, agent, patterns, reason, project, under, since_ms)

@@ -15,11 +15,11 @@ constexpr MailState last_of(MailState) {
 
 STARLING_DESCRIBE(Letter, to, data, id, reply_to, keep)
 STARLING_DESCRIBE(Mail, id, sender, to, data, reply_to, sent_ms, age, keep, trace, place, state,
-                  failure)
+                  failure, traceparent)
 STARLING_DESCRIBE(MailName, id, to, sender)
 STARLING_DESCRIBE(MailQuery, agent, unread, after, max, wait)
 STARLING_DESCRIBE(MailPage, messages, last, more)
-STARLING_DESCRIBE(MailDelivery, work, message, attempt, failures)
+STARLING_DESCRIBE(MailDelivery, work, message, attempt, failures, traceparent)
 STARLING_DESCRIBE(MailOptions, max_attempts, backoff)
 STARLING_DESCRIBE(MailReport, end, reply, reason, after)
 

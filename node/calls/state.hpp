@@ -25,7 +25,7 @@ STARLING_DESCRIBE(Written, version, copies)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
 STARLING_DESCRIBE(Entry, key, type, values, sum, version, node, agent, reason, trace, written_ms,
-                  age, conflicted, acts, behind)
+                  age, conflicted, acts, behind, traceparent, cause)
 
 // The values of an entry are all elements of a set.
 inline void read_struct(Reader& in, Entry& entry) {

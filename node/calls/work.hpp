@@ -27,7 +27,7 @@ constexpr TaskStop last_of(TaskStop) {
 STARLING_DESCRIBE(TaskOffer, skill, payload, key, estimate, priority, deadline, run_limit, attempts,
                   agent, trace, backoff_min, backoff_max, within, require, prefer, bid_within)
 STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
-STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within)
+STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
                   outcome)
 STARLING_DESCRIBE(BidTable, bids, omitted)
@@ -43,7 +43,7 @@ STARLING_DESCRIBE(TaskPage, tasks, last, more, partial)
 STARLING_DESCRIBE(Award, task, epoch)
 STARLING_DESCRIBE(TaskReport, counts)
 STARLING_DESCRIBE(Assignment, award, skill, payload, key, trace, attempt, deadline, run_limit,
-                  agent, deadline_left, behind, bid)
+                  agent, deadline_left, behind, bid, traceparent)
 
 }  // namespace starling
 

@@ -1,4 +1,5 @@
 #include "base/rng.hpp"
+#include "node/calls/call.hpp"
 #include "node/calls/work.hpp"
 #include "node/client/agent_place.hpp"
 #include "node/client/bidder.hpp"
@@ -80,12 +81,18 @@ Ctx::Time Ctx::since_boot() const {
 
 void Ctx::start_call(Result<detail::EncodedCall> call, OnReply on_reply) {
     if (!call) {
-        return place_.post([on_reply = std::move(on_reply), error = call.error()] {
-            on_reply(tl::unexpected<Error>(error));
-        });
+        return place_.post(
+            [this, context = context_, on_reply = std::move(on_reply), error = call.error()] {
+                context_ = context;
+                on_reply(tl::unexpected<Error>(error));
+            });
     }
-    place_.call(std::move(call->bytes),
-                [on_reply = std::move(on_reply)](const Reply& reply, bool) { on_reply(reply); });
+    place_.call(
+        node::with_context(context_, std::move(call->bytes)),
+        [this, context = context_, on_reply = std::move(on_reply)](const Reply& reply, bool) {
+            context_ = context;
+            on_reply(reply);
+        });
 }
 
 StreamId Ctx::open_stream(Result<detail::EncodedCall> call, OnReply on_reply) {
@@ -94,8 +101,11 @@ StreamId Ctx::open_stream(Result<detail::EncodedCall> call, OnReply on_reply) {
         return 0;
     }
     return place_.open_stream(
-        std::move(call->bytes),
-        [on_reply = std::move(on_reply)](const Reply& reply, bool) { on_reply(reply); });
+        node::with_context(context_, std::move(call->bytes)),
+        [this, context = context_, on_reply = std::move(on_reply)](const Reply& reply, bool) {
+            context_ = context;
+            on_reply(reply);
+        });
 }
 
 Random& Ctx::random() {
@@ -219,9 +229,11 @@ void Ctx::offer(const TaskOffer& task, Then<TaskInfo> acknowledged, Then<TaskInf
     }
     // Two answers; an error is the only one, and then both are told.
     auto first = std::make_shared<bool>(true);
-    place_.call(std::move(request.call->bytes),
-                [this, first, read = request.read, acknowledged = std::move(acknowledged),
+    place_.call(node::with_context(context_, std::move(request.call->bytes)),
+                [this, context = context_, first, read = request.read,
+                 acknowledged = std::move(acknowledged),
                  finished = std::move(finished)](const Result<Bytes>& body, bool last) {
+                    context_ = context;
                     const auto info = body ? read(*body, now())
                                            : Result<TaskInfo>(tl::unexpected<Error>(body.error()));
                     if (std::exchange(*first, false) && acknowledged) acknowledged(info);
@@ -232,11 +244,15 @@ void Ctx::offer(const TaskOffer& task, Then<TaskInfo> acknowledged, Then<TaskInf
 StreamId Ctx::serve(const ServeOptions& options) {
     const auto request = detail::serve_request(options);
     if (!request) {
-        place_.post([this, error = request.error()] { agent_.on_error(*this, error); });
+        place_.post([this, error = request.error()] {
+            context_ = {};
+            agent_.on_error(*this, error);
+        });
         return 0;
     }
     return place_.open_stream(
         node::request_bytes(*request), [this, options](const Result<Bytes>& body, bool) {
+            context_ = {};
             if (!body) return agent_.on_error(*this, body.error());
             if (body->empty()) return;  // offered again to others, or to this agent
             Decoder decoder;
@@ -247,6 +263,7 @@ StreamId Ctx::serve(const ServeOptions& options) {
                 if (answer) ask(detail::request_of(*answer));
                 return;
             }
+            context_ = {told->assignment.traceparent, options.agent};
             if (told->stop == TaskStop::none) return agent_.on_task(*this, told->assignment);
             agent_.on_stop(*this, told->assignment.award, told->stop);
         });
@@ -280,7 +297,10 @@ void Ctx::cancel(const std::string& id, const std::string& reason, Then<TaskInfo
 // ---------------------------------------------------------------- time and the world outside
 
 TimerId Ctx::after(Time time, std::function<void()> then) {
-    return place_.start_timer(bounded(time), std::move(then));
+    return place_.start_timer(bounded(time), [this, context = context_, then = std::move(then)] {
+        context_ = context;
+        if (then) then();
+    });
 }
 
 void Ctx::cancel_timer(TimerId timer) {
@@ -288,6 +308,12 @@ void Ctx::cancel_timer(TimerId timer) {
 }
 
 void Ctx::call(const std::string& name, const Value& payload, Time timeout, Then<Value> then) {
+    if (then) {
+        then = [this, context = context_, inner = std::move(then)](Result<Value> result) {
+            context_ = context;
+            inner(std::move(result));
+        };
+    }
     const auto bytes = detail::packed(payload);
     if (bytes) return place_.call_external(name, payload, bounded(timeout), std::move(then));
     if (!then) return;

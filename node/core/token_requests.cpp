@@ -1,5 +1,6 @@
 #include "node/core/token_requests.hpp"
 
+#include "node/calls/call.hpp"
 #include "node/core/requests.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/tasks/task_values.hpp"
@@ -181,8 +182,11 @@ void serve_for_token(NodeCore::Parts& parts, CallId call, ByteView request, cons
     TokenService& tokens = parts.the<TokenService>();
     const auto token = tokens.bearer(bearer_of(request), turn);
     if (!token) return tokens.refuse(call, token.error(), turn);
-    auto checked = check_call(*token, parts.decoder, without_bearer(request));
+    auto checked = check_call(*token, parts.decoder, without_prefixes(request));
     if (!checked) return tokens.refuse(call, checked.error(), turn);
+    CallContext context = context_of_call(request);
+    context.agent = token->agent;
+    checked->request = with_context(context, std::move(checked->request));
     check_handles(
         std::make_shared<TokenCall>(TokenCall{parts, call, token->agent, std::move(*checked)}),
         turn);

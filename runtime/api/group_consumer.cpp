@@ -182,8 +182,10 @@ Result<Watch> Node::on(const GroupOptions& options, GroupHandler handler, ErrorH
         });
     auto watch = inside_->subscribe(
         std::move(stream.call->bytes),
-        [consumer, read = stream.read](ByteView body) {
-            consumer->take(read(body, detail::since_boot()));
+        [consumer, read = stream.read, agent = own.agent](ByteView body) {
+            const auto work = read(body, detail::since_boot());
+            const TraceScope scope({work ? work->traceparent : std::string(), agent});
+            consumer->take(work);
             return std::optional<NodeEvent>{};
         },
         [](const NodeEvent&) {},

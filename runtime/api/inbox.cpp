@@ -1,6 +1,7 @@
 #include "runtime/api/inbox.hpp"
 
 #include "runtime/os/clocks.hpp"
+#include <starling/trace.hpp>
 
 #include <algorithm>
 #include <iterator>
@@ -79,6 +80,7 @@ Inbox::Ran Inbox::run(std::chrono::milliseconds timeout) {
         show();
     }
     const Handling now;
+    const TraceScope untraced({});  // handlers do not inherit the context of the caller of poll()
     std::size_t ran = 0;
     for (; !due.empty(); ++ran) {
         const Task task = std::move(due.front());

@@ -40,6 +40,7 @@ private:
             query_.after = page->last;
             for (const CloudEvent& event : page->events) {
                 inbox_->post([self = shared_from_this(), event] {
+                    const TraceScope scope({event.traceparent});
                     if (!self->ended_) self->handler_(event);
                 });
             }

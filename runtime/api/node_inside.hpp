@@ -5,6 +5,7 @@
 // Thread safe.
 #pragma once
 
+#include "node/calls/call.hpp"
 #include "node/calls/members.hpp"
 #include "node/client/questions.hpp"
 #include "runtime/api/inbox.hpp"
@@ -61,7 +62,8 @@ public:
 
     // Sends an encoded request. A zero id means that it was not sent; refused() says why.
     [[nodiscard]] CallId call(Bytes request, io::AnswerSink sink) {
-        return backend_->call(std::move(request), std::move(sink));
+        return backend_->call(node::with_context(current_context(), std::move(request)),
+                              std::move(sink));
     }
 
     // Sends the call, or answers it with the error that it holds.
@@ -70,7 +72,7 @@ public:
         const auto answer = [call](ByteView body, bool) { call->answer(body); };
         if (!encoded) {
             call->fail(std::move(encoded.error()));
-        } else if (backend_->call(std::move(encoded->bytes), answer).value == 0) {
+        } else if (this->call(std::move(encoded->bytes), answer).value == 0) {
             call->fail(refused());
         }
         return call;
@@ -100,6 +102,7 @@ public:
     // Without a handler its items come out of Node::next_event().
     Result<Watch> subscribe(Bytes request, detail::Subscription::Read read,
                             detail::Subscription::Handler handler, Hear hear = {}) {
+        request = node::with_context(current_context(), std::move(request));
         auto subscription = std::make_shared<detail::Subscription>(
             next_watch_++, inbox_, line_of(std::move(request), std::move(hear)), std::move(read),
             std::move(handler));
@@ -121,10 +124,13 @@ public:
     // The handler may be empty.
     template <class T, class Handler>
     Result<Watch> follow(calls::Stream<T> stream, Handler handler) {
-        return follow(std::move(stream.call),
-                      [handler = std::move(handler), read = stream.read](ByteView body) {
-                          if (handler) handler(read(body, detail::since_boot()));
-                      });
+        return follow(std::move(stream.call), [handler = std::move(handler), read = stream.read,
+                                               opener = current_context()](ByteView body) {
+            if (!handler) return;
+            Result<T> item = read(body, detail::since_boot());
+            const TraceScope scope(item ? detail::context_for(*item, opener) : opener);
+            handler(std::move(item));
+        });
     }
 
     template <class Ask, class Handler>
@@ -145,8 +151,11 @@ public:
         };
         detail::Subscription::Handler deliver;
         if (handler) {
-            deliver = [handler = std::move(handler)](const NodeEvent& event) {
-                handler(std::get<Event>(event.what));
+            deliver = [handler = std::move(handler),
+                       opener = current_context()](const NodeEvent& event) {
+                const Event& item = std::get<Event>(event.what);
+                const TraceScope scope(detail::context_for(item, opener));
+                handler(item);
             };
         }
         return subscribe(std::move(stream.call->bytes), std::move(read), std::move(deliver));

@@ -62,6 +62,7 @@ Result<Watch> Node::serve(const ServeOptions& options, TaskHandler handler, Erro
             if (stopped) stopped(told->assignment.award, told->stop);
             return std::nullopt;
         }
+        const TraceScope scope({told->assignment.traceparent, options.agent});
         auto mark = marks->take(told->assignment.award);
         detail::TaskHandling::run(
             handler, Task(std::make_unique<detail::Assigned>(detail::Assigned{

@@ -1,6 +1,7 @@
 #include "runtime/api/pending.hpp"
 
 #include "runtime/os/clocks.hpp"
+#include <starling/trace.hpp>
 
 #include <utility>
 
@@ -82,7 +83,13 @@ bool PendingBytes::ready() const {
 }
 
 void PendingBytes::then(Call::Handler handler) {
-    call_->then(std::move(handler));
+    const CallContext& context = current_context();
+    if (context.traceparent.empty() && context.agent.empty())
+        return call_->then(std::move(handler));
+    call_->then([context, handler = std::move(handler)](Result<Bytes> reply) {
+        const TraceScope scope(context);
+        handler(std::move(reply));
+    });
 }
 
 std::chrono::nanoseconds since_boot() {

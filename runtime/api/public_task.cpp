@@ -61,6 +61,10 @@ const std::string& Task::trace() const {
     return assigned_->assignment.trace;
 }
 
+const std::string& Task::traceparent() const {
+    return assigned_->assignment.traceparent;
+}
+
 std::uint32_t Task::attempt() const {
     return assigned_->assignment.attempt;
 }

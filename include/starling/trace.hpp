@@ -1,0 +1,65 @@
+// The cause that a call passes to its node, in the format of W3C Trace Context.
+//
+//   auto begun = node.ask(calls::begin_trace({"support", "customer o-17 complained"})).wait();
+//   const TraceScope scope({begun->traceparent});
+//   node.offer({.skill = "discount"});       the task, and all that it causes, joins this trace
+//
+// A handler needs no scope. Calls that it makes inherit the cause of the task, event, message or
+// change that it handles, and a handler of Pending::then inherits the context of its caller. To
+// continue on another thread, copy current_context() and open a scope there. An Agent uses
+// Ctx::context and Ctx::set_context instead.
+//
+// A malformed traceparent is ignored, as the standard requires. The `trace` of a call's
+// options takes precedence if it names another trace.
+//
+// Thread safe: each thread has its own current context.
+#pragma once
+
+#include <starling/export.hpp>
+
+#include <string>
+
+namespace starling {
+
+struct CallContext {
+    std::string traceparent{};  // 00-TRACE-STEP-01, the step that causes the calls; empty: none
+    std::string agent{};        // recorded for calls that do not name an agent
+};
+
+std::string parent{};  // the cause of that step: 16 hexadecimal digits, or empty
+};
+
+// Makes a context the current one of this thread, until the scope ends.
+class STARLING_EXPORT TraceScope {
+public:
+    explicit TraceScope(CallContext context);
+    TraceScope(const TraceScope&) = delete;
+    TraceScope& operator=(const TraceScope&) = delete;
+    ~TraceScope();
+
+private:
+    CallContext context_;
+    const CallContext* outer_;
+};
+
+// The reference is valid until the innermost scope ends.
+[[nodiscard]] STARLING_EXPORT const CallContext& current_context();
+
+namespace detail {
+
+// The context in which an item of a stream is handled. A kind of item that has no cause, such as the
+// state of a lease, continues the context in which the stream was opened.
+template <class Item>
+[[nodiscard]] CallContext context_for(const Item& item, const CallContext& opener) {
+    if constexpr (requires { item.traceparent; }) {
+        return {item.traceparent, opener.agent};
+    } else if constexpr (requires { item.entry.traceparent; }) {
+        const bool is_change = item.phase == decltype(item.phase)::change;
+        return {is_change ? item.entry.traceparent : std::string(), opener.agent};
+    } else {
+        return opener;
+    }
+}
+
+}  // namespace detail
+}  // namespace starling
