@@ -26,9 +26,6 @@ struct CallContext {
     std::string agent{};        // recorded for calls that do not name an agent
 };
 
-std::string parent{};  // the cause of that step: 16 hexadecimal digits, or empty
-};
-
 // Makes a context the current one of this thread, until the scope ends.
 class STARLING_EXPORT TraceScope {
 public:
