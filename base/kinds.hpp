@@ -88,6 +88,11 @@ enum class Kind : std::uint8_t {
     agents_asked = 70,
     agents_told = 71,
 
+    // causes
+    steps_wanted = 72,  // search the steps that you store
+    steps_given = 73,
+    steps_copied = 74,  // keep a copy of these steps of the sender
+
     // starling doctor
     checkup = 126,  // a probe, or the response to one
 
@@ -163,6 +168,8 @@ enum class Kind : std::uint8_t {
         Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,
         // agents and checkups: what is so now
         Kind::agents_asked, Kind::agents_told, Kind::checkup,
+        // causes: no outcome rests on them
+        Kind::steps_wanted, Kind::steps_given, Kind::steps_copied,
         // consultations: nothing of them is stored
         Kind::handler_sought, Kind::handler_found, Kind::consult_opened, Kind::consult_polled,
         Kind::consult_replied, Kind::consult_closed,

@@ -55,6 +55,10 @@ inline constexpr Duration turn_healthy_within = 5s;
 inline constexpr Duration close_within = 2s;
 inline constexpr std::size_t events_undelivered = 10'000;
 
+// Causes
+inline constexpr std::uint64_t causes_bytes = 1024ULL * 1024 * 1024;
+inline constexpr Duration causes_kept = 30 * 24h;
+
 // Gossip
 inline constexpr std::size_t members = 16'384;
 inline constexpr std::uint32_t incarnation_jump = 1U << 20U;

@@ -5,6 +5,7 @@ target_sources(starling_node PRIVATE
   client/agreement_calls.cpp
   client/ask_calls.cpp
   client/cassette_bytes.cpp
+  client/cause_calls.cpp
   client/conflict_calls.cpp
   client/consult_calls.cpp
   client/contract_calls.cpp
@@ -37,6 +38,7 @@ target_sources(starling_node PRIVATE
   core/rollback_vouching.cpp
   core/token_requests.cpp
   founding/founding.cpp
+  kit/cause_log.cpp
   kit/decision_metrics.cpp
   kit/departures.cpp
   kit/key_records.cpp
@@ -44,6 +46,7 @@ target_sources(starling_node PRIVATE
   kit/public_values.cpp
   kit/reserved.cpp
   kit/service_calls.cpp
+  kit/step_bytes.cpp
   kit/step_timers.cpp
   kit/strict_records.cpp
   kit/token_grant.cpp

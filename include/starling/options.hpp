@@ -99,6 +99,11 @@ struct Options {
     // [::] stands for the host of the node's own address.
     std::string api{};
     std::string api_pin{};
+
+    // The node keeps the steps behind `why` within this size, at least 1 MiB, and for this time.
+    // With a size of 0 it records none, and with a time of 0 their age does not matter.
+    std::uint64_t causes_bytes = 1024ULL * 1024 * 1024;
+    std::chrono::nanoseconds causes_age = std::chrono::hours(30 * 24);
 };
 
 }  // namespace starling

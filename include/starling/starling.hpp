@@ -15,6 +15,7 @@
 #include <starling/bid.hpp>
 #include <starling/calls.hpp>
 #include <starling/cassette.hpp>
+#include <starling/cause.hpp>
 #include <starling/claim.hpp>
 #include <starling/cluster.hpp>
 #include <starling/conflict.hpp>

@@ -97,7 +97,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
       services(services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls,
-                                 decisions, marks, verifier, records, now},
+                                 decisions, causes, marks, verifier, records, now},
                            static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     // What the table kept over a restart is no change: tell it once.
@@ -427,6 +427,7 @@ void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> reco
 void NodeCore::on_health(const DriverHealth& health, Effects& out) {
     parts_->trace_health(health, out);
     parts_->health = health;
+    parts_->causes.set_disk_low(health.is_disk_low());
     parts_->settle_refusals();
     parts_->gossip.set_health(health.oldest_batch, health.last_turn);
     if (parts_->store.on_disk(health.handed, health.durable)) parts_->touch();

@@ -144,6 +144,7 @@ struct NodeCore::Parts final : AddressBook {
     WriteHooks hooks;
     ServiceCalls calls;
     DecisionMetrics decisions;
+    CauseLog causes{{setup.key.id(), setup.boot}, setup.causes_bytes != 0};
     Services services;
     Quota quota;
     DriverHealth health;

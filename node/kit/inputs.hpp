@@ -50,6 +50,8 @@ struct Setup {
     Voting voting = Voting::spare;
     std::string api_endpoint{};     // see api_endpoint.hpp; empty: it serves no remote clients
     gossip::Rotations rotations{};  // of the mesh file
+    std::uint64_t causes_bytes = limits::causes_bytes;  // of the stored steps; 0: none are recorded
+    Duration causes_age = limits::causes_kept;          // 0: their age does not matter
 };
 
 // What happened to an outgoing connection or a probe.  `link` is the one of the command.

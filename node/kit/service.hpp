@@ -20,6 +20,7 @@
 
 #include "base/records.hpp"
 #include "gossip/gossip.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/kit/decision_metrics.hpp"
 #include "node/kit/inputs.hpp"
 #include "node/kit/service_calls.hpp"
@@ -60,6 +61,7 @@ struct Cores {
     WriteHooks& hooks;
     ServiceCalls& calls;
     DecisionMetrics& decisions;
+    CauseLog& causes;
     const Marks& marks;
     const Verifier& verifier;
     const RecordSource& records;

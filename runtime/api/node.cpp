@@ -71,6 +71,8 @@ io::DriverOptions driver_options(const Options& options) {
     driver.history_bytes = options.history_bytes;
     driver.history_age = options.history_age;
     driver.events_age = options.events_age;
+    driver.causes_bytes = options.causes_bytes;
+    driver.causes_age = options.causes_age;
     driver.voting = options.voting;
     driver.api = options.api;
     driver.api_pin = options.api_pin;

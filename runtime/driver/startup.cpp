@@ -134,22 +134,25 @@ Result<std::string> api_endpoint_of(const DriverOptions& options,
 }
 
 node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
-    return {.key = ground.identity.key,
-            .genesis = ground.mesh.genesis,
-            .certificate = ground.self.certificate,
-            .journal = ground.journal.id,
-            .boot = {},
-            .addresses = {},
-            .name = options.name,
-            .contacts = std::make_shared<const std::vector<node::Contact>>(ground.mesh.members),
-            .seeds = options.seeds,
-            .random_seed = random_number(),
-            .commons = {},
-            .history_bytes = std::max(options.history_bytes, history_min),
-            .history_age = options.history_age,
-            .events_age = options.events_age,
-            .voting = options.voting,
-            .rotations = ground.mesh.rotations};
+    return {
+        .key = ground.identity.key,
+        .genesis = ground.mesh.genesis,
+        .certificate = ground.self.certificate,
+        .journal = ground.journal.id,
+        .boot = {},
+        .addresses = {},
+        .name = options.name,
+        .contacts = std::make_shared<const std::vector<node::Contact>>(ground.mesh.members),
+        .seeds = options.seeds,
+        .random_seed = random_number(),
+        .commons = {},
+        .history_bytes = std::max(options.history_bytes, history_min),
+        .history_age = options.history_age,
+        .events_age = options.events_age,
+        .voting = options.voting,
+        .rotations = ground.mesh.rotations,
+        .causes_bytes = options.causes_bytes == 0 ? 0 : std::max(options.causes_bytes, history_min),
+        .causes_age = options.causes_age};
 }
 
 }  // namespace starling::io

@@ -36,6 +36,8 @@ struct DriverOptions {
     Voting voting = Voting::keep;
     std::string api{};  // as in Options
     std::string api_pin{};
+    std::uint64_t causes_bytes = limits::causes_bytes;
+    Duration causes_age = limits::causes_kept;
 };
 
 struct Ground {
