@@ -52,6 +52,14 @@ target_sources(starling_cli PRIVATE
   commands/wait.cpp
   commands/watches.cpp
   config_file.cpp
+  demo/demo.cpp
+  demo/mesh_process.cpp
+  demo/orders.cpp
+  demo/selling.cpp
+  demo/shipping.cpp
+  demo/stage.cpp
+  demo/story_agent.cpp
+  demo/support.cpp
   dev/child.cpp
   dev/dev.cpp
   dev/files.cpp

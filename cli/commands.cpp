@@ -50,7 +50,7 @@ Result<Exit> run_and_print_name(const Invocation& call, Terminal& terminal) {
 
 std::span<const Command> commands() {
     static const std::vector<Command> all = [] {
-        std::vector<Command> joined;
+        std::vector<Command> joined(demo_commands().begin(), demo_commands().end());
         for (const auto table :
              {dev_commands(),        dev_link_commands(),    node_commands(),
               member_commands(),     endpoint_commands(),    state_commands(),

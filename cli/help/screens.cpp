@@ -18,7 +18,7 @@ constexpr std::string_view overview_screen =
 
 usage: starling COMMAND [ARGUMENTS] [OPTIONS]
 
-Start a mesh       dev, cluster secret, node, invite, join, leave
+Start a mesh       demo, dev, cluster secret, node, invite, join, leave
 Inspect it         status, members, agents, metrics
 Share state        get, set, update, del, ls, watch, history
 Run tasks          task offer, task ls, task show, run, dead ls
