@@ -2,6 +2,7 @@
 #include "cli/demo/story_agent.hpp"
 #include "server/common/json.hpp"
 #include <starling/act.hpp>
+#include <starling/cause.hpp>
 
 #include <fmt/format.h>
 
@@ -32,14 +33,19 @@ private:
         const Order order = order_of(next_++);
         const std::string what =
             fmt::format("{} ordered {} × {}", order.customer, order.units, order.item);
-        c.set_trace({});  // each order is a trace of its own
-        c.begin_trace(what, role().name);
-        commit(c,
-               {order.id,
-                order.express ? "express delivery" : "standard delivery",
-                {WriteStep::set("order/" + order.id, order_document(order)),
-                 announce("order.placed", order)}},
-               [this](const Result<void>& /*outcome*/) { is_writing_ = false; });
+        c.ask(calls::begin_trace({.agent = role().name, .reason = what}),
+              [this, &c, order](const Result<TraceContext>& trace) {
+                  if (trace) c.set_context({trace->traceparent, role().name});
+                  place(c, order);
+              });
+    }
+
+    void place(Ctx& c, const Order& order) {
+        const Change change{order.id,
+                            order.express ? "express delivery" : "standard delivery",
+                            {WriteStep::set("order/" + order.id, order_document(order)),
+                             announce("order.placed", order)}};
+        commit(c, change, [this](const Result<void>& /*outcome*/) { is_writing_ = false; });
     }
 
     // Deletes the records of old orders, so that the state does not grow.

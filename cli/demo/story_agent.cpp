@@ -21,6 +21,7 @@ Result<void> outcome_of(const Result<T>& result) {
 }  // namespace
 
 void StoryAgent::on_start(Ctx& c) {
+    c.set_context({.agent = role_.name});
     c.follow(calls::attach(role_.name, role_.name), [this, &c](const Result<Unit>& attached) {
         if (!attached) on_error(c, attached.error());
     });
