@@ -6,6 +6,10 @@ target_sources(starling_cli PRIVATE
   api_port.cpp
   arguments.cpp
   bid_texts.cpp
+  causes/collector.cpp
+  causes/commands.cpp
+  causes/texts.cpp
+  causes/traces.cpp
   client/asking.cpp
   client/bid_options.cpp
   client/follow.cpp

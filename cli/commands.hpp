@@ -28,6 +28,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> contract_commands();     // cli/commands/contracts.cpp
 [[nodiscard]] std::span<const Command> act_commands();          // cli/commands/acts.cpp
 [[nodiscard]] std::span<const Command> conflict_commands();     // cli/commands/conflicts.cpp
+[[nodiscard]] std::span<const Command> cause_commands();        // causes/commands.cpp
 [[nodiscard]] std::span<const Command> claim_commands();        // cli/commands/claims.cpp
 [[nodiscard]] std::span<const Command> inbox_commands();        // cli/inbox/commands.cpp
 [[nodiscard]] std::span<const Command> event_commands();        // cli/commands/events.cpp

@@ -57,6 +57,8 @@ std::vector<OptionRule> command_rules() {
         {{"conflict resolve"}, {"take"}, OptionRule::excludes, {"value"}},
         {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
         {{"decide ask"}, {"default", "human-within", "to"}, OptionRule::needs, {"human"}},
+        {{"why"}, {"collector"}, OptionRule::needs, {"otlp"}},
+        {{"map"}, {"graph"}, OptionRule::excludes, {"json"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
         {{"node"}, {"secret-file", "peers"}, OptionRule::excludes, {"mesh"}},
         {{"node"}, {"join-timeout"}, OptionRule::needs, {"peers"}},

@@ -11,6 +11,7 @@ target_sources(starling_server PRIVATE
   documents/events.cpp
   documents/mail.cpp
   documents/metrics.cpp
+  documents/otlp.cpp
   documents/policy.cpp
   http/certificate.cpp
   http/channel.cpp
@@ -27,6 +28,7 @@ target_sources(starling_server PRIVATE
   http/remote_peer.cpp
   http/server.cpp
   http/tls.cpp
+  http/traceparent.cpp
   routes/bids.cpp
   routes/cloud_events.cpp
   routes/fields.cpp
@@ -70,6 +72,7 @@ target_sources(starling_server PRIVATE
   tools/routes_tools.cpp
   tools/tools.cpp
   tools/tools_acts.cpp
+  tools/tools_causes.cpp
   tools/tools_events.cpp
   tools/tools_mail.cpp
   tools/tools_mesh.cpp

@@ -9,6 +9,7 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/remote_mesh.hpp"
+#include "server/http/traceparent.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -172,6 +173,10 @@ Value::List mesh_tools(const Invocation& call) {
     if (!socket || unknown) return {};
     Value::List arguments{"mcp", "--as", call.text("as")};
     Value::List variables;
+    if (!process_traceparent().empty()) {
+        variables.emplace_back(
+            Value::Map{{"name", "TRACEPARENT"}, {"value", process_traceparent()}});
+    }
     if (const RemoteMesh* remote = RemoteMesh::at_path(*socket)) {
         variables.emplace_back(
             Value::Map{{"name", "STARLING_NODE"}, {"value", remote->url().text()}});

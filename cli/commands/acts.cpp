@@ -1,4 +1,5 @@
 // The commands act and activity for strict keys.
+#include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
@@ -67,7 +68,7 @@ Result<Exit> carry_out_act(const Invocation& call, const HttpClient& client,
     const auto end = run_tenant(
         words,
         {"STARLING_FENCE=" + std::to_string(keeper.fence()), node_variable(client.path()),
-         "STARLING_RECORD=" + json_text(at(begun, "record"))},
+         "STARLING_RECORD=" + json_text(at(begun, "record")), traceparent_variable(begun)},
         keeper, signals);
     if (end && end->lost) return verdict_of(*end, "act/" + call.words[0], words.front());
     constexpr int signalled = 128;

@@ -1,4 +1,5 @@
 // Claims that last while a program runs, and the hook with which an editor checks them.
+#include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/client/remote.hpp"
 #include "cli/commands.hpp"
@@ -74,14 +75,17 @@ Result<Exit> claim(const Invocation& call, Terminal& /*terminal*/) {
     if (!words) return tl::unexpected(words.error());
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
+    trace_command(*client, call.text("as"),
+                  call.has("reason") ? call.text("reason") : "runs a program under a claim");
     const std::string id = random_name();
     const LeaseKeeper keeper(*client, claim_wish(call, id));
     const auto granted = wait_for_grant(keeper, *signals);
     if (!granted) return tl::unexpected(granted.error());
     if (!*granted) return Exit::interrupted;
-    const auto end =
-        run_tenant(*words, {std::string(claim_variable) + "=" + id, node_variable(client->path())},
-                   keeper, *signals);
+    const auto end = run_tenant(*words,
+                                {std::string(claim_variable) + "=" + id,
+                                 node_variable(client->path()), traceparent_variable()},
+                                keeper, *signals);
     static_cast<void>(client->remove("/v1/claims/" + id, {}));  // else it ends with the stream
     if (!end) return tl::unexpected(end.error());
     return verdict_of(*end, "claim/" + id, words->front());

@@ -1,5 +1,6 @@
 #include "cli/exec/bid_program.hpp"
 
+#include "cli/causes/traces.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/message.hpp"
@@ -87,7 +88,7 @@ void BidProgram::answer(const Request& request) {
     const ProgramEnd end =
         programs_.run(json_text(at(job, "payload")) + "\n",
                       {"STARLING_SKILL=" + text_at(job, "skill"), node_variable(client_.path()),
-                       socket_variable(client_.path())},
+                       socket_variable(client_.path()), traceparent_variable(job)},
                       left);
     if (end.how == ProgramEnd::How::over_limit) return;  // I2
     const std::string target = "/v1/bids/" + percent_encoded(text_at(job, "id"));

@@ -1,9 +1,9 @@
 #include "cli/exec/event_runner.hpp"
 
+#include "cli/causes/traces.hpp"
 #include "cli/exec/kept_program.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
-#include "server/common/random_name.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
@@ -21,8 +21,6 @@ constexpr int again_later = 75;
 constexpr const char* stopped_by_limit = "it exceeded --limit";
 constexpr std::size_t printed_max = 64 * 1024;
 constexpr std::size_t reason_max = 256;
-constexpr std::size_t trace_digits = 32;
-constexpr std::size_t span_digits = 16;
 constexpr std::int64_t busy_ms = 250;  // delay of a delivery that an earlier program blocks
 constexpr std::chrono::milliseconds idle_check{200};  // how often stray output is looked for
 
@@ -42,16 +40,6 @@ std::string idle_output_warning(KeptProgram& kept) {
     if (bytes == 0) return {};
     return stray_output_warning(fmt::format(
         "the program printed {} bytes while it had no input to answer; restarting it", bytes));
-}
-
-// For TRACEPARENT: what the event belongs to, or a trace that begins with it.
-std::string traceparent_of(const Value& event) {
-    const std::string parent = text_at(event, "traceparent");
-    if (!parent.empty()) return parent;
-    const std::string trace = text_at(event, "trace");
-    const bool is_trace = trace.size() == trace_digits;
-    return fmt::format("00-{}-{}-01", is_trace ? trace : random_name(),
-                       random_name().substr(0, span_digits));
 }
 
 Value::Map unsuccessful(const char* end, const std::string& why) {
@@ -122,12 +110,13 @@ void EventRunner::take(std::string_view event, const Value& document) {
         const std::scoped_lock held(lock_);
         consumer_ = text_at(document, "consumer");
     } else if (event == "mail") {
-        submit({text_at(document, "work"), document, ""});
+        submit({text_at(document, "work"), document, "", traceparent_variable(document)});
     } else if (event == "work") {
         const Value& first = list_at(document, "events").front();
         const std::string subject = text_at(first, "subject");
         const bool is_spread = subject.empty() && !setup_.is_ordered;
-        submit({text_at(document, "id"), first, is_spread ? text_at(first, "id") : "/" + subject});
+        submit({text_at(document, "id"), first, is_spread ? text_at(first, "id") : "/" + subject,
+                traceparent_variable(text_at(document, "traceparent").empty() ? first : document)});
     } else if (event == "stop") {
         stop(text_at(document, "id"),
              flag_at(document, "timed_out") ? stopped_by_limit : "its event was reassigned");
@@ -242,7 +231,7 @@ ProgramEnd EventRunner::run(const Slot& slot, KeptProgram& kept) {
     if (!setup_.keep) {
         return programs_.run(
             json_text(event) + "\n",
-            {"TRACEPARENT=" + traceparent_of(event), "STARLING_EVENT_ID=" + text_at(event, "id"),
+            {slot.delivery->cause, "STARLING_EVENT_ID=" + text_at(event, "id"),
              "STARLING_EVENT_SOURCE=" + text_at(event, "source"), node_variable(client_.path())},
             limit, &slot.halt);
     }

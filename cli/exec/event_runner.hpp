@@ -57,9 +57,10 @@ public:
 
 private:
     struct Delivery {
-        std::string id;   // for the report
-        Value event;      // or the message
-        std::string key;  // deliveries with the same key never overlap
+        std::string id;     // for the report
+        Value event;        // or the message
+        std::string key;    // deliveries with the same key never overlap
+        std::string cause;  // the variable TRACEPARENT for the program
     };
 
     struct Slot {

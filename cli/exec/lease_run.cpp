@@ -1,4 +1,5 @@
 // `starling lease run`: a program that runs only while it holds a lease (leased_child.hpp).
+#include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/commands.hpp"
 #include "cli/exec/lease_keeper.hpp"
@@ -26,6 +27,7 @@ Result<Exit> lease_run(const Invocation& call, Terminal& terminal) {
     if (!words) return tl::unexpected(words.error());
     const auto signals = Signals::block({SIGINT, SIGTERM, SIGHUP});  // before the first thread
     if (!signals) return tl::unexpected(signals.error());
+    trace_command(*client, call.text("as"), "runs a program under the lease " + call.words[0]);
     const auto* patience = wait->as<std::int64_t>();
     const std::string name = percent_encoded(call.words[0]);
     const std::string query = query_of({{"session", random_name()},
@@ -39,9 +41,10 @@ Result<Exit> lease_run(const Invocation& call, Terminal& terminal) {
     if (!granted) return tl::unexpected(granted.error());
     if (!*granted) return Exit::interrupted;
     const std::uint64_t fence = keeper.fence();
-    const auto end = run_tenant(
-        *words, {"STARLING_FENCE=" + std::to_string(fence), node_variable(client->path())}, keeper,
-        *signals);
+    const auto end = run_tenant(*words,
+                                {"STARLING_FENCE=" + std::to_string(fence),
+                                 node_variable(client->path()), traceparent_variable()},
+                                keeper, *signals);
     // The node also releases it when the stream ends, but the next command must find it free.
     static_cast<void>(
         client->post("/v1/leases/" + name + "/release", Value::Map{{"fence", fence}}));

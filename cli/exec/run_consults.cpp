@@ -1,5 +1,6 @@
 #include "cli/exec/run_consults.hpp"
 
+#include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/exec/job_runner.hpp"
 #include "cli/typed.hpp"
@@ -64,8 +65,9 @@ private:
             fields["behind"] = at(job.request, "behind");
             data = std::move(fields);
         }
-        return programs_.run(json_text(data) + "\n", {node_variable(client_.path())}, setup_.limit,
-                             &job.halt);
+        return programs_.run(json_text(data) + "\n",
+                             {node_variable(client_.path()), traceparent_variable(job.request)},
+                             setup_.limit, &job.halt);
     }
 
     // Returns what became of the request, for people.

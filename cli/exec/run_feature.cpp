@@ -1,6 +1,7 @@
 #include "cli/exec/run_feature.hpp"
 
 #include "base/hash.hpp"
+#include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
 #include "cli/exec/job_runner.hpp"
 #include "cli/typed.hpp"
@@ -96,7 +97,8 @@ private:
         const std::string subject = text_at(job.request, "subject");
         std::vector<std::string> variables{
             "STARLING_FEATURE=" + name_, "STARLING_SUBJECT=" + subject,
-            "STARLING_COMPUTATION=" + id, node_variable(client_.path())};
+            "STARLING_COMPUTATION=" + id, node_variable(client_.path()),
+            traceparent_variable(job.request)};
         if (flag_at(job.request, "behind")) variables.emplace_back("STARLING_BEHIND=1");
         const std::string outcome =
             report(id, programs_.run(subject + "\n", variables, {}, &job.halt));

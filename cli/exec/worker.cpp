@@ -1,5 +1,6 @@
 #include "cli/exec/worker.hpp"
 
+#include "cli/causes/traces.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
@@ -156,7 +157,7 @@ Report Worker::report_on(Run& run) {
     const Value& task = run.task;
     std::vector<std::string> variables{
         "STARLING_TASK_ID=" + run.id, "STARLING_SKILL=" + text_at(task, "skill"),
-        node_variable(client_.path()), socket_variable(client_.path())};
+        node_variable(client_.path()), socket_variable(client_.path()), traceparent_variable(task)};
     const auto* behind = at(task, "behind").as<bool>();
     if (behind != nullptr && *behind) variables.emplace_back("STARLING_BEHIND=1");
     std::chrono::milliseconds limit(number_at(task, "run_limit_ms"));

@@ -26,6 +26,7 @@ constexpr auto read_variables = std::to_array<Variable>({
     {"STARLING_TIMEOUT", "how long to wait for a response, like --timeout"},
     {"STARLING_OPTION",
      "sets any option: STARLING_LOG_FILE sets --log-file; flags take precedence"},
+    {"TRACEPARENT", "the cause of what the command does, as a W3C traceparent"},
     {"XDG_RUNTIME_DIR",
      "sockets are in its starling subdirectory; if unset, in TMPDIR/starling-UID"},
     {"XDG_STATE_HOME",
@@ -51,6 +52,7 @@ constexpr auto set_variables = std::to_array<Variable>({
     {"STARLING_FENCE", "the fencing token of the lease that is held while the program runs"},
     {"STARLING_CLAIM", "the claim that the program runs under"},
     {"STARLING_RECORD", "the value of the act's key, as JSON"},
+    {"TRACEPARENT", "the step that started the program, and the cause of what the program does"},
 });
 
 }  // namespace

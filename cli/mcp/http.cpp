@@ -164,7 +164,8 @@ public:
             stateless ? mismatch(request, message) : out_of_session(request, message, client);
         if (refused) return exchange.reply(*refused);
         const std::string& agent = agent_.empty() ? client : agent_;
-        answer(message, agent, stateless ? "agent " + agent : session, exchange);
+        answer(message, agent, stateless ? "agent " + agent : session,
+               header(request, "traceparent"), exchange);
     }
 
     // Drops the calls of clients that have disconnected, so that they take no lock and no task.
@@ -201,7 +202,7 @@ private:
 
     // `sender` is the MCP session. Clients without one are told apart by their agent names.
     void answer(const McpMessage& message, const std::string& agent, const std::string& sender,
-                const Exchange& exchange) {
+                const std::string& traceparent, const Exchange& exchange) {
         if (!exchange.be_patient()) return;
         const bool stateless = !version_in(message).empty();
         const std::string session =
@@ -211,7 +212,7 @@ private:
         const bool locks = tool == "act_begin" || tool == "claim_acquire";
         locks_.on_request(sender);
         const std::uint64_t call = server_.take(
-            message, {agent, locks ? locks_.attach(sender, agent) : "", allow_policy_},
+            message, {agent, locks ? locks_.attach(sender, agent) : "", allow_policy_, traceparent},
             [exchange, session, stateless](const Value::Map& response) {
                 const auto code = error_code_of(response);
                 const bool unknown = code == static_cast<std::int64_t>(RpcCode::method_unknown);

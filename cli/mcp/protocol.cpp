@@ -3,6 +3,7 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/message.hpp"
+#include "server/http/traceparent.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/version.hpp>
 
@@ -254,6 +255,9 @@ std::uint64_t McpServer::call_tool(const McpMessage& request, const McpAgent& ag
     Value::Map body{{"arguments", at(request.params, "arguments")},
                     {"agent", agent.name},
                     {"session", agent.session}};
+    std::string cause = valid_traceparent(text_at(at(request.params, "_meta"), "traceparent"));
+    if (cause.empty()) cause = valid_traceparent(agent.traceparent);
+    if (!cause.empty()) body["trace"] = cause;
     if (agent.allow_policy) body["allow_policy"] = true;  // earlier nodes reject the field
     return node_->post(
         "/v1/tools/" + percent_encoded(name), body, [request, reply](const Result<Value>& answer) {

@@ -78,6 +78,7 @@ struct McpAgent {
     std::string name{};
     std::string session{};      // empty: it is not attached
     bool allow_policy = false;  // it may write the policy and contracts
+    std::string traceparent{};  // the header of its request, for a call whose _meta has none
 };
 
 class McpServer {

@@ -28,6 +28,8 @@ from .blocking_parts import SyncAct as SyncAct
 from .blocking_parts import SyncClaim as SyncClaim
 from .blocking_parts import SyncLease as SyncLease
 from .blocking_parts import SyncMessage as SyncMessage
+from .causes import Step as Step
+from .causes import Story as Story
 from .claims import Claim as Claim
 from .conflicts import ConflictRequest as ConflictRequest
 from .conflicts import Escalation as Escalation

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from types import TracebackType
 from typing import Any
 
@@ -18,7 +18,7 @@ from .named_errors import ActOver, BrokenContract, NotOwner, TypeMismatch
 from .runs import current_run
 from .session import Session
 from .stored import as_stored, check_limits, is_identical
-from .tracing import fresh_id
+from .tracing import caused_by, fresh_id
 from .wire import path_of
 
 
@@ -69,6 +69,8 @@ class Act:
         self._before: Any = None  # `record`, which the caller may modify
         self._owners: dict[str, str] = {}
         self._is_over = False
+        self._traceparent = ""  # the act's step, which causes the calls in its block
+        self._scope = ExitStack()
         self._mesh = mesh
         self._lease = NodeLock(mesh, f"act/{key}", within)
 
@@ -131,6 +133,7 @@ class Act:
         begun = await self._lease.begin(block)
         self.record, self._before = begun["record"], copy.deepcopy(begun["record"])
         self._owners, self.unfinished = begun["owners"], begun["unfinished"]
+        self._traceparent = begun.get("traceparent") or ""
 
     async def conclude(self, error: BaseException | None) -> None:
         """Ends the act. It writes the fields unless the block raised `error`."""
@@ -152,6 +155,7 @@ class Act:
 
     async def __aenter__(self) -> Act:
         await self.begin(asyncio.current_task())
+        self._scope.enter_context(caused_by(self._traceparent))
         return self
 
     async def __aexit__(
@@ -160,6 +164,7 @@ class Act:
         error: BaseException | None,
         at: TracebackType | None,
     ) -> None:
+        self._scope.close()
         try:
             await self.conclude(error)
         finally:

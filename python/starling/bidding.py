@@ -108,7 +108,7 @@ class Bidding:
         self._set_timer(max(first, now + TIMER_STEP))
 
     async def _answer(self, node: LocalNode, document: Document, request: BidRequest) -> None:
-        follow(document["trace"])
+        follow(document)
         try:
             answer = await self._outcome(request)
         finally:

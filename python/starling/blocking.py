@@ -237,6 +237,8 @@ class SyncMesh(SyncHolds, SyncFeatures):
     decide = _blocking(Mesh.decide)
     decision = _blocking(Mesh.decision)
     decisions = _blocking(Mesh.decisions)
+    why = _blocking(Mesh.why)
+    cause_map = _blocking(Mesh.cause_map)
 
     set_limit = _blocking(Mesh.set_limit)
     limit = _blocking(Mesh.limit)

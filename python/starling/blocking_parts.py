@@ -15,6 +15,7 @@ from .loop_thread import LoopThread
 from .mail import Message
 from .named_errors import LeaseLost
 from .records import Document
+from .tracing import caused_by
 from .watches import LeaseInfo
 
 
@@ -67,6 +68,20 @@ class SyncAct(SyncTurn):
     unfinished: list[dict[str, Any]]
     fence: int
     _turn: Act
+
+    def __enter__(self) -> Self:
+        super().__enter__()
+        self._turn._scope.enter_context(caused_by(self._turn._traceparent))
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        at: TracebackType | None,
+    ) -> None:
+        self._turn._scope.close()
+        super().__exit__(kind, error, at)
 
     def set(self, /, **fields: Any) -> None:
         """Sets the fields to write when the block ends. See Act.set."""

@@ -94,15 +94,15 @@ class _Consultant(Serving):
                 document["id"], document["data"], within, document["trace"], document["behind"]
             )
             run = self._open[request.id] = Run(f"request {request.id}", request)
-            self._begin(run, self._do(run, request))
+            self._begin(run, self._do(run, request, document))
 
     def _abandon(self, run: Run, why: str) -> None:
         """The node has freed the slot already, so the client counts it until the code has ended."""
         self._stop(run, why)
         self._unknown.add(run)
 
-    async def _do(self, run: Run, request: Consultation) -> None:
-        follow(request.trace)
+    async def _do(self, run: Run, request: Consultation, document: Document) -> None:
+        follow(document)
         # A node that has restarted does not withdraw the requests that it has forgotten.
         timer = self._loop.call_later(request.within, self._abandon, run, "timed_out")
         try:

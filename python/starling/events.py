@@ -26,7 +26,6 @@ from .wire import given, milliseconds, query_of
 
 Since: TypeAlias = str | float | datetime | None  # "start", "10:00", seconds since 1970
 
-_TRACE_BYTES = 256  # a node refuses writes with a longer trace
 _SEEN_MAX = 100_000  # events that a remote subscriber recognizes when another node replays them
 
 
@@ -72,11 +71,6 @@ class Event(Generic[T]):
     def source(self) -> str:
         """The origin of the event. Events from different sources may have the same `id`."""
         return _text_in(self.document, "source")
-
-    @property
-    def _trace(self) -> str:
-        trace = _text_in(self.document, "traceparent") or _text_in(self.document, "trace")
-        return trace if len(trace.encode(errors="surrogateescape")) <= _TRACE_BYTES else ""
 
     def set(self, key: str, value: Any) -> None:
         """Sets a shared key atomically with the group's checkpoint and output.
@@ -293,7 +287,7 @@ class Subscriber(Serving):
             await self._stream.close()
 
     async def _handle(self, event: Event) -> None:
-        follow(event._trace)
+        follow(event.document)
         run = Run(f"event {event.id}", event, job=asyncio.current_task())
         self._runs.add(run)
         try:

@@ -85,10 +85,10 @@ class FeatureServer(Serving):
                 return
         if not self._is_closing:  # else the end of the stream releases it
             run = Run(repr(document["subject"]), Computation(document["id"], document["subject"]))
-            self._begin(run, self._do(run, document["trace"]))
+            self._begin(run, self._do(run, document))
 
-    async def _do(self, run: Run, trace: str) -> None:
-        follow(trace)
+    async def _do(self, run: Run, document: Document) -> None:
+        follow(document)
         current_computation.set(run.item)
         try:
             outcome = await self._execute(run, (run.item.subject,))

@@ -126,9 +126,11 @@ class Consumer(Serving):
         subjects = {each.subject or is_ordered or (each.source, each.id) for each in events}
         run = Run(f"event {events[0].id}", events, tuple((self._group, each) for each in subjects))
         self._deliveries[work["id"]] = run
-        self._begin(run, self._do(run, work["id"]))
+        self._begin(run, self._do(run, work))
 
-    async def _do(self, run: Run, id: str) -> None:
+    async def _do(self, run: Run, work: Document) -> None:
+        id, first = work["id"], run.item[0].document
+        follow({**first, "traceparent": work.get("traceparent") or first.get("traceparent")})
         try:
             fields = await self._handle(run, run.item)
             if run.stopped != CLOSED:  # else the node releases the events when the stream ends
@@ -144,7 +146,6 @@ class Consumer(Serving):
             return {"end": "released"}
         if self._options["limit_ms"] and self._take_slot(run) is not None:
             return {"end": "retry", "after_ms": BUSY_MS}  # waiting here would use up its timeout
-        follow(events[0]._trace)
         sets: dict[str, Any] = {}
         for event in events:
             event._sets = sets

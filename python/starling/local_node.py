@@ -21,13 +21,14 @@ from collections.abc import AsyncGenerator, Callable
 from typing import Any, TypeVar
 
 from . import forks
-from .errors import Error, Invalid, Overloaded, error_of
+from .errors import Error, Invalid, NotFound, Overloaded, error_of
 from .named_errors import (
     ConnectionLost,
     NodeUnreachable,
     NotReady,
     TooManyConnections,
 )
+from .tracing import Trace, current_trace
 from .wire import (
     Broken,
     Connection,
@@ -135,7 +136,10 @@ class LocalNode:
         Once a response was lost, no error of the call says that nothing changed.
         """
         self.check_caller()
-        request = request_bytes(method, path, fields)
+        trace = current_trace()
+        request = request_bytes(method, path, fields, _headers_of(trace))
+        if trace is not None and not trace._is_recorded:
+            await self._record(trace)
         losses: list[ConnectionLost] = []
         try:
             return await self._repeat(request, safe or method == "GET", waits, losses)
@@ -145,6 +149,21 @@ class LocalNode:
             if isinstance(error, NodeUnreachable | Overloaded):
                 raise losses[-1] from error  # these classes mean that nothing happened
             error.may_have_changed()
+            raise
+
+    async def _record(self, step: Trace | None) -> None:
+        """Records the steps of the enclosing `trace` blocks. A repetition is harmless."""
+        if step is None or step._is_recorded:
+            return
+        step._is_recorded = True
+        try:
+            await self._record(step._cause)
+            request = request_bytes("POST", "/v1/traces", step._step_fields())
+            await self._repeat(request, True, 0.0, [])
+        except (Invalid, NotFound) as refusal:  # by a token's rights, or by an earlier release
+            log.debug("the step %r is not recorded: %s", step.reason, refusal)
+        except BaseException:
+            step._is_recorded = False
             raise
 
     async def _repeat(
@@ -321,9 +340,13 @@ class LocalNode:
     async def open_stream(self, path: str, fields: dict[str, Any] | None = None) -> EventStream:
         """Opens a stream, with a POST if there are `fields`. The caller closes it."""
         self.check_caller()
-        request = request_bytes("GET" if fields is None else "POST", path, fields)
+        # A GET opens a stream of deliveries, which outlasts the block that it was opened in.
+        trace = None if fields is None else current_trace()
+        method = "GET" if fields is None else "POST"
+        request = request_bytes(method, path, fields, _headers_of(trace))
         if self.is_closed:
             raise self.closed()
+        await self._record(trace)
         stream = await self._dial(lambda: EventStream(self._loop, self._streams.discard))
         self._streams.add(stream)
         stream.open(request)
@@ -344,6 +367,10 @@ class LocalNode:
         self._idle.clear()
         while self._connections or self._streams:
             await asyncio.sleep(0)  # until the loop has closed their sockets
+
+
+def _headers_of(trace: Trace | None) -> str:
+    return f"traceparent: {trace.traceparent}\r\n" if trace and trace.traceparent else ""
 
 
 # A stream that ended with one of these errors may succeed when it is opened again.

@@ -255,7 +255,7 @@ class Mail(Session):
         try:
             while True:
                 message = await inbox.next()
-                follow(message.document.get("trace") or "")
+                follow(message.document)
                 yield message
                 await message.done()
         finally:

@@ -104,7 +104,7 @@ class _Reader(Serving):
         self._begin(run, self._do(run, message))
 
     async def _do(self, run: Run, message: _HandledMessage) -> None:
-        follow(message.document.get("trace") or "")
+        follow(message.document)
         try:
             outcome = await self._execute(run, (message,))
             message._is_handled = True

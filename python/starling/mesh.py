@@ -12,6 +12,7 @@ from .acts import Act
 from .asking import Asking
 from .bidding import Bidding, BidFunction
 from .bids import Bid
+from .causes import Causes
 from .claims import Claim
 from .conflicts import Conflicts
 from .connection_string import selected_node, wanted_url
@@ -38,7 +39,6 @@ from .signatures import SkillHandler, SkillOptions
 from .skills import Skill
 from .supervisor import Registration
 from .tools import Tools
-from .tracing import Trace
 from .votes import Votes
 from .watches import Watches
 from .wire import given, not_a_string, query_of
@@ -47,6 +47,7 @@ from .work import Work
 
 class Mesh(
     Policy,
+    Causes,
     Watches,
     Conflicts,
     Contracts,
@@ -213,7 +214,7 @@ class Mesh(
 
         return serve if bare is None else serve(bare)
 
-    # ---- leases and traces
+    # ---- leases
 
     def lease(
         self,
@@ -303,20 +304,6 @@ class Mesh(
         """
         listing = await self._node.call("GET", "/v1/claims" + query_of({"in": project}))
         return list(listing["items"])
-
-    def trace(self, reason: str = "") -> Trace:
-        """Groups the operations of a block into a trace: `with mesh.trace("complaint"):`.
-
-        Each write and task in the block carries the trace id. A handler continues the trace of its
-        task.
-
-        Args:
-            reason: The reason of each write in the block that gives none.
-
-        Returns:
-            A context manager.
-        """
-        return Trace(reason)
 
     # ---- nodes
 

@@ -200,7 +200,7 @@ class Skill(Serving):
         self._begin(run, self._do(run, task))
 
     async def _do(self, run: Run, task: Task) -> None:
-        handle(task.id, self._node.path, task.document.get("trace") or "")
+        handle(task.document, self._node.path)
         is_overtaken = False
         try:
             if task.id in self._late:

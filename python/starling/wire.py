@@ -32,6 +32,7 @@ HOST_HEADER = b"Host: localhost\r\n"  # a remote session puts its own headers in
 _NOUNS = {
     **dict.fromkeys(("state", "history", "acts"), "key"),
     **dict.fromkeys(("tasks", "dead-letters", "mail"), "id"),
+    "why": "key or id",
 }
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 _EVENT = re.compile(rb"event: (\w+)\ndata: ").match
@@ -103,13 +104,15 @@ def query_of(fields: dict[str, Any]) -> str:
     return "?" + "&".join(said) if said else ""
 
 
-def request_bytes(method: str, path: str, fields: dict[str, Any] | None = None) -> bytes:
-    """A request; without fields it has no body."""
+def request_bytes(
+    method: str, path: str, fields: dict[str, Any] | None = None, headers: str = ""
+) -> bytes:
+    """A request; without fields it has no body. Each line of `headers` ends with CRLF."""
     if fields is None:
-        return f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode()
+        return f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n".encode()
     body = to_json(fields)
     head = (
-        f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n"
+        f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n{headers}"
         f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
     )
     return head.encode() + body

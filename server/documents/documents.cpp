@@ -85,6 +85,7 @@ Value::Map document_of(const Task& task) {
             {"payload", task.payload()},
             {"key", task.key()},
             {"trace", task.trace()},
+            {"traceparent", task.traceparent()},
             {"attempt", number_value(task.attempt())},
             {"deadline_ms", ms_value(task.deadline())},
             {"run_limit_ms", ms_value(task.run_limit())},

@@ -51,6 +51,7 @@ Value::Map envelope_of(const CloudEvent& event) {
     set_own(map, "agent", event.agent);
     set_own(map, "reason", event.reason);
     set_own(map, event.trace.size() == traceparent_bytes ? "traceparent" : "trace", event.trace);
+    if (!event.traceparent.empty()) map.try_emplace("traceparent", event.traceparent);
     if (const auto* bytes = event.data.as<Value::Bytes>()) {
         map["data_base64"] = base64_text(*bytes);
     } else if (!event.data.is_null()) {
@@ -71,7 +72,8 @@ Value::Map document_of(const GroupWork& work) {
     return {{"id", work.id},
             {"events", std::move(events)},
             {"attempt", number_value(work.attempt)},
-            {"failures", number_value(work.failures)}};
+            {"failures", number_value(work.failures)},
+            {"traceparent", work.traceparent}};
 }
 
 std::string event_text(const Value& envelope) {

@@ -18,6 +18,7 @@ Value::Map document_of(const Mail& mail) {
             {"age_ms", ms_value(mail.age)},
             {"keep_ms", ms_value(mail.keep)},
             {"trace", text_or_null(mail.trace)},
+            {"traceparent", mail.traceparent},
             {"state", text_value(name_of(mail.state))},
             {"failure", text_or_null(mail.failure)}};
 }

@@ -1,6 +1,7 @@
 #include "server/http/message.hpp"
 
 #include "server/common/words.hpp"
+#include "server/http/traceparent.hpp"
 
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/error.hpp>
@@ -269,6 +270,7 @@ std::string http_request_text(std::string_view method, std::string_view target,
                                              http_1_1);
     message.method_string({method.data(), method.size()});
     message.set(http::field::host, "localhost");
+    if (!process_traceparent().empty()) message.set("traceparent", process_traceparent());
     if (!body.empty()) message.set(http::field::content_type, "application/json");
     message.body() = std::string(body);
     return serialized(message);

@@ -2,10 +2,13 @@
 
 #include "server/common/moments.hpp"
 #include "server/common/words.hpp"
+#include "server/http/headers.hpp"
+#include "server/http/traceparent.hpp"
 #include "server/routes/cloud_events.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/request_headers.hpp"
+#include <starling/trace.hpp>
 
 #include <fmt/format.h>
 
@@ -219,6 +222,7 @@ void dispatch(std::span<const Route> rows, const Served& served, const HttpReque
         exchange.remark_when_empty("a + in a query is a space: write %2B for a plus");
     }
     if (route->answer == Answer::late && !exchange.be_patient()) return;
+    const TraceScope cause({valid_traceparent(header_in(request, "traceparent").value_or(""))});
     route->handler(served, whole, exchange);
 }
 

@@ -23,6 +23,7 @@ void push_consultation(const Exchange& exchange, const Result<Consultation>& ite
     document.insert({{"data", item->data},
                      {"within_ms", ms_value(item->within)},
                      {"trace", item->trace},
+                     {"traceparent", item->traceparent},
                      {"behind", item->behind}});
     exchange.push("asked", json_text(document));
 }

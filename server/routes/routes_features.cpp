@@ -74,7 +74,10 @@ void push_feature_work(const Exchange& exchange, const Result<FeatureWork>& work
     if (work->phase == FeaturePhase::ready) return exchange.push("ready", "{}");
     Value::Map document{{"id", work->id}};
     if (work->phase == FeaturePhase::cancel) return exchange.push("cancel", json_text(document));
-    document.insert({{"subject", work->subject}, {"trace", work->trace}, {"behind", work->behind}});
+    document.insert({{"subject", work->subject},
+                     {"trace", work->trace},
+                     {"traceparent", work->traceparent},
+                     {"behind", work->behind}});
     exchange.push("compute", json_text(document));
 }
 

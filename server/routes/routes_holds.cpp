@@ -57,6 +57,7 @@ Value::Map act_document(const ActState& act) {
         shown["unfinished"] = std::move(unfinished);
         shown["owners"] = act.owners;
     }
+    if (act.phase == LockPhase::acquired) shown["traceparent"] = act.traceparent;
     return shown;
 }
 

@@ -111,6 +111,7 @@ void serve_mail(Node& node, const HttpRequest& request, const Exchange& exchange
                                  if (next->work.empty()) return exchange.push("member", "{}");
                                  Value::Map document = document_of(next->message);
                                  document["work"] = next->work;
+                                 document["traceparent"] = next->traceparent;
                                  document["attempt"] = number_value(next->attempt);
                                  document["failures"] = number_value(next->failures);
                                  exchange.push("mail", json_text(document));

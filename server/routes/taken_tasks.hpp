@@ -26,8 +26,11 @@ public:
 
     [[nodiscard]] bool is_full() const { return workers_.size() >= workers_max; }
 
-    // A place for the Watch of a worker.
-    [[nodiscard]] std::uint64_t add() { return workers_.try_emplace(++last_).first->first; }
+    // A place for the Watch of a worker of this agent and session.
+    [[nodiscard]] std::uint64_t add(const std::string& agent, const std::string& session) {
+        workers_[++last_] = {.agent = agent, .session = session};
+        return last_;
+    }
 
     void keep(std::uint64_t worker, Watch watch) {
         if (const auto found = workers_.find(worker); found != workers_.end()) {
@@ -36,11 +39,24 @@ public:
     }
 
     // The worker has this task: false when it has one already, or is gone.
-    [[nodiscard]] bool assign(std::uint64_t worker, const Award& award) {
+    [[nodiscard]] bool assign(std::uint64_t worker, const Task& task) {
         const auto found = workers_.find(worker);
         if (found == workers_.end() || found->second.award) return false;
-        found->second.award = award;
+        found->second.award = task.award();
+        found->second.traceparent = task.traceparent();
         return true;
+    }
+
+    // The cause of what a model does while it holds one task. Empty if it holds none, or several.
+    [[nodiscard]] std::string traceparent_of(const std::string& agent,
+                                             const std::string& session) const {
+        const Worker* only = nullptr;
+        for (const auto& [number, worker] : workers_) {
+            if (!worker.award || worker.agent != agent || worker.session != session) continue;
+            if (only != nullptr) return {};
+            only = &worker;
+        }
+        return only == nullptr ? std::string() : only->traceparent;
     }
 
     [[nodiscard]] bool has_task(std::uint64_t worker) const {
@@ -61,6 +77,9 @@ private:
     struct Worker {
         std::optional<Watch> watch{};
         std::optional<Award> award{};
+        std::string agent{};
+        std::string session{};
+        std::string traceparent{};  // of the attempt
     };
 
     std::map<std::uint64_t, Worker> workers_;

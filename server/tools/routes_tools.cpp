@@ -33,7 +33,7 @@ const std::vector<Route> tool_route_table{
      use_tool,
      {{"arguments", "an object that matches the tool's schema", Field::value},
       {"agent", "the agent name to act as"},
-      {"trace", "W3C trace id"},
+      {"trace", "W3C trace id or traceparent"},
       {"session", "the session from /v1/session, if the client has one"},
       {"allow_policy", "let the call write the policy and contracts (default false)", Field::flag}},
      Answer::late},

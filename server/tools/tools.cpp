@@ -3,6 +3,8 @@
 #include "server/common/catalogue.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/http/traceparent.hpp"
+#include <starling/trace.hpp>
 
 #include <fmt/format.h>
 
@@ -197,6 +199,14 @@ Value::Map text_document(Value::Map document, bool is_error) {
     return {{"text", json_text(std::move(document))}, {"is_error", is_error}};
 }
 
+// The call's own traceparent, else the task that the model holds, else the request's header.
+std::string cause_of_call(const Served& served, const ToolRequest& request) {
+    const std::string cause = request.trace.empty()
+                                  ? served.taken->traceparent_of(request.agent, request.session)
+                                  : valid_traceparent(request.trace);
+    return cause.empty() ? current_context().traceparent : cause;
+}
+
 }  // namespace
 
 void ToolAnswer::give(Value::Map document) const {
@@ -213,7 +223,7 @@ std::span<const Tool> tools() {
     static const std::vector<Tool> all = [] {
         std::vector<Tool> joined;
         for (const auto table : {state_tools(), act_tools(), task_tools(), mail_tools(),
-                                 mesh_tools(), event_tools(), result_tools()}) {
+                                 mesh_tools(), event_tools(), cause_tools(), result_tools()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;
@@ -244,6 +254,7 @@ void call_tool(const Served& served, const ToolRequest& request, const Exchange&
     answer.set_note(note_on_strings(*tool, *arguments));
     ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
                   request.agent, request.trace, request.session, answer};
+    const TraceScope cause({cause_of_call(served, request), request.agent});
     tool->handler(call);
 }
 

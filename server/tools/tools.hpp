@@ -84,7 +84,7 @@ struct ToolCall {
     std::shared_ptr<HeldActs> acts;
     Fields arguments;
     std::string agent;    // who acts; may be empty
-    std::string trace;    // W3C trace id; may be empty
+    std::string trace;    // W3C trace id or traceparent; may be empty
     std::string session;  // of its /v1/session, if it has one
     ToolAnswer answer;
 };
@@ -109,6 +109,7 @@ struct Tool {
 [[nodiscard]] std::span<const Tool> task_tools();    // tools_tasks.cpp
 [[nodiscard]] std::span<const Tool> mail_tools();    // tools_mail.cpp
 [[nodiscard]] std::span<const Tool> mesh_tools();    // tools_mesh.cpp
+[[nodiscard]] std::span<const Tool> cause_tools();   // tools_causes.cpp
 
 // All of them, in the order in which a model reads them.
 [[nodiscard]] std::span<const Tool> tools();

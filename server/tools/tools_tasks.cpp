@@ -209,7 +209,7 @@ Value::Map shown_assignment(const Task& task, std::chrono::seconds hold) {
 void hand_over(const Taker& taker, Task&& task) {
     const auto taken = taker.taken.lock();
     const Exchange& exchange = taker.answer.exchange();
-    if (!taken || !exchange.is_open() || !taken->assign(taker.worker, task.award())) {
+    if (!taken || !exchange.is_open() || !taken->assign(taker.worker, task)) {
         static_cast<void>(task.fail("its agent is gone", Node::Time{}));  // costs no attempt
         return;
     }
@@ -268,7 +268,8 @@ void take_work(ToolCall& call) {
              "256 agents on this node are already waiting for tasks or running them", "",
              Changed::no});
     }
-    const Taker taker{call.taken, call.taken->add(), call.answer, skill, hold};
+    const Taker taker{call.taken, call.taken->add(call.agent, call.session), call.answer, skill,
+                      hold};
     auto watch = call.node.serve(
         options,
         [&node = call.node, taker, agent = options.agent](Task task) {

@@ -1,0 +1,157 @@
+// starling why, map, trace and audit verify: the causes of what happened in the mesh.
+#include "cli/commands.hpp"
+
+#include "cli/causes/collector.hpp"
+#include "cli/causes/texts.hpp"
+#include "cli/causes/traces.hpp"
+#include "cli/client/asking.hpp"
+#include "cli/terminal.hpp"
+#include "server/common/json.hpp"
+#include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
+#include "server/http/message.hpp"
+
+#include <fmt/format.h>
+
+namespace starling::cli {
+namespace {
+
+Result<Value> explanation_for(const Invocation& call, const std::string& format) {
+    constexpr std::uint64_t steps_max = 2000;
+    const auto most = call.number("max", 1, steps_max);
+    if (!most) return tl::unexpected(most.error());
+    if (call.words[0].empty()) {
+        return failure(ErrorCode::invalid, "missing_argument", "the thing to explain is empty",
+                       "pass a key, or the id of a task, an event or a trace");
+    }
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    return client->get("/v1/why/" + percent_encoded(call.words[0]) +
+                       query_of({{"version", call.text("of-version")},
+                                 {"limit", std::to_string(*most)},
+                                 {"format", format}}));
+}
+
+std::int64_t span_count_of(const Value& otlp) {
+    std::size_t count = 0;
+    for (const Value& resource : list_at(otlp, "resourceSpans")) {
+        for (const Value& scope : list_at(resource, "scopeSpans")) {
+            count += list_at(scope, "spans").size();
+        }
+    }
+    return static_cast<std::int64_t>(count);
+}
+
+Result<Exit> send_story(const Invocation& call, Terminal& terminal) {
+    const auto collector = Collector::at_url(call.text("collector"));
+    if (!collector) return tl::unexpected(collector.error());
+    const auto otlp = explanation_for(call, "otlp");
+    if (!otlp) return tl::unexpected(otlp.error());
+    const auto sent = collector->send(json_text(*otlp), call.timeout);
+    if (!sent) return tl::unexpected(sent.error());
+    const std::int64_t spans = span_count_of(*otlp);
+    terminal.result({{"collector", collector->address}, {"spans", spans}}, [&] {
+        return fmt::format("the collector at {} accepted {} span{}", collector->address, spans,
+                           spans == 1 ? "" : "s");
+    });
+    return Exit::ok;
+}
+
+Result<Exit> run_why(const Invocation& call, Terminal& terminal) {
+    if (!call.has("otlp")) return print(explanation_for(call, ""), terminal, story_text);
+    if (call.has("collector")) return send_story(call, terminal);
+    const auto otlp = explanation_for(call, "otlp");
+    if (!otlp) return tl::unexpected(otlp.error());
+    terminal.text(json_text(Value::Map{{"resourceSpans", at(*otlp, "resourceSpans")}}));
+    return Exit::ok;
+}
+
+Result<Exit> run_cause_map(const Invocation& call, Terminal& terminal) {
+    const std::string graph = call.text("graph");
+    if (call.has("graph") && graph != "mermaid" && graph != "dot") {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "--graph: must be mermaid or dot, not " + printable(graph),
+                       "starling help map");
+    }
+    const auto since = duration_of(call, "since");
+    if (!since) return tl::unexpected(since.error());
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    const auto map = client->get("/v1/map" + query_of({{"window_ms", json_text(*since)}}));
+    if (graph.empty()) return print(map, terminal, cause_map_text);
+    return print(map, terminal, graph == "dot" ? cause_map_dot : cause_map_mermaid);
+}
+
+Result<Exit> run_begin_trace(const Invocation& call, Terminal& terminal) {
+    const auto client = client_for(call);
+    if (!client) return tl::unexpected(client.error());
+    return print(begin_process_trace(*client, call.text("as"), call.words[0]), terminal,
+                 [](const Value& begun) { return text_at(begun, "traceparent"); });
+}
+
+Result<Exit> run_audit_verify(const Invocation& call, Terminal& terminal) {
+    Invocation patient = call;
+    if (!call.timeout_given) patient.timeout = std::chrono::minutes(10);
+    const auto client = client_for(patient);
+    if (!client) return tl::unexpected(client.error());
+    const auto report = client->get("/v1/audit");
+    auto printed = print(report, terminal, audit_text);
+    if (!report) return printed;
+    return flag_at(*report, "ok") ? Exit::ok : Exit::failed;
+}
+
+const std::vector<Command> cause_command_table{
+    {.name = "why",
+     .group = "look",
+     .summary = "show the steps that led to a value, a task or an event",
+     .usage = "THING",
+     .options = {{"of-version", "VERSION", "explain this older write of a key, from history"},
+                 {"max", "N", "show at most N steps, up to 2000", "500"},
+                 {"otlp", "", "print the steps as OpenTelemetry spans, in OTLP/JSON"},
+                 {"collector", "URL", "with --otlp: send the spans to this OTLP/HTTP endpoint"}},
+     .examples = {"starling why invoice/o-17", "starling why invoice/o-17 --json",
+                  "starling why invoice/o-17 --otlp --collector http://localhost:4318"},
+     .notes = "THING is a key, a decision, or the id of a task, event, message, reservation, "
+              "question, trace or step. The story lists causes before their effects. > marks the "
+              "step that was asked about, * a step that led to it, and ! a step that ran on stale "
+              "state. The other steps belong to the same trace. If no step is known, the story is "
+              "empty and the exit code is 0.",
+     .run = run_why},
+    {.name = "map",
+     .group = "look",
+     .summary = "show which agents affect which, and which share keys",
+     .options = {{"since", "TIME", "count the steps of the last TIME", "1h"},
+                 {"graph", "FORM", "print a diagram: mermaid, or dot for Graphviz"}},
+     .examples = {"starling map", "starling map --since 1d --graph mermaid",
+                  "starling map --graph dot | dot -Tsvg > agents.svg"},
+     .notes = "Each row counts the steps of one agent that a step of another caused, with the time "
+              "between the two by the clocks of their nodes. The map also names the pairs of "
+              "agents that write the same keys while the policy has no rule for those keys.",
+     .run = run_cause_map},
+    {.name = "trace",
+     .group = "look",
+     .summary = "begin a trace, and print its traceparent",
+     .usage = "REASON",
+     .options = {{"as", "AGENT", "the agent name to act as"}},
+     .examples = {"starling trace 'customer o-17 complained' --as support"},
+     .notes = "Export the output as TRACEPARENT, and later commands and agents record this step as "
+              "their cause. If TRACEPARENT is already set, the step continues that trace.",
+     .run = run_begin_trace},
+    {.name = "audit verify",
+     .group = "look",
+     .summary = "verify the signatures and hash chains of stored writes",
+     .examples = {"starling audit verify", "starling audit verify --node dev-2 --json"},
+     .notes = "The node checks each writer's chain on its own disk, from the oldest batch of "
+              "writes that it still stores to the newest, and names that oldest batch. The exit "
+              "code is 1 if it finds a problem. The command waits for up to 10 minutes unless "
+              "--timeout is given.",
+     .run = run_audit_verify},
+};
+
+}  // namespace
+
+std::span<const Command> cause_commands() {
+    return cause_command_table;
+}
+
+}  // namespace starling::cli
