@@ -32,6 +32,7 @@ nav:
       - guides/events.md
       - guides/messages.md
       - guides/humans.md
+      - guides/console.md
       - guides/handlers.md
       - guides/locks.md
       - guides/limits.md

@@ -64,6 +64,9 @@ target_sources(starling_cli PRIVATE
   demo/stage.cpp
   demo/story_agent.cpp
   demo/support.cpp
+  console/command.cpp
+  console/gateway.cpp
+  console/relay.cpp
   dev/child.cpp
   dev/dev.cpp
   dev/files.cpp

@@ -14,6 +14,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> dev_commands();          // dev/dev.cpp
 [[nodiscard]] std::span<const Command> dev_link_commands();     // dev/links.cpp
 [[nodiscard]] std::span<const Command> demo_commands();         // demo/demo.cpp
+[[nodiscard]] std::span<const Command> console_commands();      // cli/console/command.cpp
 [[nodiscard]] std::span<const Command> node_commands();         // cli/commands/start.cpp
 [[nodiscard]] std::span<const Command> cluster_commands();      // cli/commands/cluster.cpp
 [[nodiscard]] std::span<const Command> backup_commands();       // cli/commands/backup.cpp

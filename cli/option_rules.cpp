@@ -61,6 +61,7 @@ std::vector<OptionRule> command_rules() {
         {{"map"}, {"graph"}, OptionRule::excludes, {"json"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
         {{"node"}, {"secret-file", "peers"}, OptionRule::excludes, {"mesh"}},
+        {{"dev"}, {"as"}, OptionRule::excludes, {"no-console"}},
         {{"node"}, {"join-timeout"}, OptionRule::needs, {"peers"}},
         {{"members"}, {"once"}, OptionRule::needs, {"watch"}},
         {{"bench registers"}, {"restart-after"}, OptionRule::needs, {"kill-every"}},

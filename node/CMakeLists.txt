@@ -163,6 +163,7 @@ target_sources(starling_node PRIVATE
   services/tasks/worker_slots.cpp
   services/tokens/call_check.cpp
   services/tokens/call_rights.cpp
+  services/tokens/console_rights.cpp
   services/tokens/token_service.cpp
   services/votes/vote_coordinator.cpp
   services/votes/vote_index.cpp

@@ -6,6 +6,8 @@ target_sources(starling_server PRIVATE
   common/moments.cpp
   common/places.cpp
   common/words.cpp
+  console/page.cpp
+  console/routes_console.cpp
   documents/decisions.cpp
   documents/documents.cpp
   documents/events.cpp
@@ -31,6 +33,8 @@ target_sources(starling_server PRIVATE
   http/traceparent.cpp
   routes/bids.cpp
   routes/cloud_events.cpp
+  routes/console_access.cpp
+  routes/console_secrets.cpp
   routes/fields.cpp
   routes/key_record_json.cpp
   routes/openapi.cpp

@@ -44,6 +44,8 @@ OUTSIDE = {
     "SlotLendAsk": "one service of the node sends it to another",
     "ConsultAsk": "one service of the node sends it to another",
     "POST /v1/connect": "the transport of starling::connect()",
+    "POST /v1/console/codes": "the login of the web console",
+    "POST /v1/console/login": "the login of the web console",
     "GET /v1/tools": "the transport of the tools",
     "POST /v1/tools/{tool}": "the transport of the tools",
     "result_read": "reads on in the truncated result of another tool",

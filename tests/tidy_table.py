@@ -39,13 +39,13 @@ LAYERS = {
              ["services/ladder", "services/tokens"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],
-    "server": [["common"], ["http"], ["documents"], ["routes"], ["tools"]],
+    "server": [["common"], ["http"], ["documents"], ["routes"], ["tools", "console"]],
 }
 # Tables are read by searching, so their length has no limit.
 TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py"}
 README_FOLDERS = [
     "base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "server", "cli",
-    "journal", "sim", "sim/agents", "tests", "bench", "examples"]
+    "console", "journal", "sim", "sim/agents", "tests", "bench", "examples"]
 
 DETERMINISTIC = {"public", "base", "calls", "node", "sim", "agents"} | CORES
 LIBRARY = DETERMINISTIC | {"journal", "runtime", "server", "cli"}

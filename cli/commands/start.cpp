@@ -8,6 +8,7 @@
 #include "cli/terminal.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
+#include "server/console/page.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/server.hpp"
 #include "server/routes/port.hpp"
@@ -264,10 +265,12 @@ Result<Exit> serve(const Invocation& call, Node& node, const NodeSurroundings& a
     std::string token;
     auto server =
         HttpServer::listen(*path, [&](const HttpRequest& request, const Exchange& exchange) {
+            if (asks_for_page(request)) return exchange.reply(page_response(request));
             if (request.is_from_port) return dispatch_on_port(served, token, request, exchange);
-            dispatch(routes(), served, request, exchange);
+            dispatch_on_socket(served, request, exchange);
         });
     if (!server) return tl::unexpected(server.error());
+    server->admit_web_pages();
     if (auto shared = group->share(*path); !shared) return tl::unexpected(shared.error());
     const auto port = open_port(call, *server, directory, token, terminal);
     if (!port) return tl::unexpected(port.error());

@@ -1,4 +1,5 @@
 #include "cli/commands.hpp"
+#include "cli/console/gateway.hpp"
 #include "cli/dev/reset.hpp"
 #include "cli/dev/selection.hpp"
 #include "cli/dev/supervisor.hpp"
@@ -6,6 +7,8 @@
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
+#include "server/console/page.hpp"
+#include "server/documents/fields.hpp"
 #include "server/http/client.hpp"
 
 #include <fmt/format.h>
@@ -68,10 +71,39 @@ Result<std::string> dev_data_directory(const Invocation& call, const std::string
     return state_dir(fmt::format("dev-{}-{}", name, count));
 }
 
+std::vector<std::string> dev_sockets() {
+    std::vector<std::string> sockets;
+    const DevMesh mesh = running_dev().value_or(DevMesh{});
+    sockets.reserve(mesh.nodes.size());
+    for (const DevNode& node : mesh.nodes) sockets.push_back(node.socket);
+    return sockets;
+}
+
+// Null if there is to be no console, or if it cannot open: the mesh is useful without it.
+std::unique_ptr<ConsoleGateway> dev_console(const Invocation& call, const std::string& viewer,
+                                            Terminal& terminal) {
+    if (call.has("no-console") || console_missing()) return nullptr;
+    auto gateway = ConsoleGateway::open({.agent = viewer, .nodes = dev_sockets});
+    if (gateway) return std::move(*gateway);
+    terminal.note("the console is not available: " + gateway.error().message);
+    return nullptr;
+}
+
+void announce_dev(const DevMesh& mesh, milliseconds took, const std::string& link,
+                  Terminal& terminal) {
+    Value::Map document = dev_document(mesh, took);
+    document["console"] = text_or_null(link);
+    terminal.result(std::move(document), [&] {
+        return summary_text(mesh, took) + (link.empty() ? "" : "console: " + link + "\n");
+    });
+}
+
 Result<Exit> dev(const Invocation& call, Terminal& terminal) {
     const auto began = Clock::now();
     const auto count = call.number("nodes", 1, nodes_max);
     if (!count) return tl::unexpected(count.error());
+    const auto viewer = console_viewer_name(call);
+    if (!viewer) return tl::unexpected(viewer.error());
     const auto name = select_dev(call);
     if (!name) return tl::unexpected(name.error());
     if (const auto mesh = running_dev()) return tl::unexpected(already_running(*mesh));
@@ -92,9 +124,11 @@ Result<Exit> dev(const Invocation& call, Terminal& terminal) {
     Supervisor supervisor(*name, std::move(*files), *sockets, terminal);
     const auto started = supervisor.start(ready_within);
     if (!started) return tl::unexpected(started.error());
+    std::unique_ptr<ConsoleGateway> console;
     return supervisor.run(*signals, [&](const DevMesh& mesh) {
         const auto took = std::chrono::duration_cast<milliseconds>(Clock::now() - began);
-        terminal.result(dev_document(mesh, took), [&] { return summary_text(mesh, took); });
+        console = dev_console(call, *viewer, terminal);
+        announce_dev(mesh, took, console ? console->link() : "", terminal);
     });
 }
 
@@ -199,6 +233,8 @@ const std::vector<Command> dev_table{
                  {"dir", "DIR",
                   "persistent data directory (default STATE/starling/dev-N, or dev-NAME-N)"},
                  dev_name_option,
+                 {"as", "NAME", "the name under which you act in the console (default: $USER)"},
+                 {"no-console", "", "open no port for the web console"},
                  {.name = "reset",
                   .value = "",
                   .help = "delete the data of this dev mesh first; other files are kept",
@@ -207,7 +243,8 @@ const std::vector<Command> dev_table{
                   "starling dev --name shop --reset"},
      .notes = "Other commands find a running dev mesh automatically. Select a node with --node "
               "dev-2 or --node 2. Meshes with different names run side by side: select one with "
-              "STARLING_DEV=shop, or one of its nodes with --node 2@shop.",
+              "STARLING_DEV=shop, or one of its nodes with --node 2@shop. The link to the console "
+              "works once; starling console prints another.",
      .run = dev},
     {.name = "dev stop",
      .group = "run",

@@ -19,7 +19,7 @@ constexpr std::string_view overview_screen =
 usage: starling COMMAND [ARGUMENTS] [OPTIONS]
 
 Start a mesh       demo, dev, cluster secret, node, invite, join, leave
-Inspect it         status, members, agents, metrics, why, map
+Inspect it         console, status, members, agents, metrics, why, map
 Share state        get, set, update, del, ls, watch, history
 Run tasks          task offer, task ls, task show, run, dead ls
 Publish events     event publish, event tail, group ls, wait

@@ -1,10 +1,15 @@
 #include "node/calls/tokens.hpp"
 
+#include "base/characters.hpp"
+
+#include <algorithm>
 #include <array>
 #include <utility>
 
 namespace starling::node {
 namespace {
+
+constexpr std::size_t token_agent_bytes = 200;
 
 constexpr auto scope_words = std::to_array<std::pair<std::string_view, Scopes>>({
     {"read", scope::read},
@@ -26,7 +31,27 @@ std::string joined_scopes(const std::vector<std::string>& words, std::string_vie
 
 }  // namespace
 
+bool is_console_token(const std::vector<std::string>& allow) {
+    return std::ranges::any_of(allow, [](const std::string& word) {
+        return word == console_scope || word == console_read_scope;
+    });
+}
+
+std::optional<Error> fault_in_token_agent(const std::string& agent) {
+    if (agent.empty() || agent.size() > token_agent_bytes) {
+        return Error{ErrorCode::invalid, "invalid",
+                     "the name of the agent has " + std::to_string(agent.size()) + " bytes",
+                     "use a name of 1 to 200 bytes", Changed::no};
+    }
+    if (agent != "starling" && !agent.starts_with("starling/")) return std::nullopt;
+    return Error{ErrorCode::invalid, "invalid",
+                 "the agent name '" + printable(agent) + "' is reserved", "use another name",
+                 Changed::no};
+}
+
 Scopes scope_of(std::string_view word) {
+    if (word == console_scope) return scope::read | scope::console;
+    if (word == console_read_scope) return scope::read;
     if (word.starts_with("write:")) return scope::write;
     for (const auto& [name, bit] : scope_words) {
         if (word == name) return bit;

@@ -41,7 +41,17 @@ inline constexpr Scopes events = 8;
 inline constexpr Scopes metrics = 16;
 inline constexpr Scopes admin = 32;
 inline constexpr Scopes any = 63;
+inline constexpr Scopes console = 64;  // the console's actions; it always comes with read
 }  // namespace scope
+
+// The console's tokens have one of these words, and no other. Both include the scope read.
+inline constexpr std::string_view console_scope = "console";
+inline constexpr std::string_view console_read_scope = "console:read";
+
+[[nodiscard]] bool is_console_token(const std::vector<std::string>& allow);
+
+// The error `invalid` for a name that a token cannot have.
+[[nodiscard]] std::optional<Error> fault_in_token_agent(const std::string& agent);
 
 // The scope that a word such as "write:price/" grants; 0 if it is no scope.
 [[nodiscard]] Scopes scope_of(std::string_view word);

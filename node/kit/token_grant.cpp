@@ -14,7 +14,6 @@ namespace {
 
 constexpr std::string_view grant_domain = "starling/v1/token-grant";
 constexpr std::string_view grant_prefix = "sg1_";
-constexpr std::size_t token_agent_bytes = 200;
 constexpr std::size_t token_scopes_max = 16;
 constexpr std::size_t token_scopes_bytes = 1024;  // a chain must fit into the headers of a request
 constexpr std::size_t token_text_bytes = 12 * 1024;
@@ -67,8 +66,9 @@ Error invalid_token_spec(std::string message, std::string hint) {
 std::optional<Error> fault_in_scope(const std::string& word) {
     const std::string quoted = "the scope '" + printable(word.substr(0, 300)) + "'";
     if (scope_of(word) == 0) {
-        return invalid_token_spec(quoted + " does not exist",
-                                  "use read, write:PREFIX, work, events, metrics or admin");
+        return invalid_token_spec(
+            quoted + " does not exist",
+            "use read, write:PREFIX, work, events, metrics, console or admin");
     }
     const std::size_t colon = word.find(':');
     if (colon == std::string::npos) return std::nullopt;
@@ -101,15 +101,10 @@ Error token_refusal(std::string message) {
 }
 
 std::optional<Error> fault_in_token_spec(const TokenSpec& spec) {
-    const std::string& agent = spec.agent;
-    if (agent.empty() || agent.size() > token_agent_bytes) {
-        return invalid_token_spec(
-            "the name of the agent has " + std::to_string(agent.size()) + " bytes",
-            "use a name of 1 to 200 bytes");
-    }
-    if (agent == "starling" || agent.starts_with(reserved_prefix)) {
-        return invalid_token_spec("the agent name '" + printable(agent) + "' is reserved",
-                                  "use another name");
+    if (auto fault = fault_in_token_agent(spec.agent)) return fault;
+    if (spec.allow.size() > 1 && is_console_token(spec.allow)) {
+        return invalid_token_spec("the scope console cannot be combined with another",
+                                  "allow only console, or only console:read");
     }
     std::size_t bytes = 0;
     for (const std::string& word : spec.allow) {

@@ -117,7 +117,7 @@ def test_one_message_names_the_missing_compiler_or_libraries(tmp_path: Path) -> 
 
     everything = missing("compiler", "PROGRAM")
     libraries = missing("libraries", "PACKAGE", "LIBRARY", "INCLUDE")
-    assert libraries | {"g++", "pkg-config"} == everything
+    assert libraries | {"g++", "pkg-config", "esbuild"} == everything
     documented = packages_in((ROOT / "docs/operations/install.md").read_text())
     assert documented == everything | {"python3-venv"}
 

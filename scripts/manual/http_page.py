@@ -27,7 +27,7 @@ SECTIONS = {
     "Node and members": "status, ready, members, endpoints, GET /v1/events, "
     "mesh, leave, admit, backup, "
     "recover, disturb, connect, doctor, healthz, readyz, metrics",
-    "Access tokens": "tokens, token",
+    "Access tokens": "tokens, token, console",
     "State": "state, history, export, import, GET /v1/watch, policy",
     "Conflicts": "conflicts, escalations, resolutions",
     "Contracts": "contracts",

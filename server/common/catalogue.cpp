@@ -581,8 +581,10 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "The node has reached a connection limit: 256 active clients, 1024 waiting requests or 1024 "
      "streams.",
      "close some connections, then retry"},
-    {"E806", "origin_refused", Exit::not_permitted, "Web pages may not use the HTTP API.",
-     "use the command line, or a client that sends no Origin header"},
+    {"E806", "origin_refused", Exit::not_permitted,
+     "The Origin or Host header is not that of the console, the only web page that may use the "
+     "API.",
+     "open the link of starling console, or use a client that sends no Origin header"},
     {"E807", "query_malformed", Exit::usage,
      "A query parameter or body field is unknown, missing or invalid.",
      "correct the field or argument named in the message; starling openapi lists the HTTP fields"},

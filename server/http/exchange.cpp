@@ -115,6 +115,13 @@ Descriptor Exchange::upgrade(std::string_view protocol) const {
     return client->output.empty() ? std::move(client->fd) : Descriptor();
 }
 
+Descriptor Exchange::take_socket() const {
+    auto* client = server_->client(connection_, request_);
+    if (client == nullptr || client->state != HttpServer::State::handling) return {};
+    client->gone = true;
+    return client->output.empty() ? std::move(client->fd) : Descriptor();
+}
+
 bool Exchange::is_open() const {
     return server_->client(connection_, request_) != nullptr;
 }

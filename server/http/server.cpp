@@ -339,7 +339,7 @@ void HttpServer::read_request(std::uint64_t id, Client& client) {
     client.body = request.method == "HEAD" ? Body::none : Body::whole;
     client.remark.clear();
     const Exchange exchange(*this, id, ++client.request);
-    const bool judged = request.is_from_port || !request.from_web_page;  // I7
+    const bool judged = request.is_from_port || admits_web_pages_ || !request.from_web_page;  // I7
     if (judged) return handler_(request, exchange);
     exchange.fail(http_error(ErrorCode::invalid, "origin_refused",
                              "web pages may not use this API (the request has an Origin header)"));

@@ -19,8 +19,8 @@
 //   I5  An answer that comes after its request was given up never answers the next one.
 //   I6  The last descriptors of the process are left to the rest of it.  When there are none,
 //       accepting pauses.
-//   I7  A request of a web page (it has an Origin) reaches no handler of a Unix socket.  On a TCP
-//       port, which web pages can reach, the handler judges Origin and Host.
+//   I7  A request of a web page (it has an Origin) reaches no handler of a Unix socket, except
+//       after admit_web_pages(). Then, and on a TCP port, the handler checks Origin and Host.
 //
 // Not thread safe: one thread turns it and replies.
 #pragma once
@@ -104,6 +104,10 @@ public:
     // Responds with 101 and takes the socket away from the server. Not open if the client is gone.
     [[nodiscard]] Descriptor upgrade(std::string_view protocol) const;
 
+    // Takes the socket away from the server before anything was sent, for a caller that writes the
+    // response itself. Not open if the client is gone. REQUIRES: it is not of the TLS port.
+    [[nodiscard]] Descriptor take_socket() const;
+
     [[nodiscard]] bool is_open() const;
 
     // The Unix user id of a client on a loopback port; nothing if it cannot be determined.
@@ -143,6 +147,8 @@ public:
 
     // Serves a TLS port as well. Its requests have `is_remote`.
     void listen_tls(Descriptor listener, RemotePort port);
+
+    void admit_web_pages() { admits_web_pages_ = true; }  // I7
 
     HttpServer(HttpServer&&) noexcept = default;
     HttpServer& operator=(HttpServer&&) = delete;
@@ -249,6 +255,7 @@ private:
     RemotePort remote_port_;
     Handler handler_;
     HttpPatience patience_;
+    bool admits_web_pages_ = false;
     std::map<std::uint64_t, Client> clients_;  // by a number that is never used again
     std::uint64_t next_ = 1;
     int descriptors_max_;               // those from here on are not for clients

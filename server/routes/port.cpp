@@ -67,7 +67,8 @@ bool has_bearer_token(const HttpRequest& request, const std::string& token) {
 
 Error origin_refusal() {
     return {ErrorCode::invalid, "origin_refused",
-            "web pages may not use this API (the request has an Origin header)", "", Changed::no};
+            "the request has an Origin header, and a web page needs a token of the console", "",
+            Changed::no};
 }
 
 std::optional<Error> refusal_on_port(const HttpRequest& request, const std::string& token) {

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "server/common/json.hpp"
+#include "server/routes/console_access.hpp"
 #include "server/routes/port.hpp"
 #include "server/routes/route_scopes.hpp"
 #include <starling/mail.hpp>
@@ -28,6 +29,13 @@ bool follows_own_mail(const Route& route, const HttpRequest& request, const Toke
 
 std::optional<Error> refusal_of_route(const Route& route, const HttpRequest& request,
                                       const TokenInfo& token) {
+    if (node::is_console_token(token.allow)) {  // I4
+        auto foreign = request.is_remote ? std::nullopt : refusal_of_origin(request);
+        if (foreign) return foreign;
+        const bool may_act = (node::scopes_of(token.allow) & node::scope::console) != 0;
+        return refusal_for_console(route, !may_act);
+    }
+    if (request.from_web_page) return origin_refusal();
     if (follows_own_mail(route, request, token)) {
         return node::missing_scope(token, node::scope::work, "waiting for messages");
     }
@@ -144,7 +152,9 @@ std::shared_ptr<TokenHolders> make_token_holders() {
 }
 
 void dispatch_remote(const Served& served, const HttpRequest& request, const Exchange& exchange) {
-    if (request.from_web_page) return exchange.fail(origin_refusal());
+    if (const auto foreign = request.from_web_page ? refusal_of_origin(request) : std::nullopt) {
+        return exchange.fail(*foreign);
+    }
     const Route* route = route_of(routes(), request);
     if (route != nullptr && access_of(*route).kind == RouteAccess::open) {
         return dispatch(routes(), served, request, exchange);
@@ -157,6 +167,14 @@ void dispatch_remote(const Served& served, const HttpRequest& request, const Exc
                    "the Authorization header does not have an access token",
                    "send Authorization: Bearer TOKEN, with a token from starling token create",
                    Changed::no});
+}
+
+void dispatch_on_socket(const Served& served, const HttpRequest& request,
+                        const Exchange& exchange) {
+    if (request.from_web_page || bearer_token(request).starts_with(node::access_token_prefix)) {
+        return dispatch_remote(served, request, exchange);
+    }
+    dispatch(routes(), served, request, exchange);
 }
 
 void dispatch_on_port(const Served& served, const std::string& port_token,

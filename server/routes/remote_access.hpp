@@ -8,6 +8,8 @@
 //   I2  When a token stops being valid, its streams and waiting requests get the reason and end,
 //       and so do its calls, and the tasks and locks that tools hold for it.
 //   I3  Tokens are looked up by their hash, and are not kept.
+//   I4  A web page needs a console token, which only the routes of the console accept
+//       (console_access.hpp).
 //
 // Not thread safe, as routes.hpp.
 #pragma once
@@ -26,6 +28,9 @@ namespace starling::cli {
 // Errors: origin_refused, token_refused, token_expired, token_revoked, scope_missing, not_ready.
 // REQUIRES: served.tokens is set.
 void dispatch_remote(const Served& served, const HttpRequest& request, const Exchange& exchange);
+
+// For the Unix socket. A client has all rights, unless it has an access token or is a web page.
+void dispatch_on_socket(const Served& served, const HttpRequest& request, const Exchange& exchange);
 
 // For any TCP port. The loopback port also accepts `port_token` (port.hpp), with all rights.
 void dispatch_on_port(const Served& served, const std::string& port_token,

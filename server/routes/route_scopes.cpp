@@ -22,12 +22,14 @@ const std::vector<AccessGroup> access_groups{
      {
          "GET /healthz",
          "GET /readyz",
+         "POST /v1/console/login",
      }},
     {{RouteAccess::local},
      {
          "POST /v1/backup",
          "POST /v1/recover",
          "POST /v1/connect",
+         "POST /v1/console/codes",
          "POST /v1/disturb",
      }},
     {one_scope_of(node::scope::any),

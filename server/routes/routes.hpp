@@ -10,6 +10,7 @@
 #pragma once
 
 #include "server/http/server.hpp"
+#include "server/routes/console_secrets.hpp"
 #include "server/routes/cut_results.hpp"
 #include "server/routes/held_acts.hpp"
 #include "server/routes/taken_tasks.hpp"
@@ -65,6 +66,7 @@ struct Served {
     std::shared_ptr<HeldActs> acts = std::make_shared<HeldActs>();       // of models
     std::shared_ptr<TokenHolders> tokens{};                              // of remote clients
     std::shared_ptr<const TokenInfo> token{};  // of this request; null for a local client
+    std::shared_ptr<ConsoleSecrets> console_codes = std::make_shared<ConsoleSecrets>();
 
     // Most handlers take the node alone.
     operator Node&() const { return *node; }  // NOLINT(google-explicit-constructor)
@@ -112,6 +114,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
 [[nodiscard]] std::span<const Route> token_routes();      // routes_tokens.cpp
 [[nodiscard]] std::span<const Route> tool_routes();       // server/tools/routes_tools.cpp
+[[nodiscard]] std::span<const Route> console_routes();    // server/console/routes_console.cpp
 
 // All of them: what a node serves.
 [[nodiscard]] std::span<const Route> routes();

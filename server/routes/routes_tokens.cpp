@@ -75,7 +75,7 @@ const std::vector<Route> token_route_table{
      "creates an access token, or records one that was signed elsewhere",
      post_token,
      {{"agent", "the agent that the token's holder acts as"},
-      {"allow", "scopes: read, write, write:PREFIX, work, events, metrics", Field::texts},
+      {"allow", "scopes: read, write, write:PREFIX, work, events, metrics, console", Field::texts},
       {"expires_ms", "how long the token is valid (default 30 days, at most 366)", Field::duration},
       {"grant",
        "instead of these: the public part of a token that the root key or an admin token "

@@ -172,6 +172,8 @@ def node(ask):
     token = ask("POST /v1/tokens", agent=TEXT, allow=["read"])["id"]
     assert ask("DELETE /v1/tokens/{token}", token)["state"] == "revoked"
     assert ask("GET /v1/tokens")["items"][0]["agent"] == TEXT
+    code = ask("POST /v1/console/codes", agent=TEXT)["code"]
+    assert ask("POST /v1/console/login", code=code)["agent"] == TEXT
     ask("GET /v1/token", status=404)  # http.token is no access token
     assert not ask("POST /v1/tools/{tool}", "state_list", arguments={})["is_error"]
 

@@ -18,6 +18,7 @@
 #include "node/kit/token_grant.hpp"
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/tokens/call_check.hpp"
+#include "node/services/tokens/console_rights.hpp"
 
 #include <algorithm>
 #include <concepts>
@@ -408,7 +409,8 @@ std::vector<RightsRow> all_rights_rows() {
 
 Result<CheckedCall> check_call(const TokenInfo& token, Decoder& decoder, ByteView request) {
     static const std::vector<RightsRow> rows = all_rights_rows();
-    CallCheck check(token);
+    const auto widened = token_for_console_action(token, number_of(request));
+    CallCheck check(widened ? *widened : token);
     const auto row = std::ranges::find(rows, number_of(request), &RightsRow::number);
     if (row != rows.end() && row->apply != nullptr) return row->apply(check, decoder, request);
     check.needs(row == rows.end() ? scope::admin : row->scopes);  // I1
