@@ -1,0 +1,72 @@
+// Requests to the node. Every failure is thrown as a Failure.
+
+import type * as Api from "../openapi";
+import { member, parseJson, printJson } from "./json";
+import { saveSession, session } from "./session";
+
+export type Failure = Pick<Api.Error, "name" | "message" | "hint" | "changed" | "current">;
+export type Query = Record<string, string | number | boolean | null | undefined>;
+
+const TIMEOUT_MS = 20_000;
+export const UNREACHABLE = "node_unreachable";
+
+function isFailure(error: unknown): error is Failure {
+  return typeof member(error, "changed") === "string";
+}
+
+/** An error that is no Failure was thrown before anything was sent, as by invalid JSON. */
+export function failureOf(error: unknown): Failure {
+  if (isFailure(error)) return error;
+  return {
+    name: error instanceof SyntaxError ? "json_malformed" : "request_not_sent",
+    message: error instanceof Error ? error.message : String(error),
+    hint: "correct the input; a string in JSON needs double quotes",
+    changed: "no",
+  };
+}
+
+/** Appends the parameters that have a value. */
+export function withQuery(path: string, query: Query): string {
+  const given = Object.entries(query).filter(([, value]) => value != null && value !== "");
+  const text = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
+  return text ? `${path}?${text}` : path;
+}
+
+/** A template tag that percent-encodes the names in a path. */
+export function route(parts: TemplateStringsArray, ...names: string[]): string {
+  return String.raw(parts, ...names.map(encodeURIComponent));
+}
+
+/** Sends a request with the session's token, and ends the session if the token is refused. */
+export async function authorizedFetch(path: string, init: RequestInit): Promise<Response> {
+  const token = path === "/v1/console/login" ? undefined : session.get()?.token;
+  const headers = new Headers(token ? { Authorization: `Bearer ${token}` } : {});
+  if (init.body) headers.set("Content-Type", "application/json");
+  const response = await fetch(path, { ...init, headers, cache: "no-store" });
+  if (response.status === 401 && token && token === session.get()?.token) saveSession(null);
+  return response;
+}
+
+export async function request<T>(method: string, path: string, body?: object): Promise<T> {
+  let failure: Failure = {
+    name: UNREACHABLE,
+    message: "the node did not respond",
+    hint: "check that the node and starling console are running",
+    changed: method === "GET" ? "no" : "unknown",
+  };
+  try {
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const response = await authorizedFetch(path, { method, signal, body: body && printJson(body) });
+    const answer = parseJson(await response.text());
+    if (response.ok) return answer as T;
+    if (isFailure(answer)) failure = answer;
+  } catch {
+    // The connection ended before the response was complete.
+  }
+  throw failure;
+}
+
+/** A random idempotency key. */
+export function freshId(): string {
+  return `console-${crypto.randomUUID()}`;
+}

@@ -1,0 +1,92 @@
+// The attached programs of an agent or a node, with one row for each skill.
+
+import { withQuery } from "../../api/client";
+import { useResource } from "../../api/resource";
+import type * as Api from "../../openapi";
+import { link, useAddress } from "../../shell/address";
+import { useNames } from "../../shell/summary";
+import { capital, count, DASH, words } from "../../text/format";
+import { Card } from "../../ui/Card";
+import { Pager } from "../../ui/Filters";
+import { Loaded } from "../../ui/Loaded";
+import { Meter } from "../../ui/Meter";
+import { ROWS_MAX } from "../../ui/Steady";
+import { num, Table } from "../../ui/Table";
+import { Tag } from "../../ui/Tag";
+import { agentKey } from "./looks";
+
+const HEAD = ["Agent", "Node", "Skill", num("Busy slots"), num("Reliability"), "Circuit breaker"];
+
+function WorkerRow({ program, worker }: { program: Api.Agent; worker?: Api.Worker }) {
+  const node = useNames().node(program.node);
+  const breaker = worker && capital(words(worker.breaker));
+  return (
+    <tr>
+      <th scope="row">
+        <a href={link("agents", { name: agentKey(program) })}>{agentKey(program)}</a>
+      </th>
+      <td>
+        <a href={link("nodes", { name: node })}>{node}</a>
+      </td>
+      <td>{worker ? <code>{worker.skill}</code> : <span className="faint">none</span>}</td>
+      <td className="num">
+        {worker ? (
+          <Meter share={worker.running / worker.slots}>
+            {worker.running} / {worker.slots}
+          </Meter>
+        ) : (
+          DASH
+        )}
+      </td>
+      <td className="num">{worker ? `${count(worker.reliability * 100)} %` : DASH}</td>
+      <td className="soft">
+        {worker && worker.breaker !== "closed" ? (
+          <Tag tone="warn">{breaker}</Tag>
+        ) : (
+          (breaker ?? DASH)
+        )}
+      </td>
+    </tr>
+  );
+}
+
+export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean }) {
+  const after = useAddress().get("programs");
+  const agents = useResource<Api.AgentPage>(withQuery("/v1/agents", { after }), "agents beat", {
+    restMs: 3000,
+  });
+  return (
+    <Card
+      title="Attached programs"
+      note={agents.data?.partial && "Some nodes did not respond, so programs may be missing."}
+    >
+      <Loaded from={agents}>
+        {(page) => {
+          const rows = page.items
+            .filter(belongs)
+            .flatMap((program) =>
+              (program.workers.length > 0 ? program.workers : [undefined]).map((worker) => (
+                <WorkerRow
+                  key={[program.node, program.agent, program.session, worker?.skill].join()}
+                  program={program}
+                  worker={worker}
+                />
+              )),
+            );
+          return (
+            <>
+              {rows.length > 0 ? (
+                <Table label="Programs" head={HEAD}>
+                  {rows.slice(0, ROWS_MAX)}
+                </Table>
+              ) : (
+                <p className="body faint">{page.more ? "None on this page." : "None."}</p>
+              )}
+              <Pager page={page} name="programs" />
+            </>
+          );
+        }}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,94 @@
+import { request, route } from "../../api/client";
+import type * as Api from "../../openapi";
+import { useWhere } from "../../shell/where";
+import { command } from "../../text/command";
+import { clock, count, duration, plural } from "../../text/format";
+import { ActionButton, TextField } from "../../ui/ActionDialog";
+import { Banner } from "../../ui/Banner";
+import { Card } from "../../ui/Card";
+import { Strip } from "../../ui/Facts";
+import { Title } from "../../ui/Panes";
+import { Shell } from "../../ui/Shell";
+import { Sparkline } from "../../ui/Sparkline";
+import { Tag } from "../../ui/Tag";
+import { DeadEvents } from "./DeadEvents";
+import { growth, type Sample } from "./lag";
+import { groupLook } from "./looks";
+import { Tail } from "./Tail";
+
+function Reset({ group }: { group: string }) {
+  return (
+    <ActionButton
+      label="Reset"
+      title={`Reset the group ${group}?`}
+      effect="The group handles all retained events from this time again, and publishes its output as new events."
+      confirm="Reset"
+      fields={
+        <TextField
+          name="from"
+          label="From: “start”, or a time such as 10:00 on the node's clock"
+          rows={1}
+        />
+      }
+      send={async (field) => {
+        await request("POST", route`/v1/groups/${group}/reset`, { from: field("from").trim() });
+        return "The group was reset.";
+      }}
+    />
+  );
+}
+
+function trend(samples: Sample[]): string {
+  const rate = growth(samples);
+  if (rate === null) return "measuring";
+  if (Math.abs(rate) < 1) return "steady";
+  return `${rate > 0 ? "growing" : "shrinking"} by about ${count(Math.abs(rate))} a minute`;
+}
+
+export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sample[] }) {
+  useWhere(group.group);
+  const look = groupLook(group);
+  const lags = samples.map((sample) => sample.lag);
+  return (
+    <div className="pad stack">
+      <Title
+        tags={<Tag tone={look.tone}>{look.label}</Tag>}
+        actions={<Reset group={group.group} />}
+      >
+        {group.group} <code className="soft">{group.type}</code>
+      </Title>
+      {look.tone === "bad" && (
+        <Banner tone="bad">
+          <b>
+            {group.members === 0
+              ? "The group has no consumer."
+              : "An event has waited longer than the policy's max_lag."}
+          </b>{" "}
+          {plural(group.lag, "event waits", "events wait")}.
+        </Banner>
+      )}
+      <Strip
+        rows={[
+          ["Waiting", count(group.lag)],
+          ["Oldest", duration(group.oldest_ms)],
+          ["Consumers", count(group.members)],
+          ["Repeated", count(group.repeated)],
+          ["Dead letters", count(group.dead)],
+          ["Dropped", group.dropped > 0 && count(group.dropped)],
+        ]}
+      />
+      <Card
+        title="Waiting events"
+        hint={trend(samples)}
+        note={`At most ${count(Math.max(0, ...lags))} since ${clock(samples[0]?.at)}. Sampled while this screen is open.`}
+      >
+        <div className="body">
+          <Sparkline values={lags} label={`Waiting events: ${trend(samples)}`} />
+        </div>
+      </Card>
+      {group.dead > 0 && <DeadEvents group={group} />}
+      <Tail type={group.type} />
+      <Shell command={command("group ls")} />
+    </div>
+  );
+}

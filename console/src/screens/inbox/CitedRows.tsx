@@ -1,0 +1,65 @@
+// A record that a question cites: each field as it was when the question was asked, and now.
+
+import { withQuery } from "../../api/client";
+import { isMap, member } from "../../api/json";
+import { useResource } from "../../api/resource";
+import type * as Api from "../../openapi";
+import { DASH } from "../../text/format";
+import { brief, differingFields, same } from "../../text/values";
+import { KeyLink } from "../../ui/Links";
+import { Tag } from "../../ui/Tag";
+
+const FIELDS_MAX = 6;
+
+export function CitedRows({ cited }: { cited: Api.CitedKey }) {
+  // A listing, unlike a read, is no error if the key is absent.
+  const page = useResource<Api.EntryPage>(
+    withQuery("/v1/state", { prefix: cited.key, max: 1 }),
+    "records",
+    { name: cited.key },
+  );
+  const entry = page.data?.items.find((each) => each.key === cited.key);
+  const known = cited.value !== null;
+  const fields =
+    isMap(cited.value) && isMap(entry?.value)
+      ? [
+          ...new Set([...differingFields([cited.value, entry.value]), ...Object.keys(cited.value)]),
+        ].slice(0, FIELDS_MAX)
+      : [];
+
+  function row(field: string | null) {
+    const [before, after] = [cited.value, entry?.value].map((value) =>
+      field === null ? value : member(value, field),
+    );
+    const unchanged = known ? same(before, after) : cited.version === (entry?.version ?? null);
+    const shown = (value: unknown) => (value === undefined ? "absent" : brief(value, 40));
+    return (
+      <tr key={field}>
+        <th scope="row">
+          <KeyLink name={cited.key} />
+        </th>
+        <td className="soft">{field ?? DASH}</td>
+        <td className="text">
+          {known ? (
+            shown(before)
+          ) : (
+            <span className="faint">{cited.version ? "not stored" : "absent"}</span>
+          )}
+        </td>
+        <td className="text">
+          {!page.data && <span className="faint">unknown</span>}
+          {page.data &&
+            (unchanged ? (
+              <span className="faint">same</span>
+            ) : (
+              <>
+                <b>{shown(after)}</b> <Tag tone="warn">changed</Tag>
+              </>
+            ))}{" "}
+          {entry?.conflicted && <Tag tone="warn">conflict</Tag>}
+        </td>
+      </tr>
+    );
+  }
+  return <>{fields.length > 0 ? fields.map(row) : row(null)}</>;
+}

@@ -1,0 +1,81 @@
+// The votes, records, concurrent values and details on which a question is based.
+
+import { member } from "../../api/json";
+import type * as Api from "../../openapi";
+import { quoted, words } from "../../text/format";
+import { differingFields } from "../../text/values";
+import { Card, Part } from "../../ui/Card";
+import { KeyLink } from "../../ui/Links";
+import { Meter } from "../../ui/Meter";
+import { num, Table } from "../../ui/Table";
+import { Tag } from "../../ui/Tag";
+import { Value } from "../../ui/Value";
+import { ValueCard } from "../records/ValueCard";
+import { CitedRows } from "./CitedRows";
+import { detailOf } from "./questions";
+
+function Votes({ votes, why }: { votes: Api.CitedVote[]; why: string }) {
+  return (
+    <Card title={why ? "The agents did not agree" : "Votes"} hint={words(why)}>
+      <Table label="Votes" head={["Elector", "Vote", num("Confidence"), "Reason"]}>
+        {votes.map((vote) => (
+          <tr key={vote.agent}>
+            <th scope="row">{vote.agent}</th>
+            <td>{vote.option ? <Tag>{vote.option}</Tag> : <span className="faint">none</span>}</td>
+            <td className="num">
+              {vote.confidence !== null && (
+                <Meter share={vote.confidence}>{Number(vote.confidence).toFixed(2)}</Meter>
+              )}
+            </td>
+            <td className={vote.option ? "text" : "text faint"}>
+              {vote.option ? quoted(vote.reason) : vote.reason}
+            </td>
+          </tr>
+        ))}
+      </Table>
+    </Card>
+  );
+}
+
+export function Evidence({ question }: { question: Api.HumanQuestion }) {
+  const { votes, keys, values, details } = question.evidence;
+  const fromVote = votes.length > 0 && detailOf(question, "decision") !== "";
+  const contested = values.length > 0 ? detailOf(question, "key") : "";
+  const rest = fromVote
+    ? member(details, "data")
+    : contested
+      ? (member(details, "note") ?? member(details, "passed"))
+      : details;
+  const marked = differingFields(values.map((each) => each.value));
+  return (
+    <>
+      {votes.length > 0 && <Votes votes={votes} why={fromVote ? detailOf(question, "why") : ""} />}
+      {keys.length > 0 && (
+        <Card title="Evidence" hint="records that the question names">
+          <Table label="Evidence" head={["Record", "Field", "When asked", "Now"]}>
+            {keys.map((cited) => (
+              <CitedRows key={cited.key} cited={cited} />
+            ))}
+          </Table>
+        </Card>
+      )}
+      {contested && (
+        <p className="soft">
+          These values were written to <KeyLink name={contested} /> at the same time.
+        </p>
+      )}
+      {values.length > 0 && (
+        <div className="two">
+          {values.map((each, index) => (
+            <ValueCard key={each.version} number={index + 1} write={each} marked={marked} />
+          ))}
+        </div>
+      )}
+      {rest != null && (
+        <Part title="Details">
+          <Value value={rest} />
+        </Part>
+      )}
+    </>
+  );
+}

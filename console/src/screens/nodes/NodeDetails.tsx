@@ -1,0 +1,98 @@
+import { useResource } from "../../api/resource";
+import type * as Api from "../../openapi";
+import { useSummary } from "../../shell/summary";
+import { useWhere } from "../../shell/where";
+import { command } from "../../text/command";
+import { bytes, capital, count, DASH, duration, plural, shortId } from "../../text/format";
+import { Banner } from "../../ui/Banner";
+import { Card } from "../../ui/Card";
+import { Strip } from "../../ui/Facts";
+import { Loaded } from "../../ui/Loaded";
+import { Title } from "../../ui/Panes";
+import { Copy, Shell } from "../../ui/Shell";
+import { Tag } from "../../ui/Tag";
+import { Programs } from "../agents/Programs";
+import { RecentTasks } from "../tasks/RecentTasks";
+import { NODE_LOOKS } from "./looks";
+
+export function memberName(member: Api.Member): string {
+  return member.name || shortId(member.id);
+}
+
+export function roundTrip(member: Api.Member): string {
+  return member.round_trip_us == null || member.state !== "alive"
+    ? DASH
+    : duration(member.round_trip_us / 1000);
+}
+
+function role(member: Api.Member): string {
+  if (member.voter) return member.vacant ? "Voter with a vacant seat" : "Voter";
+  return member.spare ? "Spare voter" : "Member";
+}
+
+function OwnStatus() {
+  const status = useResource<Api.Status>("/v1/status", "beat");
+  return (
+    <Card title="Status" hint="this node serves the console">
+      <Loaded from={status}>
+        {(node) => (
+          <div className="body">
+            <Strip
+              rows={[
+                ["Links", count(node.links)],
+                ["Voters available", `${node.voters_available} of ${node.voters}`],
+                ["Failures tolerated", count(node.failures_tolerated)],
+                ["In sync", node.as_of_ms === null ? DASH : `${duration(node.as_of_ms)} ago`],
+                ["Free disk", bytes(node.free_bytes)],
+                ["Change log", `${bytes(node.history_bytes)} of ${bytes(node.history_limit)}`],
+              ]}
+            />
+          </div>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function NodeDetails({ member }: { member: Api.Member }) {
+  const name = memberName(member);
+  useWhere(name);
+  const quorum = useSummary()?.quorum;
+  const look = NODE_LOOKS[member.state];
+  return (
+    <div className="pad stack">
+      <Title
+        tags={<Tag tone={look.tone}>{look.label}</Tag>}
+        actions={<Copy text={member.id} label="Copy id" />}
+      >
+        {name}
+      </Title>
+      {(look.tone === "bad" || look.tone === "warn") && (
+        <Banner tone={look.tone}>
+          <b>{name} does not respond.</b>{" "}
+          {quorum &&
+            `${quorum.available} of ${plural(quorum.voters, "voter")} remain; a quorum is ${quorum.needed}.`}
+        </Banner>
+      )}
+      <Strip
+        rows={[
+          ["Role", role(member)],
+          ["Mode", member.state === "alive" && capital(member.mode)],
+          ["Round trip", !member.self && roundTrip(member)],
+          ["Last heard", member.last_heard_ms !== null && `${duration(member.last_heard_ms)} ago`],
+          [
+            "Addresses",
+            member.addresses.length > 0 && (
+              <code key="addresses">{member.addresses.join(", ")}</code>
+            ),
+          ],
+          ["Id", <code key="id">{shortId(member.id)}</code>],
+        ]}
+      />
+      {member.self && <OwnStatus />}
+      <Programs belongs={(program) => program.node === member.id} />
+      <RecentTasks filter={{ node: member.id }} />
+      <Shell command={command(member.state === "alive" ? "members" : "doctor")} />
+    </div>
+  );
+}

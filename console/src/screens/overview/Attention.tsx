@@ -1,0 +1,113 @@
+// The problems that need a person, each with a link to its screen.
+
+import { useState } from "react";
+import type * as Api from "../../openapi";
+import { link } from "../../shell/address";
+import { agentName, count, plural } from "../../text/format";
+import { Card } from "../../ui/Card";
+import { Empty } from "../../ui/Empty";
+import { Icon, type IconName } from "../../ui/Icon";
+import { List } from "../../ui/List";
+
+type Shared = Api.CauseMap["shared"];
+type Item = {
+  name: string;
+  severity: string;
+  kind: string;
+  thing: string;
+  title: string;
+  detail: string;
+};
+
+const SHOWN = 5;
+
+function destination({ kind, thing }: Item): [label: string, href: string, icon?: IconName] {
+  switch (kind) {
+    case "node":
+      return ["Open node", link("nodes", { name: thing })];
+    case "group":
+      return ["Open group", link("events", { group: thing })];
+    case "question":
+      return ["Answer", link("inbox", { id: thing }), "ask"];
+    case "conflict":
+      return ["Resolve", link("records", { key: thing }), "fork"];
+    case "shared":
+      return ["Open key", link("records", { key: thing })];
+    case "agent":
+      return ["Open agent", link("agents", { name: thing })];
+    case "tasks":
+      return [
+        "Open tasks",
+        link("tasks", { state: thing.startsWith("dead") ? "dead" : "waiting" }),
+      ];
+  }
+  if (thing === "decision_latency") return ["Open agents", link("agents")];
+  if (thing === "conflict_rate") return ["Open records", link("records", { view: "conflicts" })];
+  if (thing === "event_lag") return ["Open events", link("events")];
+  return ["Open nodes", link("nodes")];
+}
+
+function sharing({ agents, keys, count: number }: Shared[number]): Item {
+  return {
+    name: `shared ${agents.join(" ")}`,
+    severity: "warning",
+    kind: "shared",
+    thing: keys[0] ?? "",
+    title: `${agents.map(agentName).join(" and ")} share records without a rule`,
+    detail: `Both wrote ${plural(number, "key")}, such as ${keys[0]}, for which the policy has no rule.`,
+  };
+}
+
+function AttentionRow({ item }: { item: Item }) {
+  const [label, href, icon = "alert"] = destination(item);
+  return (
+    <li className="item">
+      {item.severity === "problem" ? (
+        <Icon name="dead" tone="bad" label="Problem" />
+      ) : (
+        <Icon name={icon} tone="warn" label="Warning" />
+      )}
+      <span className="cut">
+        <b>{item.title}</b>
+      </span>
+      <a className="button" href={href}>
+        {label}
+      </a>
+      <span className="sub cut">{item.detail}</span>
+    </li>
+  );
+}
+
+export function Attention({ overview, shared }: { overview: Api.Overview; shared: Shared }) {
+  const [all, setAll] = useState(false);
+  const items: Item[] = [...overview.attention, ...shared.map(sharing)];
+  const total = overview.attention_total + shared.length;
+  const toggle = items.length > SHOWN && (
+    <button className="button quiet" type="button" onClick={() => setAll(!all)}>
+      {all ? "Show fewer" : `Show ${count(items.length - SHOWN)} more`}
+    </button>
+  );
+  return (
+    <Card
+      title="Needs attention"
+      hint={total > 0 && `${count(total)}, worst first`}
+      actions={toggle}
+    >
+      {items.length === 0 ? (
+        <Empty icon="done" title="Nothing needs attention">
+          Dead nodes, lagging groups, open questions and conflicts appear here.
+        </Empty>
+      ) : (
+        <List
+          key={String(all)}
+          label="Problems"
+          look="list attention"
+          items={all ? items : items.slice(0, SHOWN)}
+          keyOf={(item) => `${item.name} ${item.thing}`}
+        >
+          {(item) => <AttentionRow item={item} />}
+        </List>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,116 @@
+// The five gauges, each with its history and its target.
+
+import { Fragment } from "react";
+import type * as Api from "../../openapi";
+import { DASH, duration, durationParts, figure, plural } from "../../text/format";
+import { Icon } from "../../ui/Icon";
+import { Sparkline } from "../../ui/Sparkline";
+
+type Reading = Api.Overview["gauges"]["staleness"];
+type Props = {
+  title: string;
+  gauge: Reading;
+  /** Follows the figure, unless that is a duration. */
+  unit?: string;
+  /** Replaces the verdict if there are no samples. */
+  idle: string;
+  /** Replaces the verdict if there is no target. */
+  remark?: string;
+};
+
+function withUnit(gauge: Reading, value: number): string {
+  return gauge.unit === "ms"
+    ? duration(value)
+    : `${figure(value)}${gauge.unit === "percent" ? " %" : ""}`;
+}
+
+function Verdict({ gauge, idle, remark }: Props) {
+  if (gauge.value === null) return <span className="faint">{idle}</span>;
+  if (gauge.target === null) return <span className="faint">{remark}</span>;
+  const over = gauge.state === "over";
+  return (
+    <>
+      <Icon name={over ? "alert" : "done"} tone={over ? "bad" : "ok"} />
+      <span className={over ? "bad" : "faint"}>
+        {over ? "Over" : "Within"} target of {withUnit(gauge, gauge.target)}
+      </span>
+    </>
+  );
+}
+
+function Gauge(props: Props) {
+  const { title, gauge, unit } = props;
+  const value = Number(gauge.value);
+  const parts = unit ? [[figure(value), unit]] : durationParts(value);
+  const samples = gauge.history.filter((each) => each !== null);
+  const peak =
+    samples.length > 0 ? `at most ${withUnit(gauge, Math.max(...samples))}` : "no samples";
+  return (
+    <div className={gauge.state === "over" ? "gauge over" : "gauge"}>
+      <h2>{title}</h2>
+      <p className="value">
+        {gauge.value === null ? (
+          <span className="faint">{DASH}</span>
+        ) : (
+          parts.map(([number, name]) => (
+            <Fragment key={name}>
+              {number}
+              <small>{name}</small>{" "}
+            </Fragment>
+          ))
+        )}
+      </p>
+      <Sparkline
+        values={gauge.history}
+        target={gauge.target}
+        columns={gauge.unit === "count"}
+        label={`History: ${peak}`}
+      />
+      <p className="small line">
+        <Verdict {...props} />
+      </p>
+    </div>
+  );
+}
+
+export function Gauges({ overview }: { overview: Api.Overview }) {
+  const { gauges, rollbacks } = overview;
+  const kinds = [
+    plural(rollbacks.attempts, "attempt"),
+    plural(rollbacks.events, "event"),
+    plural(rollbacks.acts, "act"),
+  ];
+  return (
+    <div className="card gauges">
+      <Gauge
+        title="Decision latency, p95"
+        gauge={gauges.decision_latency}
+        idle="No agent decided anything"
+      />
+      <Gauge
+        title="Context staleness, p95"
+        gauge={gauges.staleness}
+        idle="No write was replicated"
+      />
+      <Gauge
+        title="Conflict rate"
+        gauge={gauges.conflict_rate}
+        unit="% of writes"
+        idle="No record was written"
+      />
+      <Gauge
+        title="Rollbacks"
+        gauge={gauges.rollbacks}
+        unit={`in ${duration(overview.window_ms)}`}
+        idle="No work was done"
+        remark={kinds.join(", ")}
+      />
+      <Gauge
+        title="Event lag, worst group"
+        gauge={gauges.event_lag}
+        idle="No consumer group"
+        remark="The policy sets no max_lag"
+      />
+    </div>
+  );
+}

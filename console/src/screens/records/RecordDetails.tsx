@@ -1,0 +1,94 @@
+import { route, withQuery } from "../../api/client";
+import { useResource } from "../../api/resource";
+import type * as Api from "../../openapi";
+import { useWhere } from "../../shell/where";
+import { command } from "../../text/command";
+import { agentName, clock } from "../../text/format";
+import { Banner } from "../../ui/Banner";
+import { WhyButton } from "../../ui/Links";
+import { Loaded } from "../../ui/Loaded";
+import { Title } from "../../ui/Panes";
+import { Shell } from "../../ui/Shell";
+import { Tag } from "../../ui/Tag";
+import { Conflict } from "./Conflict";
+import { History } from "./History";
+import { Freshness, Rules } from "./Rules";
+import { ValueCard } from "./ValueCard";
+import { Write } from "./Write";
+
+function Current({ entry }: { entry: Api.Entry }) {
+  return (
+    <>
+      {entry.behind && (
+        <Banner tone="warn">
+          <b>This node lacks state that the writer had seen.</b>
+        </Banner>
+      )}
+      {entry.acts?.map((act) => (
+        <Banner key={act.id} tone={act.runs ? undefined : "warn"} icon="lock">
+          <b>
+            {agentName(act.agent)} began “{act.what}”
+          </b>{" "}
+          at {clock(act.began_at)}.{" "}
+          {act.runs
+            ? "The act is running."
+            : "The act was interrupted, and may have had an effect."}
+        </Banner>
+      ))}
+      <ValueCard write={entry} tag={<Tag>{entry.type}</Tag>} />
+    </>
+  );
+}
+
+export function RecordDetails({ name }: { name: string }) {
+  useWhere(name);
+  const state = useResource<Api.EntryPage>(route`/v1/state/${name}`, "records conflicts", { name });
+  const entries = state.data?.items ?? [];
+  const conflicted = entries.some((entry) => entry.conflicted);
+  const conflicts = useResource<Api.ConflictPage>(
+    conflicted ? withQuery("/v1/conflicts", { prefix: name }) : null,
+    "records conflicts",
+    { name },
+  );
+  const conflict = conflicts.data?.items.find((each) => each.key === name);
+  const writable = entries.find((entry) => entry.type !== "counter" && entry.type !== "set");
+  const absent = state.failure?.name === "key_missing";
+  return (
+    <div className="panes record">
+      <div className="pad stack">
+        <Title
+          tags={conflict && <Tag tone="warn">Conflict</Tag>}
+          actions={
+            <>
+              <WhyButton thing={name} />
+              {writable && <Write entry={writable} resolves={conflict !== undefined} />}
+            </>
+          }
+        >
+          <code>{name}</code>
+        </Title>
+        {absent && (
+          <Banner icon="records">
+            <b>This key has no value.</b> It was deleted, or never written.
+          </Banner>
+        )}
+        {conflict && <Conflict conflict={conflict} />}
+        {!absent && (
+          <Loaded from={state}>
+            {({ items }) =>
+              items
+                .filter((entry) => entry.type !== conflict?.type)
+                .map((entry) => <Current key={entry.type} entry={entry} />)
+            }
+          </Loaded>
+        )}
+        <History name={name} concurrent={conflict?.values.map((each) => each.version) ?? []} />
+      </div>
+      <div className="aside stack">
+        <Rules name={name} />
+        {state.data && <Freshness page={state.data} />}
+        <Shell command={command(conflict ? "conflict show" : "history", [name])} />
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,64 @@
+// The policy's rule for a key, and how fresh this node's replica is.
+
+import { route } from "../../api/client";
+import { useResource } from "../../api/resource";
+import type * as Api from "../../openapi";
+import { useSummary } from "../../shell/summary";
+import { capital, DASH, duration } from "../../text/format";
+import { Part } from "../../ui/Card";
+import { Facts } from "../../ui/Facts";
+import { Loaded } from "../../ui/Loaded";
+import { Age } from "../../ui/Time";
+
+function conflictRule(rule: Api.KeyRule): string {
+  if (rule.strict) return "None: writes are ordered";
+  const steps = [
+    rule.merge !== "none" && `merged by ${[rule.merge, ...rule.preferred].join(" ")}`,
+    rule.negotiate_ms > 0 && `negotiated for ${duration(rule.negotiate_ms)}`,
+    rule.arbiter && `decided by ${rule.arbiter}`,
+    rule.escalate && `sent to ${rule.escalate === "human" ? "a person" : rule.escalate}`,
+  ];
+  return capital(steps.filter(Boolean).join(", then ")) || "Open until the next write";
+}
+
+export function Rules({ name }: { name: string }) {
+  const rule = useResource<Api.KeyRule>(route`/v1/rules/${name}`, "policy");
+  const prefix = rule.data?.prefix;
+  return (
+    <Part title={prefix ? `Rules of ${prefix}` : "Rules"}>
+      <Loaded from={rule}>
+        {(data) => {
+          const fields = Object.entries(data.field_owners ?? {}).map(
+            ([field, agent]) => `${field}: ${agent}`,
+          );
+          return (
+            <Facts
+              rows={[
+                ["Kind", data.strict ? "Strict" : "Shared"],
+                ["Owner", data.owner || fields.join(", ") || "None"],
+                ["Contract", data.contract && <code key="contract">{data.contract}</code>],
+                ["Conflicts", conflictRule(data)],
+                ["Defers to", data.defers_to.join(", ")],
+                ["Policy", prefix === null && "No rule matches"],
+              ]}
+            />
+          );
+        }}
+      </Loaded>
+    </Part>
+  );
+}
+
+export function Freshness({ page }: { page: Api.EntryPage }) {
+  const node = useSummary()?.name || "this node";
+  return (
+    <Part title={`Freshness on ${node}`}>
+      <Facts
+        rows={[
+          ["Age", <Age key="age" at={page.items[0]?.written_at} />],
+          ["In sync", page.as_of_ms === null ? DASH : `${duration(page.as_of_ms)} before the read`],
+        ]}
+      />
+    </Part>
+  );
+}

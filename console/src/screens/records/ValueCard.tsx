@@ -1,0 +1,42 @@
+// A written value with its author, time and reason.
+
+import type { ReactNode } from "react";
+import type * as Api from "../../openapi";
+import { useNames } from "../../shell/summary";
+import { agentName, clock, quoted } from "../../text/format";
+import { Facts } from "../../ui/Facts";
+import { Value } from "../../ui/Value";
+
+type Props = {
+  write: Api.ConcurrentValue;
+  number?: number;
+  marked?: string[];
+  tag?: ReactNode;
+  children?: ReactNode;
+};
+
+export function ValueCard({ write, number, marked, tag, children }: Props) {
+  const node = useNames().node(write.node);
+  return (
+    <div className="card">
+      <div className="head">
+        <h2>
+          {number && `${number}. `}
+          {node ? `Written on ${node}` : "Value"}
+        </h2>
+        <div className="push line">{tag}</div>
+      </div>
+      <div className="body stack tight">
+        <Value value={write.value} marked={marked} />
+        <Facts
+          rows={[
+            ["By", agentName(write.agent)],
+            ["At", clock(write.written_at, true)],
+            ["Reason", quoted(write.reason)],
+          ]}
+        />
+        {children}
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,68 @@
+// The change that fits a task's state: cancel, requeue or offer again.
+
+import { request, route, withQuery } from "../../api/client";
+import type * as Api from "../../openapi";
+import { go, link } from "../../shell/address";
+import { ActionButton, TextField } from "../../ui/ActionDialog";
+import { hasEnded } from "./looks";
+
+function Cancel({ task }: { task: Api.Task }) {
+  return (
+    <ActionButton
+      label="Cancel"
+      title={`Cancel ${task.skill}?`}
+      effect="Its worker is asked to stop, and no result is accepted. Side effects that have already happened remain."
+      confirm="Cancel the task"
+      fields={<TextField name="reason" label="Reason" />}
+      send={async (field) => {
+        const after = await request<Api.Task>(
+          "DELETE",
+          withQuery(route`/v1/tasks/${task.id}`, { reason: field("reason") }),
+        );
+        return `The task is ${after.state}.`;
+      }}
+    />
+  );
+}
+
+function Requeue({ task }: { task: Api.Task }) {
+  return (
+    <ActionButton
+      label="Requeue"
+      title={`Requeue ${task.skill}?`}
+      effect="The task runs again with a full set of attempts. Side effects of its earlier attempts may be repeated."
+      confirm="Requeue"
+      send={async () => {
+        await request("POST", route`/v1/dead-letters/${task.id}/requeue`, {});
+        return "The task was requeued.";
+      }}
+    />
+  );
+}
+
+function OfferAgain({ offer }: { offer: Api.Offer }) {
+  // The new task has its own key, author and trace, and no parent. Empty terms select defaults.
+  const { key: _key, agent: _agent, trace: _trace, within: _within, payload, ...terms } = offer;
+  const given = Object.fromEntries(
+    Object.entries(terms).filter(([name, term]) => term || name === "priority"),
+  );
+  return (
+    <ActionButton
+      label="Offer again"
+      title={`Offer ${offer.skill} again?`}
+      effect="This creates a new task with the same payload and terms, so its work is done a second time."
+      confirm="Offer again"
+      send={async (_, key) => {
+        const task = await request<Api.Task>("POST", "/v1/tasks", { ...given, payload, key });
+        go(link("tasks", { id: task.id }));
+        return "The task was offered.";
+      }}
+    />
+  );
+}
+
+export function TaskAction({ task }: { task: Api.Task }) {
+  if (!hasEnded(task)) return <Cancel task={task} />;
+  if (task.state === "dead") return <Requeue task={task} />;
+  return task.offer && !task.payload_gone ? <OfferAgain offer={task.offer} /> : null;
+}

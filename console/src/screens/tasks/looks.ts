@@ -1,0 +1,58 @@
+// The states of tasks, and why a task is in its state.
+
+import type * as Api from "../../openapi";
+import type { Names } from "../../shell/summary";
+import { dotted, duration, quoted, words } from "../../text/format";
+import type { Look } from "../../ui/Icon";
+
+export const TASK_LOOKS: Record<Api.Task["state"], Look> = {
+  waiting: { name: "wait", tone: "faint", label: "Waiting" },
+  open: { name: "wait", tone: "faint", label: "Open for bids" },
+  awarded: { name: "run", tone: "busy", label: "Awarded" },
+  running: { name: "run", tone: "busy", label: "Running" },
+  done: { name: "done", tone: "ok", label: "Done" },
+  dead: { name: "dead", tone: "bad", label: "Dead" },
+  cancelled: { name: "dead", tone: "faint", label: "Cancelled" },
+};
+
+const WAIT_REASONS: Record<string, string> = {
+  all_declined: "all workers declined it",
+  backoff: "an attempt failed, and it is retried after a delay",
+  no_bid: "no valid bid arrived in time",
+  no_majority: "too few of its replicas are reachable",
+  no_match: "no worker meets its condition",
+  no_worker: "all workers with the skill are busy",
+  recording: "it is being replicated",
+  settling: "its replicas are storing a change",
+};
+
+export function waitReason(task: Api.Task): string {
+  if (task.why === "no_agent") return `no agent has the skill ${task.skill}`;
+  return WAIT_REASONS[task.why] ?? (words(task.why) || "bids are being collected");
+}
+
+export function isWaiting(task: Api.Task): boolean {
+  return task.state === "waiting" || task.state === "open";
+}
+
+export function hasEnded(task: Api.Task): boolean {
+  return ["done", "dead", "cancelled"].includes(task.state);
+}
+
+/** The time from the offer to the end, or null. */
+export function tookMs(task: Api.Task): number | null {
+  if (!task.finished_at || !task.offered_at) return null;
+  return Math.max(Date.parse(task.finished_at) - Date.parse(task.offered_at), 0);
+}
+
+/** One line on where the task stands. */
+export function standing(task: Api.Task, names: Names): string {
+  if (isWaiting(task)) return `Waits: ${waitReason(task)}`;
+  if (task.state === "dead" || task.state === "cancelled")
+    return TASK_LOOKS[task.state].label + (task.why && `: ${task.why}`);
+  const took = tookMs(task);
+  return dotted(
+    names.actor(task.worker, task.winner),
+    took === null ? quoted(task.note) : `took ${duration(took)}`,
+  );
+}

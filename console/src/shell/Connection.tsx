@@ -1,0 +1,41 @@
+// Whether the page is live, and as whom it acts.
+
+import { lost, now, paused } from "../api/live";
+import { session } from "../api/session";
+import { useStore } from "../api/store";
+import { clock } from "../text/format";
+import { Banner } from "../ui/Banner";
+import { useSummary } from "./summary";
+
+export function Foot() {
+  const user = useStore(session);
+  const node = useSummary()?.name || "the node";
+  const time = clock(useStore(now));
+  const stopped = useStore(paused);
+  const disconnected = useStore(lost);
+  const live = stopped ? ["warn", `Paused at ${time}`] : ["ok", `Live from ${node}, ${time}`];
+  const [tone, text] = disconnected ? ["bad", `Disconnected since ${time}`] : live;
+  return (
+    <div className="foot">
+      <p className="soft">
+        <span className={`lamp ${tone}`} /> {text}
+      </p>
+      <p>
+        {user?.agent} · {user?.read_only ? "read-only" : "may act"}
+      </p>
+    </div>
+  );
+}
+
+export function LostBanner() {
+  const node = useSummary()?.name || "The node";
+  if (!useStore(lost)) return null;
+  return (
+    <div className="lost-node">
+      <Banner tone="bad" role="alert">
+        <b>{node} does not answer.</b> You see the state of {clock(now.get())}. Actions are off
+        until the console has reconnected.
+      </Banner>
+    </div>
+  );
+}

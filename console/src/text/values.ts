@@ -1,0 +1,24 @@
+// Users' values as short text, and the differences between values.
+
+import { isMap, member, printJson } from "../api/json";
+import { shorten } from "./format";
+
+/** A value on one line. A string has no quotes, unless it looks like another type. */
+export function brief(value: unknown, length = 60): string {
+  const plain =
+    typeof value === "string" && /^(?!true$|false$|null$|[-+.\de]+$)[^\s"[{]/.test(value);
+  return shorten(plain ? value : printJson(value), length);
+}
+
+export function same(left: unknown, right: unknown): boolean {
+  return (left === undefined) === (right === undefined) && printJson(left) === printJson(right);
+}
+
+/** The top-level fields in which the values differ; empty unless all values are maps. */
+export function differingFields(values: unknown[]): string[] {
+  if (!values.every(isMap)) return [];
+  const names = new Set(values.flatMap((value) => Object.keys(value)));
+  return [...names].filter((name) =>
+    values.some((value) => !same(member(value, name), member(values[0], name))),
+  );
+}

@@ -1,0 +1,53 @@
+import type { ReactNode } from "react";
+import type { Failure } from "../api/client";
+import { sentence } from "../text/format";
+import { Icon, type IconName } from "./Icon";
+
+type Props = {
+  tone?: "warn" | "bad";
+  icon?: IconName;
+  role?: "alert" | "status";
+  children: ReactNode;
+};
+
+export function Banner({ tone, icon, role, children }: Props) {
+  return (
+    <div className={`banner ${tone ?? ""}`} role={role}>
+      <Icon name={icon ?? (tone === "bad" ? "dead" : "alert")} />
+      <p>{children}</p>
+    </div>
+  );
+}
+
+/** An error of the API. A change with an unknown outcome is shown as neither done nor failed. */
+export function Problem({ failure }: { failure: Failure }) {
+  const undecided = failure.changed === "unknown";
+  const message = sentence(failure.message);
+  return (
+    <Banner tone={undecided ? "warn" : "bad"} icon={undecided ? "clock" : "dead"} role="alert">
+      {undecided ? (
+        <>
+          <b>Undecided:</b> {message}
+        </>
+      ) : (
+        <b>{message}</b>
+      )}{" "}
+      {failure.hint && `Next step: ${sentence(failure.hint)} `}
+      <code>{failure.name}</code>
+    </Banner>
+  );
+}
+
+/** Says that some nodes are missing from a result. */
+export function Partly({ missing = [], children }: { missing?: string[]; children: ReactNode }) {
+  const more = missing.length > 5 ? " and others" : "";
+  return (
+    <Banner tone="warn">
+      <b>
+        {missing.slice(0, 5).join(", ") || "Some nodes"}
+        {more} did not respond.
+      </b>{" "}
+      {children}
+    </Banner>
+  );
+}
