@@ -39,7 +39,9 @@ target_sources(starling_auction PRIVATE
   retry.cpp
   roster.cpp
   round.cpp
+  search.cpp
   seat_messages.cpp
+  tally.cpp
   task.cpp
   timing.cpp
   tombstones.cpp

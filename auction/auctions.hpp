@@ -32,6 +32,7 @@
 #include "auction/participant.hpp"
 #include "auction/pickups.hpp"
 #include "auction/recovery.hpp"
+#include "auction/search.hpp"
 #include "auction/timing.hpp"
 #include "auction/verdict.hpp"
 #include "base/effects.hpp"
@@ -239,6 +240,11 @@ public:
     }
 
     [[nodiscard]] const Custody* custody(const TaskId& task) const { return custodian_.find(task); }
+
+    // This node's part of a filtered listing.
+    [[nodiscard]] SearchResult search(const SearchRequest& request, BootTime now) const;
+
+    [[nodiscard]] const Members& members() const { return members_; }
 
 private:
     template <class Action>

@@ -64,6 +64,10 @@ struct Contents {
     static bool decode(Reader& in, Contents& contents);
 };
 
+// A done task keeps a payload up to this size, so that people can see it beside the result. The
+// encoding of a string takes 4 bytes more than the string.
+inline constexpr std::size_t done_payload_bytes = 512 + 4;
+
 // Everything a custodian knows of a task.
 struct Custody {
     Record record;
@@ -162,6 +166,11 @@ public:
     [[nodiscard]] std::vector<TaskView> views_after(const TaskId& after, ListFilter filter,
                                                     std::size_t limit, BootTime now) const;
 
+    // Whether listings leave the task to its runner, as views_after() does.
+    [[nodiscard]] bool may_be_over(const Custody& entry, BootTime now) const;
+
+    [[nodiscard]] const std::map<TaskId, Custody>& entries() const { return entries_; }
+
     [[nodiscard]] std::size_t unfinished_count() const { return unfinished_.size(); }
 
     [[nodiscard]] std::size_t finished_count() const { return finished_.size() + dead_.size(); }
@@ -177,7 +186,6 @@ private:
                                       Effects& out);
     [[nodiscard]] GrantVerdict grant(Custody& entry, const Epoch& epoch, const Attempts& attempts,
                                      Moment now, Effects& out);
-    [[nodiscard]] bool may_be_over(const Custody& entry, BootTime now) const;
     [[nodiscard]] bool may_have_known(const RecordTask& message) const;
     void move_home(Custody& entry, const RecordTask& message, Moment now, Effects& out);
     [[nodiscard]] GrantVerdict revive(const NodeId& from, const RecordTask& message, Moment now,

@@ -5,6 +5,7 @@
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace starling::auction {
@@ -14,7 +15,7 @@ bool is_done(const Custody& entry) {
     return entry.held && entry.held->outcome.ending == Ending::done;
 }
 
-// A dead letter has no result, and whatever else has ended no payload.
+// A dead letter has no result, and a done task has at most a short payload.
 Bytes& contents_of(Custody& entry) {
     return is_done(entry) ? entry.held->outcome.result : entry.record.spec.payload;
 }
@@ -82,7 +83,7 @@ void Custodian::forget_contents(Custody& entry, Effects& out) {
 void Custodian::index_loaded_contents(const Custody& entry) {
     if (entry.contents) return index_contents(entry);
     const std::size_t long_part =
-        entry.held->outcome.result.size() + entry.record.spec.payload.size();
+        std::max(entry.held->outcome.result.size(), entry.record.spec.payload.size());
     if (long_part > limits::contents_in_memory) loaded_.push_back(entry.record.id);
 }
 

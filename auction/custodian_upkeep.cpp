@@ -87,7 +87,9 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     }
     // A dead letter keeps its payload, so that it can be tried again.
     const bool is_letter = outcome.ending == Ending::dead && !outcome.dropped;
-    if (!is_letter) drop_payload(entry.record.spec);
+    const bool is_shown =
+        outcome.ending == Ending::done && entry.record.spec.payload.size() <= done_payload_bytes;
+    if (!is_letter && !is_shown) drop_payload(entry.record.spec);
     if (!entry.accepted) {
         entry.accepted = true;
         if (entry.finished_ms == 0) entry.finished_ms = wall_ms(now.wall);  // a copy has it

@@ -93,6 +93,10 @@ enum class Kind : std::uint8_t {
     steps_given = 73,
     steps_copied = 74,  // keep a copy of these steps of the sender
 
+    // filtered listings of tasks
+    tasks_sought = 82,
+    tasks_found = 83,
+
     // starling doctor
     checkup = 126,  // a probe, or the response to one
 
@@ -161,7 +165,8 @@ enum class Kind : std::uint8_t {
         // auction: bids, and what a runner says under an epoch that others granted
         Kind::cfp, Kind::propose, Kind::refuse, Kind::accept_proposal, Kind::reject_proposal,
         Kind::agree, Kind::failure, Kind::renew, Kind::renewed, Kind::query, Kind::digest,
-        Kind::record, Kind::grant, Kind::store_result, Kind::quote_wanted, Kind::quotes,
+        Kind::tasks_sought, Kind::record, Kind::grant, Kind::store_result, Kind::quote_wanted,
+        Kind::quotes,
         // pieces of results: their hashes tell whether they are right
         Kind::piece_wanted, Kind::piece,
         // features: they name only values that a quorum has stored

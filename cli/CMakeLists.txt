@@ -39,6 +39,7 @@ target_sources(starling_cli PRIVATE
   commands/join.cpp
   commands/leases.cpp
   commands/limits.cpp
+  commands/listings.cpp
   commands/mail.cpp
   commands/members.cpp
   commands/removal.cpp

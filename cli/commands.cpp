@@ -52,24 +52,24 @@ std::span<const Command> commands() {
     static const std::vector<Command> all = [] {
         std::vector<Command> joined(demo_commands().begin(), demo_commands().end());
         for (const auto table :
-             {dev_commands(),        dev_link_commands(),   node_commands(),
-              console_commands(),    member_commands(),     endpoint_commands(),
-              state_commands(),      offer_commands(),      ask_commands(),
-              task_commands(),       run_commands(),        feature_commands(),
-              load_commands(),       lease_commands(),      agreement_commands(),
-              vote_commands(),       watch_commands(),      bench_commands(),
-              cluster_commands(),    invite_commands(),     join_commands(),
-              identity_commands(),   removal_commands(),    ssh_cluster_commands(),
-              token_commands(),      sim_run_commands(),    sim_sweep_commands(),
-              sim_shrink_commands(), sim_report_commands(), sim_replay_commands(),
-              sim_bench_commands(),  sim_scale_commands(),  new_agent_commands(),
-              acp_commands(),        mcp_commands(),        about_commands(),
-              policy_commands(),     contract_commands(),   act_commands(),
-              conflict_commands(),   claim_commands(),      limit_commands(),
-              help_commands(),       openapi_commands(),    event_commands(),
-              group_commands(),      mail_commands(),       wait_commands(),
-              backup_commands(),     transfer_commands(),   inbox_commands(),
-              doctor_commands(),     cause_commands()}) {
+             {dev_commands(),         dev_link_commands(),   node_commands(),
+              console_commands(),     member_commands(),     endpoint_commands(),
+              state_commands(),       offer_commands(),      ask_commands(),
+              task_commands(),        listing_commands(),    run_commands(),
+              feature_commands(),     load_commands(),       lease_commands(),
+              agreement_commands(),   vote_commands(),       watch_commands(),
+              bench_commands(),       cluster_commands(),    invite_commands(),
+              join_commands(),        identity_commands(),   removal_commands(),
+              ssh_cluster_commands(), token_commands(),      sim_run_commands(),
+              sim_sweep_commands(),   sim_shrink_commands(), sim_report_commands(),
+              sim_replay_commands(),  sim_bench_commands(),  sim_scale_commands(),
+              new_agent_commands(),   acp_commands(),        mcp_commands(),
+              about_commands(),       policy_commands(),     contract_commands(),
+              act_commands(),         conflict_commands(),   claim_commands(),
+              limit_commands(),       help_commands(),       openapi_commands(),
+              event_commands(),       group_commands(),      mail_commands(),
+              wait_commands(),        backup_commands(),     transfer_commands(),
+              inbox_commands(),       doctor_commands(),     cause_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

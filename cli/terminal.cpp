@@ -26,7 +26,7 @@ std::string name_in(const Value& item) {
     for (const char* field : {"entry", "member"}) {
         if (at(item, field).as<Value::Map>() != nullptr) return name_in(at(item, field));
     }
-    for (const char* field : {"name", "id", "key"}) {
+    for (const char* field : {"name", "id", "key", "prefix"}) {
         if (std::string name = text_at(item, field); !name.empty()) return name;
     }
     return {};

@@ -29,6 +29,7 @@
 #include "crdt/row.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -154,6 +155,11 @@ public:
             if (!visit(unpacked_key(place.key()))) return;
         }
     }
+
+    // Calls `visit` for each type of each key from this name on, until it gives false. `record` is
+    // the newest copy of an agreed value. The views stay valid until the values change.
+    using NameVisit = std::function<bool(std::string_view key, Type type, ByteView record)>;
+    void each_name_from(std::string_view first, const NameVisit& visit) const;
 
     // Of the rows of a slot.
     [[nodiscard]] std::vector<Dot> dots_of(const SlotKey& key) const;

@@ -150,6 +150,23 @@ std::vector<View> Values::list(std::string_view prefix, std::string_view after,
     return views;
 }
 
+void Values::each_name_from(std::string_view first, const NameVisit& visit) const {
+    PackedSlot copies;
+    for (auto place = slots_.at_least(view_of(first)); place;) {
+        const std::string_view name = name_in(place.key());
+        const Type type = type_in(place.key());
+        if (type == Type::agreed) unpack(place.value(), type, names_, copies);
+        if (!visit(name, type, type == Type::agreed ? winner_of(copies).value : ByteView())) return;
+        if (type != Type::set) {
+            place.next();
+            continue;
+        }
+        Bytes after_elements = packed_start(name, type);
+        ++after_elements.back();
+        place = slots_.at_least(after_elements);
+    }
+}
+
 bool is_register(Type type) {
     return type == Type::lww || type == Type::mv;
 }

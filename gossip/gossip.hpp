@@ -262,6 +262,10 @@ public:
 
     [[nodiscard]] Heartbeats::RoundTrip round_trip() const { return heartbeats_.round_trip(); }
 
+    [[nodiscard]] std::optional<Duration> round_trip_to(const NodeId& id) const {
+        return heartbeats_.round_trip_to(id);
+    }
+
     [[nodiscard]] Duration farthest() const { return heartbeats_.farthest(); }
 
     [[nodiscard]] Departure departure(BootTime now) const;

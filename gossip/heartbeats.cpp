@@ -260,6 +260,12 @@ Heartbeats::RoundTrip Heartbeats::round_trip() const {
     return {typical[typical.size() / 2], deviations[deviations.size() / 2]};
 }
 
+std::optional<Duration> Heartbeats::round_trip_to(const NodeId& subject) const {
+    const auto found = find(subject);
+    if (found == watched_.end() || found->second.answered == 0) return std::nullopt;
+    return found->second.round_trip;
+}
+
 Duration Heartbeats::farthest() const {
     Duration most{};
     for (const auto& [subject, watch] : watched_) most = std::max(most, watch.round_trip);

@@ -116,6 +116,8 @@ public:
     };
 
     [[nodiscard]] RoundTrip round_trip() const;
+    // Nothing unless it is a subject that has answered a ping.
+    [[nodiscard]] std::optional<Duration> round_trip_to(const NodeId& subject) const;
     // Of the subject that takes longest.
     [[nodiscard]] Duration farthest() const;
 

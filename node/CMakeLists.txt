@@ -14,6 +14,7 @@ target_sources(starling_node PRIVATE
   client/feature_calls.cpp
   client/group_calls.cpp
   client/limit_calls.cpp
+  client/listing_calls.cpp
   client/mail_calls.cpp
   client/member_calls.cpp
   client/removal_calls.cpp
@@ -61,6 +62,7 @@ target_sources(starling_node PRIVATE
   policy/conflicts.cpp
   policy/contracts.cpp
   policy/policy.cpp
+  policy/policy_prefixes.cpp
   policy/policy_warnings.cpp
   policy/standing_rules.cpp
   policy/voter_rules.cpp
@@ -128,6 +130,8 @@ target_sources(starling_node PRIVATE
   services/limits/local_share.cpp
   services/limits/share_draws.cpp
   services/limits/share_keeper.cpp
+  services/listings/find_service.cpp
+  services/listings/task_search.cpp
   services/members/agent_service.cpp
   services/members/departure_service.cpp
   services/members/doctor_service.cpp
@@ -147,7 +151,9 @@ target_sources(starling_node PRIVATE
   services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp
+  services/state/key_walk.cpp
   services/state/state_operations.cpp
+  services/state/state_prefixes.cpp
   services/state/state_rules.cpp
   services/state/state_service.cpp
   services/state/state_values.cpp

@@ -61,6 +61,7 @@ target_sources(starling_server PRIVATE
   routes/routes_groups.cpp
   routes/routes_holds.cpp
   routes/routes_limits.cpp
+  routes/routes_listings.cpp
   routes/routes_mail.cpp
   routes/routes_node.cpp
   routes/routes_removals.cpp

@@ -36,6 +36,7 @@ LAYERS = {
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
+             ["services/listings"],
              ["services/ladder", "services/tokens"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],

@@ -18,6 +18,7 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <optional>
 
 namespace starling::cli {
 namespace {
@@ -35,9 +36,31 @@ Result<Value::List> all_tasks(const Invocation& call, const HttpClient& client,
     return all_pages(
         client,
         [&](const std::string& after) {
-            return path + query_of({{"state", call.text("state")}, {"after", after}});
+            const QueryFields cursor{{"after", after}};
+            return path + (path == task_path ? task_query(call, cursor) : query_of(cursor));
         },
         [&](const Value& page) { partial = partial || flag_at(page, "partial"); });
+}
+
+// The newest tasks, up to --limit.
+Result<Value::List> newest_tasks(const Invocation& call, const HttpClient& client, bool& partial) {
+    constexpr std::uint64_t page_max = 256;
+    const auto most = call.number("limit", 1, INT64_MAX);
+    if (!most) return tl::unexpected(most.error());
+    Value::List tasks;
+    for (std::optional<std::string> after = ""; after && tasks.size() < *most;) {
+        const std::string max = std::to_string(std::min(page_max, *most - tasks.size()));
+        const auto page = client.get(
+            task_path + task_query(call, {{"newest", "true"}, {"max", max}, {"after", *after}}));
+        if (!page) return tl::unexpected(page.error());
+        const auto& items = list_at(*page, "items");
+        tasks.insert(tasks.end(), items.begin(), items.end());
+        partial = partial || flag_at(*page, "partial");
+        auto next = next_cursor(*page);
+        if (!next) return tl::unexpected(next.error());
+        after = std::move(*next);
+    }
+    return tasks;
 }
 
 std::uint64_t now_ms() {
@@ -70,10 +93,11 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     bool partial = false;
-    auto items = all_tasks(call, *client, path, partial);
+    auto items = call.has("limit") ? newest_tasks(call, *client, partial)
+                                   : all_tasks(call, *client, path, partial);
     if (!items) return tl::unexpected(items.error());
     const std::string skill = call.text("skill");
-    if (!skill.empty()) {
+    if (path == dead_path && !skill.empty()) {
         std::erase_if(*items, [&](const Value& task) { return text_at(task, "skill") != skill; });
     }
     if (partial) terminal.note("some task replicas did not respond: tasks may be missing");
@@ -234,10 +258,12 @@ const std::vector<Command> task_table{
     {.name = "task ls",
      .group = "work",
      .summary = "list tasks, newest first",
-     .options = {{"state", "STATE", "waiting, open, awarded, running, done, dead or cancelled"},
-                 skill_option},
+     .options = task_filters_and(
+         {{"state", "STATE",
+           "waiting, open, awarded, running, done, dead or cancelled; several with commas"},
+          {"limit", "N", "show only the newest N tasks (default all)"}}),
      .examples = {"starling task ls --state waiting", "starling task ls --skill render",
-                  "starling task ls -o jsonl"},
+                  "starling task ls --agent pricing --limit 20", "starling task ls -o jsonl"},
      .notes = "Commands that take a task id also accept a prefix of it, or the task's key.",
      .run = task_ls},
     {.name = "task show",
@@ -310,6 +336,30 @@ const std::vector<Command> task_table{
 };
 
 }  // namespace
+
+std::vector<Option> task_filters_and(std::vector<Option> options) {
+    const auto filter = [](std::string_view name, std::string_view value, std::string_view help) {
+        return Option{.name = name, .value = value, .help = help, .only_flag = true};
+    };
+    options.insert(
+        options.end(),
+        {skill_option, filter("agent", "AGENT", "only tasks that this agent offered or won"),
+         filter("at", "NODE", "only tasks that were offered or won at this node"),
+         filter("trace", "ID", "only tasks of this trace"),
+         filter("match", "TEXT",
+                "only tasks with this text in their skill, key, agents or nodes")});
+    return options;
+}
+
+std::string task_query(const Invocation& call, QueryFields fields) {
+    fields.insert(fields.end(), {{"state", call.text("state")},
+                                 {"skill", call.text("skill")},
+                                 {"agent", call.text("agent")},
+                                 {"node", call.text("at")},
+                                 {"trace", call.text("trace")},
+                                 {"q", call.text("match")}});
+    return query_of(fields);
+}
 
 Result<std::string> task_target(const Invocation& call, const HttpClient& client) {
     return task_named(call, client, task_path).map([](const std::string& id) {

@@ -7,8 +7,19 @@
 #include "server/http/client.hpp"
 
 #include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
 
 namespace starling::cli {
+
+using QueryFields = std::vector<std::pair<std::string_view, std::string>>;
+
+// These options, and those that select tasks.
+[[nodiscard]] std::vector<Option> task_filters_and(std::vector<Option> options);
+
+// The query of /v1/tasks with these fields and the call's filters.
+[[nodiscard]] std::string task_query(const Invocation& call, QueryFields fields);
 
 // The path /v1/tasks/ID of the task that the command's first argument names: by its id, a prefix of
 // the id, or its key. Errors: task_not_found, task_malformed if the prefix is ambiguous.

@@ -64,6 +64,11 @@ struct Member {
     // The host:port where it serves remote clients, and the pin of its certificate; or empty.
     std::string api{};
     std::string api_pin{};
+
+    bool linked = false;  // this node has a connection to it
+
+    // The smoothed time of a ping from this node, in microseconds. A node pings only some members.
+    std::optional<std::uint64_t> round_trip_us{};
 };
 
 // The part of a stream that an item belongs to: first the current state, then its changes.

@@ -32,6 +32,7 @@
 #include <starling/invitation.hpp>
 #include <starling/journal.hpp>
 #include <starling/limit.hpp>
+#include <starling/listing.hpp>
 #include <starling/lock.hpp>
 #include <starling/log.hpp>
 #include <starling/mail.hpp>

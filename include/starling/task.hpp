@@ -89,8 +89,7 @@ struct STARLING_EXPORT TaskInfo {
     std::string agent{};              // who offered it
     std::string trace{};
     std::chrono::nanoseconds deadline_left{};  // until it is given up; zero: it has no deadline
-    std::optional<TaskOffer> offer{};  // as it was offered; of a task that is done or cancelled
-                                       // without the payload; left out of listings
+    std::optional<TaskOffer> offer{};          // as it was offered; left out of listings
     // Of a task that was waited for: the worker's node had seen state that this one does not have
     // yet.  It waited a second for that.
     bool behind = false;
@@ -100,19 +99,49 @@ struct STARLING_EXPORT TaskInfo {
     // the task needed no round: it has no `require` or `prefer`, and no worker bids.
     std::vector<BidEntry> bids{};
     std::uint32_t bids_omitted = 0;  // a stored table has 2 KiB, which is about 25 workers
+    std::uint64_t finished_ms = 0;   // milliseconds since 1970; 0: unfinished, or not known
+    // `offer` lacks the payload: the task was cancelled or dropped, or it is done and the payload
+    // had more than 512 bytes.
+    bool payload_gone = false;
 };
 
 struct TaskQuery {
     std::string after{};      // TaskPage::last of the page before
     std::uint32_t max = 256;  // at most 256
     std::optional<TaskState> state{};
+    bool newest = false;  // the latest offer first, instead of the order of ids
+    bool counts = false;  // fill in TaskPage::counts
+
+    // A task must pass every filter that is not empty. Each text has at most 256 bytes.
+    std::vector<TaskState> states{};  // further states besides `state`
+    std::string skill{};
+    std::string agent{};  // it offered the task, runs it or finished it
+    std::string node{};   // the same of a node: its name, or its id from four digits on
+    std::string trace{};
+    // A part of the skill, key, agents or node names in any ASCII case, or the start of the id or
+    // the trace.
+    std::string text{};
+};
+
+// The tasks that pass all filters of a query except its states.
+struct TaskCounts {
+    std::uint64_t waiting = 0;
+    std::uint64_t open = 0;
+    std::uint64_t awarded = 0;
+    std::uint64_t running = 0;
+    std::uint64_t done = 0;
+    std::uint64_t dead = 0;
+    std::uint64_t cancelled = 0;
+    std::uint64_t total = 0;  // includes the dead letters that were dropped
+    bool exact = false;       // false: the numbers are lower bounds
 };
 
 struct STARLING_EXPORT TaskPage {
-    std::vector<TaskInfo> tasks;  // in the order of their ids
+    std::vector<TaskInfo> tasks;  // in the order of their ids, or newest first
     std::string last;             // ask again with it as `after`
     bool more = false;
     bool partial = false;
+    std::optional<TaskCounts> counts{};
 };
 
 // An offer with two answers: one when it is acknowledged, one when the task has ended.

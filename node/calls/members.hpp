@@ -40,7 +40,7 @@ constexpr Phase last_of(Phase) {
 }
 
 STARLING_DESCRIBE(Member, id, name, state, mode, addresses, boot, incarnation, accusers, voter,
-                  self, last_heard, vacant, spare, api, api_pin)
+                  self, last_heard, vacant, spare, api, api_pin, linked, round_trip_us)
 STARLING_DESCRIBE(MemberPage, members, more, last)
 STARLING_DESCRIBE(MemberEvent, phase, member, before, cause)
 

@@ -36,9 +36,12 @@ STARLING_DESCRIBE(BidReceipt, counts, error)
 STARLING_DESCRIBE(BidReceipts, items)
 STARLING_DESCRIBE(TaskInfo, id, skill, key, state, why, announcer, custodians, generation, epoch,
                   winner, attempts, executions, stale_refused, offered_ms, result, partial, agent,
-                  trace, deadline_left, offer, behind, worker, note, bids, bids_omitted)
-STARLING_DESCRIBE(TaskQuery, after, max, state)
-STARLING_DESCRIBE(TaskPage, tasks, last, more, partial)
+                  trace, deadline_left, offer, behind, worker, note, bids, bids_omitted,
+                  finished_ms, payload_gone)
+STARLING_DESCRIBE(TaskQuery, after, max, state, newest, counts, states, skill, agent, node, trace,
+                  text)
+STARLING_DESCRIBE(TaskCounts, waiting, open, awarded, running, done, dead, cancelled, total, exact)
+STARLING_DESCRIBE(TaskPage, tasks, last, more, partial, counts)
 
 STARLING_DESCRIBE(Award, task, epoch)
 STARLING_DESCRIBE(TaskReport, counts)
@@ -63,7 +66,7 @@ struct TaskOfferAsk {
     STARLING_FIELDS(task, wait, wait_for, transient)
 };
 
-// Answered with a TaskPage.
+// Answered with a TaskPage. It uses only `after` and `max`: see TaskSearchAsk for the others.
 struct TaskListAsk {
     static constexpr Call call{171, Effect::none};
     using Answer = TaskPage;

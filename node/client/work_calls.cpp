@@ -34,10 +34,6 @@ Request<TaskInfo> task(const std::string& id) {
     return detail::request_of(node::TaskShowAsk{id});
 }
 
-Request<TaskPage> tasks(const TaskQuery& query) {
-    return detail::request_of(node::TaskListAsk{query});
-}
-
 Request<TaskInfo> cancel(const std::string& id, const std::string& reason) {
     return detail::request_of(node::TaskCancelAsk{id, reason});
 }

@@ -18,6 +18,8 @@
 #include "node/services/groups/seen_by_service.hpp"
 #include "node/services/ladder/ladder_service.hpp"
 #include "node/services/limits/limit_service.hpp"
+#include "node/services/listings/find_service.hpp"
+#include "node/services/listings/task_search.hpp"
 #include "node/services/members/agent_service.hpp"
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
@@ -43,8 +45,9 @@ using Services =
     std::tuple<RecoveryService, VoterService, StateService, HistoryService, ContractService,
                TokenService, TransferService, EventService, EventExchange, EventSweeper,
                GroupService, SurveyService, MailService, SeenByService, AgreementService,
-               TaskService, WorkerService, AskService, AgentService, ActService, ClaimService,
-               RemovalService, DepartureService, FeatureService, QuestionService, ConsultService,
-               HandlerService, VoteService, LimitService, DoctorService, LadderService>;
+               TaskService, TaskSearchService, FindService, WorkerService, AskService, AgentService,
+               ActService, ClaimService, RemovalService, DepartureService, FeatureService,
+               QuestionService, ConsultService, HandlerService, VoteService, LimitService,
+               DoctorService, LadderService>;
 
 }  // namespace starling::node

@@ -19,6 +19,14 @@ std::string_view service_range(std::string_view key) {
     return key.substr(0, slash + 1);
 }
 
+std::string_view hidden_range(std::string_view key, std::string_view prefix) {
+    if (!key.starts_with(reserved_prefix) || prefix.starts_with(reserved_prefix)) return {};
+    for (const std::string_view range : {group_prefix, contract_prefix}) {
+        if (key.starts_with(range)) return range;
+    }
+    return service_range(key);
+}
+
 bool is_group_name(std::string_view name) {
     constexpr std::size_t group_name_bytes = 200;
     return name.size() <= group_name_bytes && crdt::is_key(name) &&

@@ -25,6 +25,10 @@ inline constexpr std::string_view gap_types = "starling/gap/";
 // write such keys. A service NAME owns starling/NAME/ and every starling/NAME-SUFFIX/.
 [[nodiscard]] std::string_view service_range(std::string_view key);
 
+// The hidden prefix that `key` lies under; empty if a listing of `prefix` shows the key. Records of
+// groups, contracts and services appear only in listings under starling/.
+[[nodiscard]] std::string_view hidden_range(std::string_view key, std::string_view prefix);
+
 // Whether the name can be part of a group's keys: 1 to 200 bytes, without slashes.
 [[nodiscard]] bool is_group_name(std::string_view name);
 

@@ -77,6 +77,15 @@ public:
 
     [[nodiscard]] bool is_strict(std::string_view key) const;
 
+    // The prefix of the rule that applies to the key.
+    [[nodiscard]] std::optional<std::string> prefix_of(std::string_view key) const;
+
+    // Whether both strict and shared keys can begin with this prefix.
+    [[nodiscard]] bool has_kinds_under(std::string_view prefix) const;
+
+    // The agents that the key's `defer` rules let go first.
+    [[nodiscard]] std::vector<std::string> deferred_to(std::string_view key) const;
+
     // Prefixes whose kind differs.
     [[nodiscard]] std::vector<std::string> changed_kinds(const Policy& other) const;
 

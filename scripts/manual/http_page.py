@@ -28,7 +28,8 @@ SECTIONS = {
     "mesh, leave, admit, backup, "
     "recover, disturb, connect, doctor, healthz, readyz, metrics",
     "Access tokens": "tokens, token, console",
-    "State": "state, history, export, import, GET /v1/watch, policy",
+    "State": "state, history, export, import, GET /v1/watch, policy, rules",
+    "Search": "find",
     "Conflicts": "conflicts, escalations, resolutions",
     "Contracts": "contracts",
     "Events": "events, groups, dead-events",

@@ -7,6 +7,7 @@
 #include "server/common/json.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/routes.hpp"
+#include <starling/listing.hpp>
 
 #include <cstdint>
 #include <optional>
@@ -42,6 +43,9 @@ inline void refuse(const Exchange& exchange, const Error& error, Value::Map curr
     if (!suffix.empty() && rest.ends_with(suffix)) rest.resize(rest.size() - suffix.size());
     return rest;
 }
+
+// The response of /v1/state with a delimiter (routes_listings.cpp).
+void answer_with_prefixes(Node& node, const PrefixQuery& query, const Exchange& exchange);
 
 // A moment that a request names: start, or a time such as 10:00.  Nothing for now, or without it.
 [[nodiscard]] std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key);

@@ -185,7 +185,10 @@ void list_entries(Node& node, const HttpRequest& request, const Exchange& exchan
     const std::string after = in.text("after");
     const auto max =
         static_cast<std::uint32_t>(in.number("max", entries_page_max, {1, entries_page_max}));
+    const std::string delimiter = in.text("delimiter");
     if (const auto error = in.error()) return exchange.fail(*error);
+    if (!delimiter.empty())
+        return answer_with_prefixes(node, {prefix, delimiter, after, max}, exchange);
     answer_with(node.list(prefix, after, max), exchange, shown_document);
 }
 
@@ -300,7 +303,8 @@ const std::vector<Route> state_route_table{
      list_entries,
      {{"prefix", "only keys with this prefix"},
       {"after", "only keys after this one"},
-      {"max", "maximum number of entries per page", Field::number}}},
+      {"delimiter", "group and count the keys that have this text after the prefix, such as /"},
+      {"max", "maximum number of entries and prefixes per page", Field::number}}},
     {"POST", "/v1/state", "applies a batch of steps atomically", write_entries,
      write_fields_and(
          {{"steps",

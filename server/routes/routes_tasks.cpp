@@ -44,14 +44,6 @@ void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange
         });
 }
 
-void list_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
-    Fields in = Fields::of_query(request);
-    TaskQuery query;
-    read_into(in, query, {{.field = "max", .min = 1, .max = tasks_page_max}});
-    if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.tasks(query), exchange, shown_document);
-}
-
 void get_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
     answer_with(node.task(path_rest(request, task_path)), exchange, shown_document);
 }
@@ -193,13 +185,6 @@ constexpr Field epoch_field{"epoch", "the epoch from the task's assignment", Fie
                             Field::required};
 
 const std::vector<Route> task_route_table{
-    {"GET",
-     "/v1/tasks",
-     "lists tasks, paginated",
-     list_tasks,
-     {{"after", "pagination cursor: the `last` of the previous page"},
-      {"max", "maximum number of tasks per page", Field::number},
-      {"state", "waiting, open, awarded, running, done, dead or cancelled"}}},
     {"POST",
      "/v1/tasks",
      "submits a task",

@@ -292,7 +292,7 @@ TEST_CASE("a dead letter keeps what was to be done, and is tried again when it i
     world.run(5s);
     CHECK(workers.begun.size() == 2);
     CHECK(world.outcome(task)->ending == Ending::done);
-    CHECK(world.core(custodian).custody(task)->record.spec.payload.empty());
+    CHECK(world.core(custodian).custody(task)->record.spec.payload == spec.payload);
 }
 
 TEST_CASE("a dropped dead letter is gone, whoever dies meanwhile", "[auction][dead]") {

@@ -188,6 +188,10 @@ def state(ask):
     assert ask("GET /v1/state/{key}", key)["items"][0]["value"] == {"a": TEXT, "b": 1}
     ask("POST /v1/state", steps=[{"key": key + "2", "value": "x" * 60_000}])
     assert len(ask("GET /v1/state", prefix=key)["items"]) == 2
+    assert ask("GET /v1/state", delimiter="/")["prefixes"][0]["prefix"] == "a/"
+    assert ask("GET /v1/rules/{key}", key)["prefix"] is None
+    assert ask("GET /v1/find", q=key)["items"][0]["id"] == key
+    assert ask("GET /v1/tasks", newest="true", counts="true", skill=TEXT)["counts"]["total"] == 0
     assert len(ask("GET /v1/history/{key}", key)["items"]) == 2
     records = ask("POST /v1/export", prefix=key)["items"]
     assert ask("POST /v1/import", items=records)["unchanged"] == 2

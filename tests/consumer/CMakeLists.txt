@@ -29,6 +29,7 @@ add_executable(consumer
   calls/groups.cpp
   calls/handlers.cpp
   calls/limits.cpp
+  calls/listings.cpp
   calls/locks.cpp
   calls/mail.cpp
   calls/questions.cpp

@@ -13,6 +13,7 @@
 #include "node/services/features/feature_frames.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/limits/limit_frames.hpp"
+#include "node/services/listings/task_search.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
@@ -67,26 +68,25 @@ constexpr auto messages() {
     return std::to_array<Message>({message<M>()...});
 }
 
-constexpr auto known =
-    messages<SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, LimitSliceStored,
-             gossip::Hello, Reject, Mark, Recalled, gossip::Ping, gossip::Pong, gossip::Cells,
-             gossip::TableDigest, gossip::TableEntries, gossip::RevocationNews,
-             gossip::RemovalNotice, crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies,
-             quorum::Purge, quorum::Prepare, quorum::Promise, quorum::Accept, quorum::Accepted,
-             quorum::Conflict, quorum::Read, quorum::ReadOk, quorum::DecisionOpened,
-             quorum::LeaseFreed, quorum::Seats, quorum::ElectorateNews, quorum::Compare,
-             quorum::Compared, auction::TasksWanted, auction::TasksGiven, auction::TasksEnded,
-             auction::EndsConfirmed, auction::Cfp, auction::Propose, auction::Refuse,
-             auction::AcceptProposal, auction::RejectProposal, auction::Agree, auction::Inform,
-             auction::Failure, auction::Cancel, auction::RecordTask, auction::Recorded,
-             auction::Grant, auction::Granted, auction::StoreResult, auction::StoredResult,
-             auction::Renew, auction::Query, auction::QueryAnswer, auction::DigestNews,
-             auction::Renewed, auction::Informed, auction::Progress, AgentsAsked, AgentsTold,
-             Checkup, HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,
-             ConsultClosed, auction::PieceWanted, auction::Piece, auction::QuoteWanted,
-             auction::Quotes, quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked,
-             quorum::NamesTold, crdt::LogGone, crdt::SnapshotWanted, crdt::Snapshot, EventsWanted,
-             EventsGiven, ConsumersCutOff, FeatureWanted, FeatureTold, FeatureClock>();
+constexpr auto known = messages<
+    SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, LimitSliceStored,
+    gossip::Hello, Reject, Mark, Recalled, gossip::Ping, gossip::Pong, gossip::Cells,
+    gossip::TableDigest, gossip::TableEntries, gossip::RevocationNews, gossip::RemovalNotice,
+    crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies, quorum::Purge, quorum::Prepare,
+    quorum::Promise, quorum::Accept, quorum::Accepted, quorum::Conflict, quorum::Read,
+    quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed, quorum::Seats,
+    quorum::ElectorateNews, quorum::Compare, quorum::Compared, auction::TasksWanted,
+    auction::TasksGiven, auction::TasksEnded, auction::EndsConfirmed, auction::Cfp,
+    auction::Propose, auction::Refuse, auction::AcceptProposal, auction::RejectProposal,
+    auction::Agree, auction::Inform, auction::Failure, auction::Cancel, auction::RecordTask,
+    auction::Recorded, auction::Grant, auction::Granted, auction::StoreResult,
+    auction::StoredResult, auction::Renew, auction::Query, auction::QueryAnswer,
+    auction::DigestNews, auction::Renewed, auction::Informed, auction::Progress, AgentsAsked,
+    AgentsTold, Checkup, HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,
+    ConsultClosed, auction::PieceWanted, auction::Piece, auction::QuoteWanted, auction::Quotes,
+    TasksSought, TasksFound, quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked,
+    quorum::NamesTold, crdt::LogGone, crdt::SnapshotWanted, crdt::Snapshot, EventsWanted,
+    EventsGiven, ConsumersCutOff, FeatureWanted, FeatureTold, FeatureClock>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

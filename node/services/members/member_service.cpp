@@ -156,7 +156,7 @@ void MemberService::on(CallId call, const MembersAsk& ask, const Turn& turn) {
     if (!ask.after.empty()) after = NodeId::from_hex(ask.after).value_or(NodeId{});
     // One more than goes into the page tells whether there are more.
     for (const NodeId& id : gossip_.ids_after(after, max + 1)) {
-        Member record = member_of(*gossip_.member(id), turn.now.boot_time);
+        Member record = member_of(*gossip_.member(id), turn);
         bytes += 128 + record.name.size();
         for (const std::string& address : record.addresses) bytes += address.size() + 4;
         if (page.members.size() >= max || bytes > limits::page_bytes) {
@@ -172,8 +172,7 @@ void MemberService::on(CallId call, const MembersAsk& ask, const Turn& turn) {
 void MemberService::on(CallId call, const MemberEventsAsk&, const Turn& turn) {
     streams_.insert(call);
     for (const gossip::MemberView& view : gossip_.members()) {
-        turn.out.stream(
-            call, Ok{MemberEvent{Phase::current, member_of(view, turn.now.boot_time), {}, {}}});
+        turn.out.stream(call, Ok{MemberEvent{Phase::current, member_of(view, turn), {}, {}}});
     }
     turn.out.stream(call, Ok{MemberEvent{Phase::caught_up, {}, {}, {}}});
 }
@@ -218,7 +217,7 @@ void MemberService::on(CallId call, const AdmitAsk& ask, const Turn& turn) {
 
 void MemberService::on_certified(const NodeId& node, const Turn& turn) {
     if (streams_.empty() || gossip_.state(node) != gossip::MemberState::introduced) return;
-    const Member record = member_of(*gossip_.member(node), turn.now.boot_time);
+    const Member record = member_of(*gossip_.member(node), turn);
     tell({Phase::change, record, {}, {}}, turn);
 }
 
@@ -272,7 +271,7 @@ void MemberService::on_changes(std::span<const gossip::MemberChange> changes, co
         const auto former = gossip_.revocations().former().find(change.node);
         if (former != gossip_.revocations().former().end()) view = former->second;
         if (!view) continue;
-        MemberEvent news{Phase::change, member_of(*view, turn.now.boot_time), {}, {}};
+        MemberEvent news{Phase::change, member_of(*view, turn), {}, {}};
         news.member.state = shown_state(change.to);
         if (change.from != gossip::MemberState::introduced) news.before = shown_state(change.from);
         if (change.to == gossip::MemberState::dead) news.cause = name_of(change.cause);
@@ -296,7 +295,7 @@ bool MemberService::is_voter(const NodeId& node) const {
     return registers_.electorate().seat_of(node) != nullptr;
 }
 
-Member MemberService::member_of(const gossip::MemberView& view, BootTime now) const {
+Member MemberService::member_of(const gossip::MemberView& view, const Turn& turn) const {
     Member record;
     record.id = view.id.hex();
     record.self = view.id == gossip_.id();
@@ -309,7 +308,13 @@ Member MemberService::member_of(const gossip::MemberView& view, BootTime now) co
     record.incarnation = view.incarnation().value;
     record.accusers = static_cast<std::uint32_t>(view.accusers.size());
     record.voter = is_voter(view.id);
-    if (view.heard) record.last_heard = now - *view.heard;
+    if (view.heard) record.last_heard = turn.now.boot_time - *view.heard;
+    record.linked = std::binary_search(turn.links.begin(), turn.links.end(), view.id);
+    const auto round_trip = record.linked ? gossip_.round_trip_to(view.id) : std::nullopt;
+    if (round_trip) {
+        record.round_trip_us =
+            static_cast<std::uint64_t>(*round_trip / std::chrono::microseconds(1));
+    }
     const quorum::Seat* seat = registers_.electorate().seat_of(view.id);
     record.vacant = seat != nullptr && seat->is_vacant();
     record.spare = seat == nullptr && is_fit_to_vote(view);

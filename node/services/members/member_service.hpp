@@ -73,7 +73,7 @@ public:
 
 private:
     void tell(const MemberEvent& event, const Turn& turn) const;
-    [[nodiscard]] Member member_of(const gossip::MemberView& view, BootTime now) const;
+    [[nodiscard]] Member member_of(const gossip::MemberView& view, const Turn& turn) const;
 
     gossip::Gossip& gossip_;
     const gossip::Genesis& genesis_;

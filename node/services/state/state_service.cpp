@@ -28,16 +28,6 @@ bool is_shown(const Policy& policy, const Shown& shown) {
     return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
 }
 
-// The hidden prefix that `key` lies under; empty if a listing of `prefix` shows the key. Records of
-// groups, contracts and services appear only in listings under starling/.
-std::string_view hidden_range(std::string_view key, std::string_view prefix) {
-    if (prefix.starts_with(reserved_prefix)) return {};
-    for (const std::string_view range : {group_prefix, contract_prefix}) {
-        if (key.starts_with(range)) return range;
-    }
-    return service_range(key);
-}
-
 bool is_hidden(std::string_view key, std::string_view prefix) {
     return !hidden_range(key, prefix).empty();
 }

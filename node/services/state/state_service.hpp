@@ -18,6 +18,7 @@
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
 #include "node/calls/groups.hpp"
+#include "node/calls/listings.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/reserved.hpp"
@@ -38,8 +39,8 @@ namespace starling::node {
 
 class StateService : public Service {
 public:
-    using Asks =
-        std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk, PolicyCheckAsk>;
+    using Asks = std::tuple<WriteAsk, GetAsk, LatestAsk, ListAsk, WatchAsk, ContestsAsk,
+                            PolicyCheckAsk, PrefixesAsk, KeyRuleAsk>;
 
     explicit StateService(const Cores& cores)
         : store_(cores.store),
@@ -58,6 +59,8 @@ public:
     void on(CallId call, const WatchAsk& ask, const Turn& turn);
     void on(CallId call, const ContestsAsk& ask, const Turn& turn);
     void on(CallId call, const PolicyCheckAsk& ask, const Turn& turn);
+    void on(CallId call, const PrefixesAsk& ask, const Turn& turn);  // state_prefixes.cpp
+    void on(CallId call, const KeyRuleAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
 
     // Tells watchers and waiting writers what the store did since the last call.
@@ -98,6 +101,9 @@ private:
     [[nodiscard]] const Policy& policy(const Turn& turn);
     // What lives under the key; under a strict one only what was agreed.
     [[nodiscard]] std::vector<crdt::View> read(const std::string& key, const Turn& turn);
+    // The same of the first key after `after` that a listing shows; empty if there is none.
+    [[nodiscard]] std::vector<crdt::View> next_listed(const std::string& prefix, std::string after,
+                                                      const Turn& turn);
     [[nodiscard]] Entry entry(const crdt::View& view, const Turn& turn);
 
     // What the rules refuse before a majority is asked.

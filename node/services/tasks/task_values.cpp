@@ -210,6 +210,7 @@ TaskInfo info_of(const auction::TaskView& view) {
     info.trace = view.trace;
     info.deadline_left = view.deadline_left;
     info.worker = view.worker;
+    if (auction::is_final(view.state)) info.finished_ms = view.finished_ms;
     if (view.state == TaskState::running) info.note = view.text;
     return info;
 }
@@ -237,6 +238,7 @@ TaskInfo shown_info(const auction::Shown& shown) {
     if (is_result_gone && info.why.empty()) info.why = "its result is not kept any more";
     info.partial = shown.partial;
     if (shown.record) info.offer = offer_of(shown.record->spec);
+    info.payload_gone = shown.record && shown.record->spec.payload.empty();
     ByteView stored = view.bids;
     for (const auction::Attempt& attempt : view.attempts) {
         if (stored.empty()) stored = attempt.bids;

@@ -8,6 +8,7 @@
 #include "node/calls/diagnosis.hpp"
 #include "node/calls/features.hpp"
 #include "node/calls/limits.hpp"
+#include "node/calls/listings.hpp"
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/policy.hpp"
@@ -42,6 +43,14 @@ void token_rule(CallCheck& check, Ask& ask) {
 template <OneOfAsks<ListAsk, WatchAsk, ContestsAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.reads(ask.prefix);
+}
+
+void token_rule(CallCheck& check, PrefixesAsk& ask) {
+    check.reads(ask.query.prefix);
+}
+
+void token_rule(CallCheck& check, KeyRuleAsk& /*ask*/) {
+    check.reads(policy_scope_prefix);
 }
 
 void token_rule(CallCheck& check, EscalationsAsk& ask) {
@@ -382,6 +391,8 @@ std::vector<RightsRow> all_rights_rows() {
     add_scoped<AgentsAsk, TaskShowAsk, TaskWatchAsk, ClaimListAsk, DecideShowAsk, FeatureListAsk,
                LimitShowAsk, LimitListAsk, QuestionFindAsk, QuestionWaitAsk>(
         rows, scope::read | scope::work);
+    add_scoped<TaskSearchAsk, FindAsk>(rows, scope::read);
+    add_ruled<PrefixesAsk, KeyRuleAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);

@@ -1,0 +1,221 @@
+#include "auction/search.hpp"
+
+#include "auction/auctions.hpp"
+#include "base/limits.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <span>
+#include <utility>
+
+namespace starling::auction {
+namespace {
+
+// With the tallies, a result fits into one frame.
+constexpr std::size_t found_bytes_max = 112 * 1024;
+constexpr std::size_t tallied_groups_max = 4096;
+constexpr std::uint32_t earlier_lives_tallied = 4;
+
+// The parts of a task that a search looks at, without copies.
+struct TaskFacts {
+    const TaskId& id;
+    std::string_view skill;
+    std::string_view key;
+    std::string_view agent;
+    std::string_view trace;
+    const NodeId& announcer;
+    std::uint64_t offered_ms = 0;
+    std::uint32_t life = 0;
+    std::span<const NodeId> keepers{};  // the nodes that should count it
+    TaskState state = TaskState::open;
+    std::string_view worker{};
+    const NodeId* winner = nullptr;
+    bool dropped = false;
+    bool is_known = true;  // whether this node knows its state (I2)
+};
+
+// The offer of a task with a key may reach only a majority of the voters, but its first two.
+std::span<const NodeId> keepers_of(std::span<const NodeId> custodians, bool has_key) {
+    return has_key ? custodians.first(std::min<std::size_t>(custodians.size(), 2)) : custodians;
+}
+
+TaskFacts facts_of(const TaskView& view, const NodeId& self) {
+    const auto keepers = is_final(view.state) ? keepers_of(view.custodians, !view.key.empty())
+                                              : std::span<const NodeId>(&self, 1);
+    return {view.id,        view.skill,      view.key,          view.agent, view.trace,
+            view.announcer, view.offered_ms, view.epoch.life(), keepers,    view.state,
+            view.worker,    &view.winner,    view.dropped};
+}
+
+TaskFacts facts_of(const Custody& entry, const Members& members, BootTime now) {
+    const Record& record = entry.record;
+    const TaskSpec& spec = record.spec;
+    TaskFacts facts{record.id,  spec.skill,       spec.key,          spec.agent,
+                    spec.trace, record.announcer, record.offered_ms, entry.highest.life()};
+    facts.keepers = keepers_of(record.custodians, !spec.key.empty());
+    if (!entry.accepted || !entry.held) {
+        facts.is_known = members.is_gone(entry.highest.granter, entry.highest.boot, now);
+        return facts;
+    }
+    const Outcome& outcome = entry.held->outcome;
+    facts.state = state_of(outcome.ending);
+    facts.worker = outcome.worker;
+    facts.dropped = outcome.dropped;
+    if (outcome.ending == Ending::done) facts.winner = &outcome.executor;
+    return facts;
+}
+
+char folded_letter(char letter) {
+    return letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
+}
+
+// The trace id of a W3C traceparent; any other text is its own id.
+std::string_view searched_trace(std::string_view trace) {
+    return trace.size() == 55 && trace.starts_with("00-") ? trace.substr(3, 32) : trace;
+}
+
+bool is_at_one_of(const TaskFacts& task, const std::vector<NodeId>& nodes) {
+    return std::ranges::any_of(nodes, [&](const NodeId& node) {
+        return node == task.announcer || (task.winner != nullptr && node == *task.winner);
+    });
+}
+
+bool has_searched_text(const TaskFacts& task, const TaskFilter& filter) {
+    const std::array names{task.skill, task.key, task.agent, task.worker};
+    const auto has_text = [&](std::string_view name) { return contains_folded(name, filter.text); };
+    return std::ranges::any_of(names, has_text) || begins_in_hex(task.id.view(), filter.text) ||
+           searched_trace(task.trace).starts_with(filter.text) ||
+           is_at_one_of(task, filter.text_nodes);
+}
+
+bool matches_but_for_state(const TaskFacts& task, const TaskFilter& filter) {
+    return (filter.skill.empty() || filter.skill == task.skill) &&
+           (filter.agent.empty() || filter.agent == task.agent || filter.agent == task.worker) &&
+           (filter.trace.empty() || searched_trace(filter.trace) == searched_trace(task.trace)) &&
+           (filter.nodes.empty() || is_at_one_of(task, filter.nodes)) &&
+           (filter.text.empty() || has_searched_text(task, filter));
+}
+
+class TaskScan {
+public:
+    explicit TaskScan(const SearchRequest& request)
+        : request_(request),
+          limit_(std::clamp<std::size_t>(request.limit, 1, limits::list_entries)) {}
+
+    void add(const TaskFacts& task) {
+        const ListPlace place = ListPlace::of(request_.newest, task.offered_ms, task.id);
+        const bool fits = request_.after < place && !is_past(place) && is_listed(task);
+        if ((!fits && !request_.counts) || !matches_but_for_state(task, request_.filter)) return;
+        if (request_.counts) count(task);
+        if (!fits) return;
+        places_.insert(place);
+        if (places_.size() > limit_ + 1) places_.erase(std::prev(places_.end()));
+    }
+
+    // Whether the page, and the one match that shows that it has a successor, precede this place.
+    [[nodiscard]] bool is_past(const ListPlace& place) const {
+        return places_.size() > limit_ && *places_.rbegin() < place;
+    }
+
+    template <class ViewOf>
+    [[nodiscard]] SearchResult result(const ViewOf& view_of_task) const {
+        SearchResult result;
+        std::size_t bytes = 0;
+        ListPlace last = request_.after;
+        for (const ListPlace& place : places_) {
+            if (result.tasks.size() == limit_ || bytes > found_bytes_max) {
+                result.through = last;
+                break;
+            }
+            TaskView view = view_of_task(place.id);
+            view.attempts.clear();
+            view.result.clear();
+            view.bids.clear();
+            bytes += encoded(view).size();
+            result.tasks.push_back({std::move(view)});
+            last = place;
+        }
+        if (!request_.counts) return result;
+        std::size_t groups_left = tallied_groups_max;
+        for (const Tally& tally : tallies_) result.tallies.push_back(tally.packed(groups_left));
+        return result;
+    }
+
+private:
+    [[nodiscard]] bool is_listed(const TaskFacts& task) const {
+        const TaskFilter& filter = request_.filter;
+        const bool outdates = task.life > 0 && filter.selects(TaskState::dead, false);  // I3
+        return filter.states == 0 || outdates ||
+               (task.is_known && filter.selects(task.state, task.dropped));
+    }
+
+    void count(const TaskFacts& task) {
+        const std::uint64_t first_mark = task.id.prefix();
+        const std::uint32_t oldest = task.life - std::min(task.life, earlier_lives_tallied);
+        for (std::uint32_t life = oldest; life < task.life; ++life) {
+            tallies_[tally_of_earlier_lives].add(first_mark + life, 0);
+        }
+        if (!task.is_known) return;
+        std::uint32_t group = 0;
+        for (const NodeId& node : task.keepers) group += static_cast<std::uint32_t>(node.prefix());
+        const auto tally = task.dropped ? tally_of_dropped : static_cast<std::size_t>(task.state);
+        tallies_[tally].add(first_mark + task.life, group);
+    }
+
+    const SearchRequest& request_;
+    std::size_t limit_;
+    std::set<ListPlace> places_;
+    std::array<Tally, tally_count> tallies_;
+};
+
+}  // namespace
+
+ListPlace ListPlace::of(bool newest, std::uint64_t offered_ms, const TaskId& id) {
+    return {newest ? latest_ms - std::min(offered_ms, latest_ms) : 0, id};
+}
+
+bool contains_folded(std::string_view text, std::string_view part) {
+    const auto same = [](char a, char b) { return folded_letter(a) == folded_letter(b); };
+    return part.empty() ||
+           std::search(text.begin(), text.end(), part.begin(), part.end(), same) != text.end();
+}
+
+bool begins_in_hex(ByteView id, std::string_view digits) {
+    constexpr std::string_view alphabet = "0123456789abcdef";
+    if (digits.size() > 2 * id.size()) return false;
+    for (std::size_t at = 0; at < digits.size(); ++at) {
+        const unsigned byte = id[at / 2];
+        if (alphabet[at % 2 == 0 ? byte >> 4U : byte & 15U] != folded_letter(digits[at]))
+            return false;
+    }
+    return true;
+}
+
+SearchResult Auctions::search(const SearchRequest& request, BootTime now) const {
+    TaskScan scan(request);
+    std::map<TaskId, TaskView> run_here;
+    for (const TaskView& view : announcer_.views_after({}, ListFilter::all, limits::codec_items)) {
+        const auto [known, is_new] = run_here.emplace(view.id, view);
+        if (!is_new) merge(known->second, view);
+    }
+    for (auto& [task, view] : run_here) {
+        if (auto kept = custodian_.view(task, now)) merge(view, std::move(*kept));
+        scan.add(facts_of(view, members_.self()));
+    }
+    const auto& entries = custodian_.entries();
+    const bool reads_all = request.newest || request.counts;
+    auto each = reads_all ? entries.begin() : entries.upper_bound(request.after.id);
+    for (; each != entries.end() && (reads_all || !scan.is_past({0, each->first})); ++each) {
+        if (run_here.contains(each->first) || custodian_.may_be_over(each->second, now)) continue;
+        scan.add(facts_of(each->second, members_, now));
+    }
+    return scan.result([&](const TaskId& task) {
+        const auto own = run_here.find(task);
+        if (own != run_here.end()) return own->second;
+        return custodian_.view(task, now).value_or(TaskView{});
+    });
+}
+
+}  // namespace starling::auction

@@ -1,0 +1,124 @@
+// State service: one level of keys with counts, and the rule of a key.
+#include "node/services/state/key_walk.hpp"
+#include "node/services/state/state_service.hpp"
+#include "node/services/state/state_values.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t keys_counted_per_page = 200'000;
+
+// The key up to and including the first delimiter after the prefix; empty if it has none.
+std::string common_prefix_of(const std::string& key, const PrefixQuery& query) {
+    if (!key.starts_with(query.prefix)) return {};
+    const std::size_t at = key.find(query.delimiter, query.prefix.size());
+    return at == std::string::npos ? "" : key.substr(0, at + query.delimiter.size());
+}
+
+// A position after this key, and after all others in the same range.
+std::string after_key_range(const std::string& key, std::string_view range) {
+    return range.empty() ? key : std::max(key, std::string(range) + '\xff');
+}
+
+// Each prefix gets an equal share of the budget that those before it left.
+void count_prefixes(std::vector<KeyPrefix>& prefixes, KeyWalk walk, bool is_complete) {
+    std::size_t left = keys_counted_per_page;
+    std::size_t uncounted = prefixes.size();
+    for (KeyPrefix& each : prefixes) {
+        walk.budget = left / uncounted--;
+        left -= walk.budget;
+        const auto count = [&](std::string_view /*key*/) { return ++each.keys > 0; };
+        each.exact = walk.each(each.prefix, {}, count) && is_complete;
+        each.keys = std::max<std::uint64_t>(each.keys, 1);
+        each.strict = walk.policy.is_strict(each.prefix);
+        left += walk.budget;
+    }
+}
+
+Failed bad_listing_text(const std::string& name, const std::string& text) {
+    return {Error{ErrorCode::invalid, "invalid",
+                  "the " + name + " has " + std::to_string(text.size()) + " bytes",
+                  "use 1 to 256 bytes", Changed::no}};
+}
+
+}  // namespace
+
+std::vector<crdt::View> StateService::next_listed(const std::string& prefix, std::string after,
+                                                  const Turn& turn) {
+    while (true) {
+        const auto next = store_.list(prefix, after, 1, turn.out);
+        if (next.empty()) return {};
+        const std::string& key = next.front().key;
+        const std::string_view hidden = hidden_range(key, prefix);
+        auto views = hidden.empty() ? read(key, turn) : std::vector<crdt::View>();
+        std::erase_if(views, [](const crdt::View& view) { return has_only_acts(view); });
+        if (!views.empty()) return views;
+        after = after_key_range(key, hidden);
+    }
+}
+
+void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
+    const PrefixQuery& query = ask.query;
+    if (query.delimiter.empty() || query.delimiter.size() > limits::key_bytes) {
+        return turn.out.answer(call, bad_listing_text("delimiter", query.delimiter));
+    }
+    const std::size_t max = std::clamp<std::size_t>(query.max, 1, limits::page_items - 4);
+    PrefixPage page{.last = query.after, .as_of = as_of(turn.now.boot_time)};
+    std::string after = after_key_range(query.after, common_prefix_of(query.after, query));
+    for (std::size_t bytes = 0;;) {
+        const auto views = next_listed(query.prefix, after, turn);
+        if (views.empty()) break;
+        const std::string& key = views.front().key;
+        const std::string common = common_prefix_of(key, query);
+        const std::size_t count = page.entries.size() + page.prefixes.size();
+        for (const crdt::View& view : views) {
+            bytes += common.empty() ? size_of(view) : common.size() + 16;
+        }
+        page.more = count >= max || (count > 0 && bytes > limits::page_bytes);
+        if (page.more) break;
+        after = after_key_range(key, common);
+        page.last = common.empty() ? key : common;
+        if (!common.empty()) {
+            page.prefixes.push_back({common});
+            continue;
+        }
+        for (const crdt::View& view : views) page.entries.push_back(entry(view, turn));
+    }
+    const Policy& rules = policy(turn);
+    count_prefixes(page.prefixes, {store_.values(), rules, query.prefix}, !store_.is_joining());
+    turn.out.answer(call, Ok{std::move(page)});
+}
+
+void StateService::on(CallId call, const KeyRuleAsk& ask, const Turn& turn) {
+    constexpr auto merges = std::to_array<std::string_view>(
+        {"none", "latest", "max", "min", "union", "owner", "priority"});
+    const std::string& key = ask.key;
+    if (key.empty() || key.size() > limits::key_bytes) {
+        return turn.out.answer(call, bad_listing_text("key", key));
+    }
+    const Policy& rules = policy(turn);
+    const ConflictRule conflicts = rules.conflict_rule(key);
+    Value::Map field_owners = rules.owners_of(key);
+    field_owners.erase("");
+    const std::string* contract = rules.contract_of(Governed::records, key);
+    KeyRule rule{.key = key,
+                 .prefix = rules.prefix_of(key),
+                 .strict = rules.is_strict(key),
+                 .owner = conflicts.owner,
+                 .field_owners = std::move(field_owners),
+                 .contract = contract == nullptr ? "" : *contract,
+                 .merge = std::string(merges.at(static_cast<std::size_t>(conflicts.merge))),
+                 .preferred = conflicts.priority,
+                 .negotiate = conflicts.negotiate,
+                 .arbiter = conflicts.arbiter,
+                 .escalate = conflicts.escalate,
+                 .defers_to = rules.deferred_to(key)};
+    if (conflicts.merge == Merge::owner) rule.preferred = {conflicts.winner};
+    turn.out.answer(call, Ok{std::move(rule)});
+}
+
+}  // namespace starling::node
