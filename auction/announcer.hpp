@@ -114,6 +114,8 @@ public:
 
     [[nodiscard]] std::vector<Awarded> take_awarded() { return take(awarded_); }
 
+    [[nodiscard]] std::vector<Ranked> take_ranked() { return take(ranked_); }
+
     [[nodiscard]] std::vector<CancelAnswer> take_cancelled() { return take(cancelled_); }
 
     // Calls that wait for a task which another node runs now.
@@ -263,6 +265,7 @@ private:
     std::vector<Acknowledged> acknowledged_;
     std::vector<Finished> finished_;
     std::vector<Awarded> awarded_;
+    std::vector<Ranked> ranked_;
     std::vector<CancelAnswer> cancelled_;
     std::vector<std::pair<CallId, TaskId>> handed_over_;
     std::vector<Record> moved_;

@@ -38,6 +38,8 @@ void Announcer::award_sales(Moment now, Effects& out) {
         // A round that only looked for a healthy worker has no bids to show.
         const TaskSpec& spec = work.record.spec;
         if (spec.has_terms() || shared_.digests.asks_for_quotes(spec.skill)) {
+            ranked_.push_back({work.record.id, work.epoch.round, spec.skill, spec.trace,
+                               spec.prefer, winner.worker.agent, sale.table});
             set_table(work.attempts, work.epoch, std::move(sale.table));
         }
     }

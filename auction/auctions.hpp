@@ -213,6 +213,9 @@ public:
     [[nodiscard]] std::vector<Finished> take_finished();
     [[nodiscard]] std::vector<CancelAnswer> take_cancelled();
     [[nodiscard]] std::vector<Awarded> take_awarded();
+
+    [[nodiscard]] std::vector<Ranked> take_ranked() { return announcer_.take_ranked(); }
+
     [[nodiscard]] std::vector<Shown> take_shown();
     [[nodiscard]] std::vector<Listed> take_listed();
     [[nodiscard]] std::vector<Assignment> take_assignments();

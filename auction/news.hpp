@@ -55,6 +55,17 @@ struct Awarded {
     std::string agent{};  // who offered it
 };
 
+// An award that followed a round of bids.
+struct Ranked {
+    TaskId task;
+    std::uint32_t round = 0;
+    std::string skill;
+    std::string trace;
+    std::optional<Preference> prefer;
+    std::string winner;  // its agent
+    Bytes table;         // see stored_table()
+};
+
 enum class CancelVerdict : std::uint8_t {
     cancelled,  // no result will be accepted
     too_late,   // it had ended already: `outcome`

@@ -30,6 +30,7 @@ target_sources(starling_node PRIVATE
   client/vote_calls.cpp
   client/work_calls.cpp
   core/call_layout.cpp
+  core/call_steps.cpp
   core/core.cpp
   core/core_metrics.cpp
   core/core_removals.cpp
@@ -39,6 +40,7 @@ target_sources(starling_node PRIVATE
   core/rollback_vouching.cpp
   core/token_requests.cpp
   founding/founding.cpp
+  kit/carried_causes.cpp
   kit/cause_log.cpp
   kit/decision_metrics.cpp
   kit/departures.cpp
@@ -105,6 +107,7 @@ target_sources(starling_node PRIVATE
   services/groups/group_sets.cpp
   services/groups/group_share.cpp
   services/groups/group_status.cpp
+  services/groups/group_steps.cpp
   services/groups/group_survey.cpp
   services/groups/mail.cpp
   services/groups/mail_commits.cpp
@@ -143,6 +146,8 @@ target_sources(starling_node PRIVATE
   services/questions/question_record.cpp
   services/questions/question_service.cpp
   services/questions/question_steps.cpp
+  services/state/state_steps.cpp
+  services/tasks/task_steps.cpp
   services/voters/voter_service.cpp
   services/recovery/forced_recovery.cpp
   services/recovery/gathering.cpp
@@ -176,5 +181,6 @@ target_sources(starling_node PRIVATE
   services/votes/vote_input.cpp
   services/votes/vote_rules.cpp
   services/votes/vote_service.cpp
+  services/votes/vote_steps.cpp
   services/votes/vote_views.cpp
 )

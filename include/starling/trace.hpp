@@ -44,8 +44,8 @@ private:
 
 namespace detail {
 
-// The context in which an item of a stream is handled. A kind of item that has no cause, such as the
-// state of a lease, continues the context in which the stream was opened.
+// The context in which an item of a stream is handled. A kind of item that has no cause, such as
+// the state of a lease, continues the context in which the stream was opened.
 template <class Item>
 [[nodiscard]] CallContext context_for(const Item& item, const CallContext& opener) {
     if constexpr (requires { item.traceparent; }) {

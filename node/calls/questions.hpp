@@ -34,8 +34,9 @@ struct QuestionOpenAsk {
     using Answer = HumanQuestion;
 
     QuestionRequest request;
+    std::string traceparent{};  // from a service; a client passes its cause in the context
 
-    STARLING_FIELDS(request)
+    STARLING_FIELDS(request, traceparent)
 };
 
 // Answered once, when the question has ended. It waits through the loss of a quorum.

@@ -402,6 +402,7 @@ void NodeCore::on_call_ended(CallId call) {
 void NodeCore::Parts::end_call(CallId call) {
     members.on_call_ended(call);
     decisions.on_call_ended(call);
+    call_steps.on_call_ended(call);
     each_service([&](auto& service) { service.on_call_ended(call); });
     std::erase_if(early_offers, [&](const auto& offer) { return offer.first == call; });
 }

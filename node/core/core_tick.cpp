@@ -135,6 +135,7 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     if (!quiet || !out.links().empty()) parts.tick_all(now, input, out);
     parts.withhold_from_removed(out);
     parts.decisions.on_answers(out, now.boot_time);
+    if (parts.call_steps.on_answers(out, now)) parts.services_touched = true;
     // Voters erase their votes when they hear of a recovery, so it must be durable here by then.
     const bool has_recovered = parts.quorum.registers().electorate().is_recovered_by(id());
     if (STARLING_MUTANT(361, has_recovered, false)) out.hold_until_durable(Kind::electorate);

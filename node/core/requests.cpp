@@ -240,7 +240,7 @@ std::string service_key_in(const Ask& ask) {
 
 template <class Ask>
 void decode_and_serve(const Serving& request, ByteView bytes) {
-    const auto ask = request_from<Ask>(request.parts.decoder, bytes);
+    auto ask = request_from<Ask>(request.parts.decoder, bytes);
     if (!ask) {
         refuse(request, "call_malformed", "the node cannot decode the request",
                "use a client of the same version as the node");
@@ -255,7 +255,11 @@ void decode_and_serve(const Serving& request, ByteView bytes) {
         refuse_for_lack_of_room(request);
         return;
     }
-    on(request, *ask);
+    adopt_cause(*ask, request.turn);
+    if constexpr (requires { request.parts.call_steps.expect(request.call, *ask, request.turn); }) {
+        request.parts.call_steps.expect(request.call, *ask, request.turn);
+    }
+    on(request, std::as_const(*ask));
 }
 
 template <class Ask>
@@ -282,7 +286,9 @@ static_assert(std::ranges::is_sorted(request_rows, std::ranges::less_equal{}, &R
 
 void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
     if (!bearer_of(bytes).empty()) return serve_for_token(parts, call, bytes, turn);
-    const Serving request{parts, call, turn};
+    const CallContext context = context_of_call(bytes);
+    const Turn in_context{turn.links, turn.neighbours, turn.now, turn.out, &context};
+    const Serving request{parts, call, in_context};
     const auto* found = std::ranges::find(request_rows, number_of(bytes), &RequestRow::number);
     if (found == request_rows.end()) {
         refuse(request, "call_unknown", "this node does not support the request",

@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "crdt/operation.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 
@@ -57,14 +58,16 @@ std::string stamped_trace(const KeyRecord& record) {
 ShownTrace shown_trace(std::string_view stored, std::uint64_t written_ms) {
     const bool is_marked = stored.starts_with(trace_stamp_mark);
     const std::size_t end = is_marked ? stored.find(trace_stamp_mark, 1) : std::string_view::npos;
-    if (end == std::string_view::npos) return {std::string(stored), written_ms};
+    if (end == std::string_view::npos)
+        return {plain_trace(stored), written_ms, std::string(stored)};
     std::uint64_t original = 0;
     const char* last = stored.data() + end;
     const auto read = std::from_chars(stored.data() + 1, last, original);
     if (read.ec != std::errc() || read.ptr != last || original >= imported_ms_end) {
-        return {std::string(stored), written_ms};
+        return {plain_trace(stored), written_ms, std::string(stored)};
     }
-    return {std::string(stored.substr(end + 1)), original};
+    stored.remove_prefix(end + 1);
+    return {plain_trace(stored), original, std::string(stored)};
 }
 
 }  // namespace starling::node

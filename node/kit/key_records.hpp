@@ -26,6 +26,7 @@ namespace starling::node {
 struct ShownTrace {
     std::string trace;
     std::uint64_t written_ms = 0;
+    std::string carried{};  // `trace` with its cause: see carried_causes.hpp
 };
 
 // `written_ms` is the time of the write in this mesh, which a stamp replaces.

@@ -65,6 +65,13 @@ bool Position::is_reached(ByteView position) {
     return dots && std::ranges::all_of(*dots, is_seen);
 }
 
+std::vector<crdt::Dot> Position::lacked(ByteView position) {
+    if (position.empty()) return {};
+    auto dots = read(position).value_or(std::vector<crdt::Dot>());
+    std::erase_if(dots, [&](const crdt::Dot& dot) { return store_.has_seen(dot); });
+    return dots;
+}
+
 Sight Position::look(ByteView position, const NodeId& sender, BootTime since, const Turn& turn) {
     if (position.empty()) return Sight::clear;
     const auto dots = read(position);

@@ -63,6 +63,9 @@ public:
     // The same without waiting or asking.
     [[nodiscard]] bool is_reached(ByteView position);
 
+    // The writes of a position that this node has not seen.
+    [[nodiscard]] std::vector<crdt::Dot> lacked(ByteView position);
+
     // When to look again at what was early.
     [[nodiscard]] static BootTime next_look(BootTime since, BootTime now) {
         return now < since + asks_after ? since + asks_after : since + patience;

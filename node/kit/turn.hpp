@@ -6,6 +6,7 @@
 #include "base/effects.hpp"
 #include "base/ids.hpp"
 #include "base/moment.hpp"
+#include <starling/trace.hpp>
 
 #include <span>
 
@@ -16,6 +17,7 @@ struct Turn {
     std::span<const NodeId> neighbours;  // of these, the ones on the rings: floods go there
     Moment now;
     Effects& out;
+    const CallContext* context = nullptr;  // while a client's call is served, if it has one
 };
 
 }  // namespace starling::node

@@ -8,13 +8,16 @@
 
 #include "base/effects.hpp"
 #include "crdt/store.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/kit/turn.hpp"
 #include <starling/error.hpp>
 #include <starling/state.hpp>
 #include <starling/value.hpp>
 
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -49,6 +52,8 @@ struct WriteHooks {
     std::vector<ChangeHook> changes;
     // Adds to a listed conflict how far it has been escalated.
     std::function<void(Contest& contest, const Turn& turn)> describe_conflict;
+    // The handler whose report set a key, until its group has committed and written that key.
+    std::map<std::string, Cause> set_causes;
 };
 
 }  // namespace starling::node

@@ -2,6 +2,7 @@
 
 #include "auction/task.hpp"
 #include "node/calls/members.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -198,8 +199,21 @@ bool HandlerService::dispatch(const std::string& id, Request& request, const Tur
     start_clock(request, turn);
     ++handler->second.running;
     request.handler = handler->first;
-    const Consultation asked{ConsultPhase::asked, id,          frame.data,
-                             request.until - now, frame.trace, frame.behind};
+    const Cause cause = cause_in(frame.trace);
+    const Cause own = cause_after(cause, causes_.fresh_id());
+    const auto lacked = frame.behind ? position_.lacked(frame.position) : std::vector<crdt::Dot>();
+    causes_.record({.kind = StepKind::handle,
+                    .id = own.step,
+                    .cause = cause,
+                    .agent = frame.handler.agent,
+                    .subject = id,
+                    .name = "a " + frame.handler.topic + " request",
+                    .behind = frame.behind,
+                    .lacked = lacked},
+                   turn.now);
+    const Consultation asked{
+        ConsultPhase::asked,      id,           frame.data,         request.until - now,
+        plain_trace(frame.trace), frame.behind, traceparent_of(own)};
     turn.out.stream(handler->first, Ok{asked}, Gate::open);
     return true;
 }

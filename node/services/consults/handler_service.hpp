@@ -39,6 +39,7 @@ public:
         : self_(cores.gossip.id()),
           rules_(cores.rules),
           calls_(cores.calls),
+          causes_(cores.causes),
           position_(cores.store) {}
 
     void on(CallId call, const ConsultServeAsk& ask, const Turn& turn);
@@ -97,6 +98,7 @@ private:
     NodeId self_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
+    CauseLog& causes_;
     Position position_;
     Handlers handlers_;
     Requests requests_;

@@ -2,6 +2,7 @@
 
 #include "base/limits.hpp"
 #include "crdt/operation.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/state/state_values.hpp"
@@ -66,7 +67,8 @@ CloudEvent event_of(const crdt::StoredEvent& event, std::uint64_t number, WallTi
     shown.node = event.dot.origin.node.hex();
     shown.agent = event.agent;
     shown.reason = event.reason;
-    shown.trace = event.trace;
+    shown.trace = plain_trace(event.trace);
+    shown.traceparent = traceparent_of(step_of_write(event.trace, event.dot));
     shown.published_ms = event.time.ms();
     shown.age = age_of(event.time, now);
     shown.place = std::to_string(number + 1);

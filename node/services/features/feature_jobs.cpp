@@ -1,6 +1,7 @@
 #include "node/services/features/feature_jobs.hpp"
 
 #include "base/mutant.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 
 #include <algorithm>
@@ -171,8 +172,9 @@ void FeatureJobs::dispatch(const std::string& name, const FeatureDefinition& def
     while (next != queue_.end() && next->first.first == name) {
         Job& job = jobs_.at(next->second);
         if (job.first.definition != definition.id) return;  // on_servers_changed() ends it
-        const FeatureWork work{
-            FeaturePhase::compute, {}, job.first.subject, job.first.trace, job.is_behind};
+        const FeatureWork work{FeaturePhase::compute, {},
+                               job.first.subject,     plain_trace(job.first.trace),
+                               job.is_behind,         parent_traceparent(job.first.trace)};
         auto id = servers_.start(name, definition, work, turn);
         if (!id) return;
         next = queue_.erase(next);

@@ -199,6 +199,7 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
         receipt.options.agent = options.agent;
         context_.calls.ask(std::move(receipt));
     }
+    record_handling(work, given, turn);
     work.stage = Stage::running;
     if (options.limit > Duration{}) work.until = time_after(options.limit, turn);
     turn.out.stream(work.consumer, Ok{std::move(given)});
@@ -362,6 +363,7 @@ void GroupDeliveries::put_back(Work& work, BootTime not_before) {
 
 // `is_final`: a single event gets no further attempt.
 void GroupDeliveries::fail(Work& work, const std::string& reason, bool is_final, const Turn& turn) {
+    record_failure(work, reason, turn);
     unannounce(work);
     GroupPartition& partition = partitions_[work.slot];
     const GroupOptions& options = consumers_.at(work.consumer).options;
@@ -457,6 +459,8 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
         return false;
     }
     count_acks(work, turn.now.wall);
+    if (report.end == WorkEnd::reject) record_failure(work, report.reason, turn);
+    record_results(work, settled, turn);
     if (report.output && options.out.empty() && !is_mail(options.type)) {
         // Released clients send whatever a handler returns, and do not report a second time.
         turn.out.answer(
@@ -472,24 +476,6 @@ bool GroupDeliveries::acknowledge(Work& work, const WorkReport& report, CallId c
     }
     partitions_[work.slot].settle(std::move(settled), turn.now.boot_time);
     return true;
-}
-
-Settled GroupDeliveries::settled_by(const Work& work, const WorkReport& report,
-                                    WallTime now) const {
-    const GroupOptions& options = consumers_.at(work.consumer).options;
-    const HandledEvents handled{group_, partitions_[work.slot].record.reset, work.events};
-    Settled settled{.keys = work.keys};
-    if (is_mail(options.type)) {
-        settled.outputs =
-            mail_outputs({report.end, report.output, report.reason}, handled, options, now);
-    } else if (report.output && !options.out.empty()) {
-        settled.outputs.push_back(output_of(*report.output, handled, options, now));
-    }
-    if (const auto* sets = report.set.as<Value::Map>();
-        sets != nullptr && report.end == WorkEnd::done) {
-        for (const auto& [key, value] : *sets) settled.sets.push_back({key, value_bytes(value)});
-    }
-    return settled;
 }
 
 }  // namespace starling::node

@@ -20,9 +20,11 @@
 
 #include "crdt/store.hpp"
 #include "node/calls/groups.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/kit/decision_metrics.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/groups/group_partition.hpp"
 #include "quorum/quorum.hpp"
@@ -31,6 +33,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -49,6 +52,8 @@ struct GroupContext {
     const StandingRules& rules;
     ServiceCalls& calls;
     DecisionMetrics& decisions;
+    CauseLog& causes;
+    WriteHooks& hooks;
     NodeId self;
     Boot boot;
     std::uint64_t last_work = 0;
@@ -146,6 +151,7 @@ private:
         bool is_suspect = false;
         bool is_announced = false;
         BootTime until = BootTime::max();  // when the stage ends
+        Cause step{};                      // of the handling, once it runs
     };
 
     using Works = std::map<std::uint64_t, Work>;
@@ -171,6 +177,11 @@ private:
     void count_acks(const Work& work, WallTime now);
     [[nodiscard]] bool acknowledge(Work& work, const WorkReport& report, CallId call,
                                    const Turn& turn);
+
+    // group_steps.cpp
+    void record_handling(Work& work, GroupWork& given, const Turn& turn);
+    void record_failure(const Work& work, std::string_view reason, const Turn& turn);
+    void record_results(const Work& work, const Settled& settled, const Turn& turn);
     [[nodiscard]] Settled settled_by(const Work& work, const WorkReport& report,
                                      WallTime now) const;
 

@@ -4,6 +4,7 @@
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/groups/agreed_records.hpp"
 
@@ -12,6 +13,17 @@
 #include <utility>
 
 namespace starling::node {
+
+void name_step_of(GroupOutput& output, const HandledEvents& handled) {
+    if (output.contents.size() > group_output_bytes / 2) return;
+    Cause step = handled.output_step;
+    for (const auto& event : handled.events) {
+        if (event && step.trace.is_zero()) step = cause_in(event->traceparent);
+    }
+    // The output of a batch has the trace of the first event that has one.
+    if (!output.trace.empty() && cause_in(output.trace).trace != step.trace) return;
+    output.trace = own_step_trace(output.trace, step);
+}
 
 GroupOutput output_of(const Value& data, const HandledEvents& handled, const GroupOptions& options,
                       WallTime now) {
@@ -35,8 +47,10 @@ GroupOutput output_of(const Value& data, const HandledEvents& handled, const Gro
     contents["id"] = id.finish().hex().substr(0, 32);
     if (subject && !subject->empty()) contents["subject"] = *subject;
     if (!data.is_null()) contents["data"] = data;
-    return {options.out, value_bytes(Value(std::move(contents))), options.agent, std::move(trace),
-            wall_ms(now)};
+    GroupOutput output{options.out, value_bytes(Value(std::move(contents))), options.agent,
+                       std::move(trace), wall_ms(now)};
+    name_step_of(output, handled);
+    return output;
 }
 
 void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const Turn& turn) {

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "crdt/store.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/groups/group_records.hpp"
 #include <starling/event.hpp>
@@ -31,7 +32,11 @@ struct HandledEvents {
     std::string_view group;
     std::uint64_t reset = 0;
     const std::vector<std::optional<CloudEvent>>& events;  // some may be gone
+    Cause output_step{};  // none: a reaction to the output follows from the first event
 };
+
+// Makes an output name its step, unless it is so large that the limit of outputs is near.
+void name_step_of(GroupOutput& output, const HandledEvents& handled);
 
 // Its id comes from what was handled: whoever gives it out again gives out the same event.
 [[nodiscard]] GroupOutput output_of(const Value& data, const HandledEvents& handled,

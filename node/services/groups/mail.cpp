@@ -107,6 +107,7 @@ Mail mail_of(const CloudEvent& event) {
     mail.age = event.age;
     mail.keep = keep_in(event.attributes);
     mail.trace = event.trace;
+    mail.traceparent = event.traceparent;
     mail.place = event.place;
     if (mail.age > mail.keep) mail.state = MailState::undeliverable;
     return mail;
@@ -230,6 +231,7 @@ std::vector<GroupOutput> mail_outputs(const MailReport& report, const HandledEve
         if (!reply->is_null()) answer["data"] = *reply;
         outputs.push_back(
             mail_output(mail_type(message->subject), std::move(answer), *message, options, now));
+        name_step_of(outputs.back(), handled);
     }
     return outputs;
 }

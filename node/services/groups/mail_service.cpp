@@ -200,7 +200,8 @@ void MailService::on_work(CallId call, const Result<GroupWork>& work, const Turn
     }
     if (work->id.empty()) return turn.out.stream(call, Ok{MailDelivery{}});
     if (work->events.empty()) return;
-    MailDelivery delivery{{}, mail_of(work->events.front()), work->attempt, work->failures};
+    MailDelivery delivery{
+        {}, mail_of(work->events.front()), work->attempt, work->failures, work->traceparent};
     delivery.work = work->id + work_suffix(delivery.message);
     delivery.message.state = MailState::delivered;
     Reader& reader = readers_.at(call);

@@ -3,6 +3,7 @@
 #include "auction/task.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/ancestry.hpp"
 #include "node/services/state/state_values.hpp"
 
@@ -67,6 +68,7 @@ LocalConflict local_conflict_of(crdt::View view, const ConflictRule& rule) {
         conflict.newest_ms = std::max(conflict.newest_ms, each.time.ms());
     }
     std::ranges::sort(conflict.rows, {}, &ConflictRow::dot);
+    if (!view.siblings.empty()) conflict.step = step_of_conflict(view);
     settle_conflict(view, rule);
     conflict.contest = contest_of(view);
     return conflict;

@@ -15,6 +15,7 @@
 
 #include "crdt/values.hpp"
 #include "node/calls/conflicts.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/policy/conflicts.hpp"
 #include <starling/question.hpp>
 
@@ -73,6 +74,7 @@ struct LocalConflict {
     std::vector<ConflictRow> rows;  // as stored
     Contest contest;                // after the merge rule; without values if that settles them
     std::uint64_t newest_ms = 0;    // the time of the latest row
+    Cause step{};                   // that found the conflict
 };
 
 // The result of one rung. Without a value the rung passes, and `reason` says why.

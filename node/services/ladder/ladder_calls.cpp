@@ -1,5 +1,6 @@
 // Ladder service: listing escalations, and resolving a conflict by hand.
 #include "crdt/store.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/ladder/ladder_service.hpp"
 #include "node/services/state/state_values.hpp"
@@ -106,7 +107,13 @@ void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& t
         record && record->shown.state == EscalationState::resolved && !record->is_closed;
     if (is_decided) return turn.out.answer(call, conflict_ended(record->shown));
     if (!record || !record->is_open()) {
-        return resolve_by_write(call, ask, WriteStep::set(ask.key, value, contest.type));
+        Cause found;
+        for (const crdt::View& view : store_.read(ask.key, turn.out)) {
+            if (view.type == type_of(contest.type) && !view.siblings.empty())
+                found = step_of_conflict(view);
+        }
+        return resolve_by_write(call, ask, WriteStep::set(ask.key, value, contest.type), found,
+                                turn);
     }
     auto fault = rules_.foreign_agent(choice.agent, self_.node);
     if (!fault && !is_escalated_to(*record, rule, choice.agent)) {
@@ -121,17 +128,33 @@ void LadderService::on(CallId call, const ConflictResolveAsk& ask, const Turn& t
 }
 
 // A conflict that is not escalated ends with an ordinary write, which needs no quorum.
-void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step) {
+void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step,
+                                     const Cause& conflict, const Turn& turn) {
     WriteOptions options{ask.choice.agent, ask.choice.reason};
     if (options.reason.empty()) options.reason = "conflict resolved";
+    const Cause caller = cause_of_call(turn);
+    const Cause cause = caller.step == 0 ? conflict : caller;
+    const Cause own = cause_after(cause, causes_.fresh_id());
+    options.trace = carried_trace({}, own);
     resolving_.insert(call);
-    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)},
-               [this, call](const Result<Written>& written, const Turn& later) {
-                   if (written) counts_.on_resolved_by_write();
-                   if (resolving_.erase(call) == 0) return;
-                   if (written) return later.out.answer(call, Ok{*written});
-                   later.out.answer(call, Failed{written.error()});
-               });
+    const auto then = [this, call, ask, cause, own, conflict](const Result<Written>& written,
+                                                              const Turn& later) {
+        if (written) {
+            counts_.on_resolved_by_write();
+            causes_.record({.kind = StepKind::resolve,
+                            .id = own.step,
+                            .cause = cause,
+                            .agent = ask.choice.agent,
+                            .subject = ask.key,
+                            .reason = ask.choice.reason,
+                            .also = {&conflict, cause.step == conflict.step ? 0U : 1U}},
+                           later.now);
+        }
+        if (resolving_.erase(call) == 0) return;
+        if (written) return later.out.answer(call, Ok{*written});
+        later.out.answer(call, Failed{written.error()});
+    };
+    calls_.ask(WriteAsk{{std::move(step)}, std::move(options)}, then);
 }
 
 void LadderService::resolve_by_record(CallId call, const LadderRecord& record,

@@ -36,6 +36,7 @@ LadderService::LadderService(const Cores& cores)
       store_(cores.store),
       rules_(cores.rules),
       calls_(cores.calls),
+      causes_(cores.causes),
       self_{cores.gossip.id(), cores.setup.boot},
       position_(cores.store),
       records_(cores, escalation_prefix,

@@ -122,7 +122,8 @@ private:
 
     // ladder_calls.cpp
     void describe(Contest& contest, const Turn& turn);
-    void resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step);
+    void resolve_by_write(CallId call, const ConflictResolveAsk& ask, WriteStep step,
+                          const Cause& conflict, const Turn& turn);
     void resolve_by_record(CallId call, const LadderRecord& record, const RungVerdict& verdict,
                            const Turn& turn);
 
@@ -130,6 +131,7 @@ private:
     crdt::Store& store_;
     StandingRules& rules_;
     ServiceCalls& calls_;
+    CauseLog& causes_;
     LadderDriver self_;
     Position position_;
     StrictRecords records_;

@@ -3,6 +3,7 @@
 #include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/questions.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/ladder/ladder_service.hpp"
 #include "node/services/state/state_values.hpp"
@@ -81,9 +82,9 @@ void LadderService::take_record_step(Item& item, const LadderRecord& record, con
     const std::string& name = record.shown.id;
     if (item.planned == Step::close) return close(record, turn);
     if (item.planned == Step::run) {
-        Contest contest = conflict_at(item.key, turn).value_or(LocalConflict{}).contest;
-        item.verdict =
-            runner_.start(record, std::move(contest), rules_.policy().conflict_rule(item.key));
+        LocalConflict local = conflict_at(item.key, turn).value_or(LocalConflict{});
+        item.verdict = runner_.start(record, std::move(local.contest),
+                                     rules_.policy().conflict_rule(item.key), local.step);
         if (item.verdict) end_step(name, false, turn);
         return;
     }
@@ -208,10 +209,25 @@ std::optional<std::string> LadderService::write_resolution(const LadderRecord& r
             auction::cut_text("conflict resolved (" + std::string(name_of(shown.rung)) + ") by " +
                               shown.by + (shown.reason.empty() ? "" : ": " + shown.reason));
     }
+    const Cause resolved =
+        cause_after(local.step, step_id(StepKind::resolve, std::string_view(shown.id)));
+    info.trace = carried_trace({}, resolved);
     const auto written =
         store_.write({crdt::Operation::assign(shown.key, resolution_row(record, local, value))},
                      info, turn.neighbours, turn.now, turn.out);
     if (!written) return std::nullopt;
+    const std::string_view id = shown.id;
+    const Cause answer{{}, step_id(StepKind::answer, std::string_view(shown.question))};
+    causes_.record({.kind = StepKind::resolve,
+                    .id = resolved.step,
+                    .cause = local.step,
+                    .agent = info.agent,
+                    .subject = shown.key,
+                    .reason = shown.reason,
+                    .detail = name_of(shown.rung),
+                    .also = {&answer, shown.rung == ConflictRung::human ? 1U : 0U},
+                    .others = {&id, 1}},
+                   turn.now);
     if (const auto item = items_.find(shown.id); item != items_.end())
         item->second.has_written = true;
     changed_.insert(shown.key);

@@ -1,6 +1,7 @@
 #include "node/services/ladder/rung_runner.hpp"
 
 #include "node/calls/questions.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 
 #include <algorithm>
@@ -65,7 +66,7 @@ Result<RungVerdict> choosing_verdict(RungVerdict verdict, const Value& value,
 }
 
 std::optional<RungVerdict> RungRunner::start(const LadderRecord& record, Contest contest,
-                                             const ConflictRule& rule) {
+                                             const ConflictRule& rule, const Cause& cause) {
     const Escalation& shown = record.shown;
     const bool negotiates = shown.rung == ConflictRung::negotiation;
     const auto passing = [&](std::string why) {
@@ -80,7 +81,7 @@ std::optional<RungVerdict> RungRunner::start(const LadderRecord& record, Contest
         return passing("the policy no longer has this rung");
     }
     if (agents.contains("")) return passing("a value was written without an agent name");
-    runs_[shown.id] = {shown.rung, std::move(contest)};
+    runs_[shown.id] = {shown.rung, std::move(contest), cause};
     if (shown.rung == ConflictRung::arbiter) consult(shown, rule.arbiter, {}, rule.arbiter_within);
     if (negotiates) negotiate(shown, agents, rule.negotiate);
     if (shown.rung == ConflictRung::human) ask_human(record);
@@ -110,6 +111,7 @@ void RungRunner::consult(const Escalation& escalation, const std::string& agent,
     ConsultAsk ask{agent, "conflict", conflict_request(escalation, run.contest), within};
     ask.waits_for_agent = false;
     ask.node = node;
+    ask.trace = carried_trace({}, run.cause);
     const auto then = [this, name = escalation.id, agent](const Result<Consulted>& proposal,
                                                           const Turn& turn) {
         const Consulted failed{ConsultEnd::failed, {}, "its answer cannot be read"};
@@ -147,8 +149,9 @@ void RungRunner::ask_human(const LadderRecord& record) {
         runs_.at(name).calls = {calls_.ask(QuestionWaitAsk{question->id}, on_ended)};
         listener_.on_asked(name);
     };
-    runs_.at(record.shown.id).calls = {
-        calls_.ask(QuestionOpenAsk{conflict_question(record)}, on_opened)};
+    Run& run = runs_.at(record.shown.id);
+    run.calls = {calls_.ask(QuestionOpenAsk{conflict_question(record), traceparent_of(run.cause)},
+                            on_opened)};
 }
 
 void RungRunner::on_human(const Escalation& escalation, const Result<HumanQuestion>& question,

@@ -41,7 +41,7 @@ public:
 
     // Returns the verdict at once if the rung has nobody to ask.
     [[nodiscard]] std::optional<RungVerdict> start(const LadderRecord& record, Contest contest,
-                                                   const ConflictRule& rule);
+                                                   const ConflictRule& rule, const Cause& cause);
     void stop(const std::string& name);
 
     [[nodiscard]] bool is_running(const std::string& name) const { return runs_.contains(name); }
@@ -50,6 +50,7 @@ private:
     struct Run {
         ConflictRung rung{};
         Contest contest;
+        Cause cause{};  // the step that found the conflict
         std::vector<CallId> calls{};
         std::size_t awaited = 0;     // proposals
         Value proposal{};            // the first one

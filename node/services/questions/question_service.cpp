@@ -3,6 +3,7 @@
 #include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "quorum/record.hpp"
 
@@ -48,6 +49,7 @@ QuestionService::QuestionService(const Cores& cores)
       quorum_(cores.quorum),
       rules_(cores.rules),
       calls_(cores.calls),
+      causes_(cores.causes),
       position_(cores.store),
       records_(cores, question_prefix,
                [this](const StrictRecord& stored, bool is_live, const Turn& turn) {
@@ -82,21 +84,24 @@ void QuestionService::on(CallId call, const QuestionOpenAsk& ask, const Turn& tu
                          "answer or withdraw open questions; ended ones are deleted after a day",
                          Changed::no}});
     }
-    if (request.evidence.keys.empty()) return store(call, request, turn);
-    cite_keys(call, std::move(request), 0);
+    const Cause cause = ask.traceparent.empty() ? cause_of_call(turn) : cause_in(ask.traceparent);
+    if (request.evidence.keys.empty()) return store(call, request, cause, turn);
+    cite_keys(call, std::move(request), 0, cause);
 }
 
-void QuestionService::cite_keys(CallId call, QuestionRequest request, std::size_t place) {
+void QuestionService::cite_keys(CallId call, QuestionRequest request, std::size_t place,
+                                const Cause& cause) {
     GetAsk get{request.evidence.keys[place].key, std::nullopt};
-    calls_.ask(std::move(get), [this, call, place, cited = std::move(request)](
+    calls_.ask(std::move(get), [this, call, place, cause, cited = std::move(request)](
                                    const Result<EntryPage>& page, const Turn& turn) mutable {
         if (page && !page->entries.empty()) cite_entry(cited, place, page->entries.front());
-        if (place + 1 == cited.evidence.keys.size()) return store(call, cited, turn);
-        cite_keys(call, std::move(cited), place + 1);
+        if (place + 1 == cited.evidence.keys.size()) return store(call, cited, cause, turn);
+        cite_keys(call, std::move(cited), place + 1, cause);
     });
 }
 
-void QuestionService::store(CallId call, const QuestionRequest& request, const Turn& turn) {
+void QuestionService::store(CallId call, const QuestionRequest& request, const Cause& cause,
+                            const Turn& turn) {
     const QuestionRecord fresh{request, store_.origin().node, wall_ms(turn.now.wall)};
     const auto create = [fresh](const Value& current, const Turn&) -> Result<Value> {
         const auto first = unpacked_record<QuestionRecord>(current);
@@ -104,7 +109,40 @@ void QuestionService::store(CallId call, const QuestionRequest& request, const T
         if (auto fault = fault_in_repeat(*first, fresh.request)) return tl::unexpected(*fault);
         return current;
     };
-    records_.change(request.id, create, responder(call, request.id), turn);
+    const auto then = [this, call, cause, id = request.id](const Result<Value>& value,
+                                                           const Turn& at) {
+        if (const auto record = value ? unpacked_record<QuestionRecord>(*value) : std::nullopt) {
+            causes_.record({.kind = StepKind::question,
+                            .id = step_id(StepKind::question, std::string_view(id)),
+                            .cause = cause,
+                            .agent = record->request.agent,
+                            .subject = id,
+                            .name = record->request.text},
+                           at.now);
+        }
+        responder(call, id)(value, at);
+    };
+    records_.change(request.id, create, then, turn);
+}
+
+void QuestionService::record_end(const Result<Value>& value, const Cause& cause, Moment now) {
+    const auto record = value ? unpacked_record<QuestionRecord>(*value) : std::nullopt;
+    if (!record) return;
+    const bool is_answered = record->state == QuestionState::answered;
+    if (!is_answered && record->state != QuestionState::withdrawn) return;
+    const std::string_view id = record->request.id;
+    const StepKind kind = is_answered ? StepKind::answer : StepKind::cancel;
+    const Cause question{{}, step_id(StepKind::question, id)};  // a query finds its trace
+    causes_.record({.kind = kind,
+                    .id = step_id(kind, id),
+                    .cause = cause,
+                    .agent = record->end.agent,
+                    .subject = id,
+                    .name = record->request.text,
+                    .reason = record->end.reason,
+                    .detail = is_answered ? value_in_brief(record->end.answer) : std::string(),
+                    .also = {&question, 1}},
+                   now);
 }
 
 // ---- ending
@@ -125,12 +163,14 @@ void QuestionService::on(CallId call, const QuestionAnswerAsk& ask, const Turn& 
         end_question(record, QuestionState::answered, reply, at.now.wall);
         return refusal;
     };
-    const auto respond = [this, call, ask](const Result<Value>& value, const Turn& at) {
+    const auto respond = [this, call, ask, cause = cause_of_call(turn)](const Result<Value>& value,
+                                                                        const Turn& at) {
         if (!value) return refuse_answer(call, ask, value.error(), at);
         const auto record = unpacked_record<QuestionRecord>(*value);
         if (auto late = record ? fault_in_reply(*record, ask.reply) : std::nullopt) {
             return at.out.answer(call, Failed{std::move(*late)});
         }
+        record_end(value, cause, at.now);
         responder(call, ask.id)(value, at);
     };
     edit(ask.id, answer, respond, turn);
@@ -165,7 +205,12 @@ void QuestionService::on(CallId call, const QuestionWithdrawAsk& ask, const Turn
         end_question(record, QuestionState::withdrawn, {{}, ask.agent, ask.reason}, at.now.wall);
         return std::nullopt;
     };
-    edit(ask.id, withdraw, responder(call, ask.id), turn);
+    const auto respond = [this, call, id = ask.id, cause = cause_of_call(turn)](
+                             const Result<Value>& value, const Turn& at) {
+        record_end(value, cause, at.now);
+        responder(call, id)(value, at);
+    };
+    edit(ask.id, withdraw, respond, turn);
 }
 
 void QuestionService::edit(const std::string& id, Edit change, StrictRecords::Then then,

@@ -55,8 +55,10 @@ private:
     using Edit = std::function<std::optional<Error>(QuestionRecord& record, const Turn& turn)>;
 
     // Fills in the versions and values of the evidence, from the key at `place` on, then stores it.
-    void cite_keys(CallId call, QuestionRequest request, std::size_t place);
-    void store(CallId call, const QuestionRequest& request, const Turn& turn);
+    void cite_keys(CallId call, QuestionRequest request, std::size_t place, const Cause& cause);
+    void store(CallId call, const QuestionRequest& request, const Cause& cause, const Turn& turn);
+    // Records the answer or the withdrawal that `cause` has led to.
+    void record_end(const Result<Value>& value, const Cause& cause, Moment now);
     void refuse_answer(CallId call, const QuestionAnswerAsk& ask, const Error& error,
                        const Turn& turn);
 
@@ -83,6 +85,7 @@ private:
     const quorum::Quorum& quorum_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
+    CauseLog& causes_;
     Position position_;
     StrictRecords records_;
     QuestionDrafts drafts_;

@@ -1,6 +1,7 @@
 #include "node/services/state/act_service.hpp"
 
 #include "base/mutant.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
 #include "quorum/record.hpp"
@@ -120,10 +121,13 @@ void ActService::on_lease(const Name& name, const Result<LeaseAnswer>& answer, c
         act.until = answer->until;
         if (act.stage == Stage::waiting) {
             act.stage = resumes ? Stage::running : Stage::beginning;
-            if (!resumes) begin(name, act);
+            if (!resumes) begin(name, act, turn);
         }
         if (act.stage != Stage::running || !act.caller) return;
-        const ActState state{LockPhase::renewed, name.second, act.fence};
+        const ActState state{.phase = LockPhase::renewed,
+                             .id = name.second,
+                             .fence = act.fence,
+                             .traceparent = parent_traceparent(act.options.trace)};
         return turn.out.stream(*act.caller, Ok{ActAnswer{state, act.until}});
     }
     act.until = {};
@@ -138,7 +142,15 @@ void ActService::on_lease(const Name& name, const Result<LeaseAnswer>& answer, c
     close(name);
 }
 
-void ActService::begin(const Name& name, const Section& act) {
+void ActService::begin(const Name& name, Section& act, const Turn& turn) {
+    const auto views =
+        causes_.is_on() ? store_.read(name.first, turn.out) : std::vector<crdt::View>();
+    for (const crdt::View& view : views) {
+        const auto record = view.type == crdt::Type::agreed
+                                ? quorum::Record::without_value(view.value)
+                                : std::nullopt;
+        if (record) act.lacked = position_.lacked(record->position);
+    }
     WriteStep step = WriteStep::begin(name.first, name.second);
     step.value = act.options.fields;
     step.replace = true;
@@ -168,6 +180,7 @@ void ActService::on_begun(const Name& name, const Result<Written>& written,
         act.stage = Stage::running;
         state.phase = LockPhase::acquired;
         state.fence = act.fence;
+        state.traceparent = record_read(act, page->entries.front(), turn);
         return turn.out.stream(*act.caller, Ok{ActAnswer{std::move(state), act.until}});
     }
     if (!written && written.error().code == ErrorCode::conflict) {
@@ -181,6 +194,27 @@ void ActService::on_begun(const Name& name, const Result<Written>& written,
     }
     if (!written && written.error().changed == Changed::no) return close(name);
     withdraw(name);  // I3
+}
+
+std::string ActService::record_read(Section& act, const Entry& entry, const Turn& turn) {
+    const Cause begun = cause_in(entry.traceparent);
+    const Cause asked = cause_in(act.options.trace);
+    // Another write may have followed the beginning of the act.
+    const bool is_own = asked.trace.is_zero() || asked.trace == begun.trace;
+    const Cause cause = is_own ? begun : asked;
+    const Cause read = cause_after(cause, causes_.fresh_id());
+    act.options.trace = carried_trace(act.options.trace, read);
+    if (!causes_.is_on()) return traceparent_of(read);
+    causes_.record({.kind = StepKind::read,
+                    .id = read.step,
+                    .cause = cause,
+                    .agent = act.options.agent,
+                    .subject = entry.key,
+                    .detail = value_in_brief(entry.value()),
+                    .behind = entry.behind || !act.lacked.empty(),
+                    .lacked = act.lacked},
+                   turn.now);
+    return traceparent_of(read);
 }
 
 void ActService::withdraw(const Name& name) {

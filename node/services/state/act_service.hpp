@@ -18,6 +18,7 @@
 
 #include "node/calls/agreement.hpp"
 #include "node/calls/locks.hpp"
+#include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
 
 #include <cstdint>
@@ -27,6 +28,7 @@
 #include <string>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 
@@ -38,7 +40,10 @@ public:
         : setup_(cores.setup),
           calls_(cores.calls),
           decisions_(cores.decisions),
-          rules_(cores.rules) {}
+          rules_(cores.rules),
+          store_(cores.store),
+          causes_(cores.causes),
+          position_(cores.store) {}
 
     void on(CallId call, const ActAsk& ask, const Turn& turn);
     void on(CallId call, const ActEndAsk& ask, const Turn& turn);
@@ -56,7 +61,8 @@ private:
         std::uint64_t fence = 0;
         Duration until{};  // by the boot-time clock; zero once the lease is lost
         std::uint32_t ends_in_flight = 0;
-        bool may_have_ended = false;  // the outcome of an end is unknown
+        bool may_have_ended = false;      // the outcome of an end is unknown
+        std::vector<crdt::Dot> lacked{};  // the last writer had seen these, and this node not
     };
 
     // An act that stopped running without an end.
@@ -76,9 +82,11 @@ private:
     };
 
     void on_lease(const Name& name, const Result<LeaseAnswer>& answer, const Turn& turn);
-    void begin(const Name& name, const Section& act);
+    void begin(const Name& name, Section& act, const Turn& turn);
     void on_begun(const Name& name, const Result<Written>& written, const Result<EntryPage>& page,
                   const Turn& turn);
+    // Records what the act has read. Returns the cause of the calls that are made during it.
+    std::string record_read(Section& act, const Entry& entry, const Turn& turn);
     // Removes the note of an act that its caller never acquired, then closes the act.
     void withdraw(const Name& name);
     // Sends the last item of the stream.
@@ -98,6 +106,9 @@ private:
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
     const StandingRules& rules_;
+    crdt::Store& store_;
+    CauseLog& causes_;
+    Position position_;
     std::map<Name, Section> acts_;
     std::map<CallId, Name> streams_;
     // The release of a lease may be delayed, so the lease alone does not show that an act is lost.

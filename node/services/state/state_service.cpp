@@ -134,7 +134,9 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     auto fault = changed_meanwhile(ask.steps, turn);
     if (!fault) fault = broken_contract(ask.steps, operations);
     if (fault) return turn.out.answer(call, Failed{*fault});
+    const crdt::Dot first = store_.next_dot();
     write(call, std::move(operations), options, {}, turn);
+    steps_.on_written(ask, first, turn);
 }
 
 // An event is told to others: it is to outlive this node's disk.
@@ -376,6 +378,7 @@ void StateService::tell_changes(const Turn& turn) {
         if (change.cause == crdt::Cause::remote) {
             count_latency(staleness_, age_of(change.time, turn.now.wall));
         }
+        steps_.on_change(change, turn);
         tell_change(change, count_change(change, turn), turn);
     }
 }

@@ -26,6 +26,7 @@
 #include "node/kit/turn.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
 
 #include <cstdint>
@@ -50,6 +51,7 @@ public:
           hooks_(cores.hooks),
           calls_(cores.calls),
           decisions_(cores.decisions),
+          steps_(cores),
           strict_(cores.quorum, cores.calls, cores.store, rules_) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
@@ -147,6 +149,7 @@ private:
     const WriteHooks& hooks_;
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
+    StateSteps steps_;
     StrictKeys strict_;
     std::map<CallId, Watcher> watchers_;
     std::multimap<std::uint64_t, Waiting>

@@ -1,6 +1,7 @@
 #include "node/services/state/state_values.hpp"
 
 #include "base/value_codec.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "quorum/record.hpp"
@@ -26,6 +27,9 @@ Entry written_by(const Shown& shown, WallTime now) {
     entry.agent = shown.author.agent;
     entry.reason = shown.author.reason;
     ShownTrace original = shown_trace(shown.author.trace, shown.time.ms());
+    entry.traceparent = traceparent_of(step_of_write(original.carried, shown.version));
+    if (const StepId cause = cause_in(original.carried).step; cause != 0)
+        entry.cause = step_hex(cause);
     entry.trace = std::move(original.trace);
     entry.written_ms = original.written_ms;
     entry.age = age_of(HybridTime::of(original.written_ms, 0), now);

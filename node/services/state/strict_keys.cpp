@@ -83,7 +83,7 @@ void keep_time_of_write(AgreedCopy& copy, std::uint64_t agreed_ms) {
     if (copy.version < quorum::floor_leap || copy.record.empty()) return;
     ShownTrace shown = shown_trace(copy.options.trace, agreed_ms);
     KeyRecord original;
-    original.trace = std::move(shown.trace);
+    original.trace = std::move(shown.carried);
     original.written_ms = shown.written_ms;
     copy.options.trace = stamped_trace(original);
 }

@@ -4,6 +4,7 @@
 #include "base/value_codec.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/tasks/task_steps.hpp"
 #include "node/services/tasks/task_values.hpp"
 
 #include <algorithm>
@@ -62,6 +63,7 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
     const auto offered = auctions_.offer(*spec, call, turn.now, turn.out);
     switch (offered.verdict) {
         case auction::OfferVerdict::taken:
+            record_offer(causes_, offered.task, *spec, turn);
             offers_[call] = {ask.task.skill, ask.task.key, ask.wait, false};
             return begin_wait(call, ask, offered.task, turn);
         case auction::OfferVerdict::invalid:
@@ -193,6 +195,8 @@ void TaskService::on_tick(const Turn& turn) {
         count_latency(awards_, awarded.after);
         decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
     }
+    for (const auction::Ranked& ranked : auctions_.take_ranked())
+        record_auction(causes_, ranked, turn);
     tell_acknowledged(turn);
     tell_finished(turn);
     expire_offers(turn);

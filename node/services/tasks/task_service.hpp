@@ -40,6 +40,7 @@ public:
           rules_(cores.rules),
           calls_(cores.calls),
           decisions_(cores.decisions),
+          causes_(cores.causes),
           here_(cores.store) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
@@ -135,6 +136,7 @@ private:
     const StandingRules& rules_;
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
+    CauseLog& causes_;
     Position here_;
     Early<auction::Finished> ends_;
     std::map<CallId, Offer> offers_;

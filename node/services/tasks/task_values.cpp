@@ -6,6 +6,7 @@
 #include "base/limits.hpp"
 #include "base/nearest.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/public_values.hpp"
 
@@ -207,7 +208,7 @@ TaskInfo info_of(const auction::TaskView& view) {
     info.stale_refused = view.refused;
     info.offered_ms = view.offered_ms;
     info.agent = view.agent;
-    info.trace = view.trace;
+    info.trace = plain_trace(view.trace);
     info.deadline_left = view.deadline_left;
     info.worker = view.worker;
     if (auction::is_final(view.state)) info.finished_ms = view.finished_ms;
@@ -309,7 +310,7 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     if (spec.run_limit < limits::task_duration_max) offer.run_limit = spec.run_limit;
     offer.attempts = spec.attempts_max;
     offer.agent = spec.agent;
-    offer.trace = spec.trace;
+    offer.trace = plain_trace(spec.trace);
     offer.backoff_min = spec.backoff_min;
     offer.backoff_max = spec.backoff_max;
     offer.within = spec.within;

@@ -2,7 +2,9 @@
 
 #include "auction/bid_values.hpp"
 #include "base/value_codec.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/tasks/task_steps.hpp"
 
 #include <charconv>
 #include <utility>
@@ -89,8 +91,11 @@ void send_bid_requests(auction::Auctions& auctions, const WorkerSlots& slots, co
                                 request.task.is_zero() ? "" : request.task.hex(),
                                 spec.key,
                                 spec.agent,
-                                spec.trace,
-                                request.within};
+                                plain_trace(spec.trace),
+                                request.within,
+                                request.task.is_zero()
+                                    ? parent_traceparent(spec.trace)
+                                    : traceparent_of(step_of_offer(request.task, spec.trace))};
         }
         told.bid_request->id = ticket_text(wanted.ticket);
         turn.out.stream(server, Ok{told}, Gate::open);

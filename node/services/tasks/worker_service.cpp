@@ -3,6 +3,7 @@
 #include "auction/bid_values.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
@@ -14,6 +15,7 @@ namespace starling::node {
 namespace {
 
 constexpr Duration contract_comes_within = std::chrono::seconds{1};
+constexpr std::size_t described_result_bytes = 1024;
 
 // A result that is neither accepted nor refused by then goes on being offered, unheard.  Its
 // custodians have to fetch a long one.
@@ -34,6 +36,12 @@ TaskStop stop_of(auction::StopReason reason) {
             return TaskStop::leaving;
     }
     return TaskStop::lost;
+}
+
+std::string_view stop_in_words(auction::StopReason reason) {
+    if (reason == auction::StopReason::cancelled) return "the task was cancelled or dead-lettered";
+    if (reason == auction::StopReason::run_limit) return "the attempt timed out";
+    return reason == auction::StopReason::leaving ? "its node is leaving" : "the award was lost";
 }
 
 }  // namespace
@@ -81,12 +89,13 @@ void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) 
     const auto result = detail::packed(ask.result, TaskFinishAsk::value_max);
     if (!result) return turn.out.answer(call, Failed{result.error()});
     if (refuses_result(call, *award, ask.result, turn)) return;
+    AttemptStep attempt = record_result(*award, ask.result, result->size(), turn);
     const auto verdict = auctions_.finish(*award, with_position(*result, here_.here(turn)),
                                           slots_.release(*award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
     const BootTime until = turn.now.boot_time + settle_within(*result);
     const auto later = std::ranges::upper_bound(finishes_, until, {}, &Finish::until);
-    finishes_.insert(later, Finish{call, *award, until});
+    finishes_.insert(later, Finish{call, *award, until, std::move(attempt)});
 }
 
 void WorkerService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
@@ -112,6 +121,7 @@ void WorkerService::end_attempt(CallId call, const Award& text, const auction::F
                                 const Turn& turn) {
     const auto award = award_of(text);
     if (!award) return turn.out.answer(call, Failed{award.error()});
+    record_failure(*award, fault.reason, turn);
     if (fault.kind == auction::FailureReason::stopped) slots_.drain_worker_of(*award, turn.now);
     report(call, auctions_.fail(*award, fault, slots_.release(*award), turn.now, turn.out), turn);
 }
@@ -120,6 +130,25 @@ void WorkerService::on(CallId call, const TaskProgressAsk& ask, const Turn& turn
     const auto award = award_of(ask.award);
     if (!award) return turn.out.answer(call, Failed{award.error()});
     report(call, auctions_.progress(*award, 0, ask.note), turn);
+}
+
+void WorkerService::record_failure(const auction::Award& award, std::string_view reason,
+                                   const Turn& turn) {
+    const AttemptStep* attempt = causes_.is_on() ? slots_.attempt_of(award) : nullptr;
+    if (attempt == nullptr) return;
+    record_attempt_end(causes_, *attempt,
+                       {StepKind::failure, award.task, *slots_.skill_of(award), reason}, turn);
+}
+
+AttemptStep WorkerService::record_result(const auction::Award& award, const Value& result,
+                                         std::size_t bytes, const Turn& turn) {
+    const AttemptStep* attempt = causes_.is_on() ? slots_.attempt_of(award) : nullptr;
+    if (attempt == nullptr) return {};
+    const std::string detail =
+        bytes > described_result_bytes ? std::to_string(bytes) + " bytes" : value_in_brief(result);
+    record_attempt_end(causes_, *attempt,
+                       {StepKind::result, award.task, *slots_.skill_of(award), {}, detail}, turn);
+    return *attempt;
 }
 
 void WorkerService::report(CallId call, auction::ReportVerdict verdict, const Turn& turn) {
@@ -174,6 +203,11 @@ void WorkerService::tell_settled(const Turn& turn) {
         const auto finish = std::find_if(finishes_.begin(), finishes_.end(),
                                          [&](const Finish& each) { return each.award == award; });
         if (finish == finishes_.end()) continue;
+        if (!settled.accepted && finish->attempt.own.step != 0) {
+            record_attempt_end(causes_, finish->attempt,
+                               {StepKind::failure, settled.task, {}, "its result came too late"},
+                               turn);
+        }
         turn.out.answer(finish->call, Ok{TaskReport{settled.accepted}});
         finishes_.erase(finish);
     }
@@ -208,21 +242,26 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
     const auction::Record& task = assignment.record;
     const Duration left =
         assignment.deadline_left > Duration{0} ? assignment.deadline_left : task.spec.deadline;
-    slots_.occupy(assignment.worker, {task.id, assignment.epoch}, task.spec.skill,
-                  left > Duration{0} ? std::optional(arrival.at + left) : std::nullopt);
+    const AttemptStep& attempt =
+        slots_.occupy(assignment.worker, {task.id, assignment.epoch}, task.spec.skill,
+                      left > Duration{0} ? std::optional(arrival.at + left) : std::nullopt,
+                      step_of_attempt(assignment));
+    record_attempt(causes_, assignment, attempt,
+                   behind ? here_.lacked(task.spec.position) : std::vector<crdt::Dot>(), turn);
     if (refuses_assignment(assignment, turn)) return;
     AssignmentNews told;
     told.assignment = {award_text(task.id, assignment.epoch),
                        task.spec.skill,
                        detail::unpacked(task.spec.payload),
                        task.spec.key,
-                       task.spec.trace,
+                       plain_trace(task.spec.trace),
                        assignment.attempt,
                        task.spec.deadline,
                        task.spec.run_limit,
                        task.spec.agent,
                        assignment.deadline_left,
                        behind};
+    told.assignment.traceparent = traceparent_of(attempt.own);
     if (assignment.price) told.assignment.bid = auction::public_bid(*assignment.price);
     // The custodians have stored the task, so this need not wait for the local disk.
     turn.out.stream(*server, Ok{std::move(told)}, Gate::open);
@@ -235,6 +274,7 @@ bool WorkerService::refuses_assignment(const auction::Assignment& assignment, co
     const auto fault =
         rules_.fault_in(Governed::tasks, task.spec.skill, detail::unpacked(task.spec.payload));
     if (!fault) return false;
+    record_failure({task.id, assignment.epoch}, fault->message, turn);
     auction::Fault why{fault->message, false, std::nullopt};
     if (fault->name == "contract_missing") why.retry_after = contract_comes_within;
     auctions_.fail({task.id, assignment.epoch}, why, slots_.release({task.id, assignment.epoch}),
@@ -249,6 +289,7 @@ bool WorkerService::refuses_result(CallId call, const auction::Award& award, con
     if (skill == nullptr) return false;
     auto fault = rules_.fault_in(Governed::results, *skill, result);
     if (!fault) return false;
+    record_failure(award, fault->message, turn);
     auctions_.fail(award, {fault->message, true, std::nullopt}, slots_.release(award), turn.now,
                    turn.out);
     fault->changed = Changed::yes;
@@ -263,6 +304,7 @@ void WorkerService::tell_stopped(const Turn& turn) {
         const auto early = assignments_.take(
             [&](const Arrival& each) { return each.assignment.worker == stopped.worker; });
         for (const Arrival& each : early) tell_assignment(each, true, turn);
+        record_failure({stopped.task, stopped.epoch}, stop_in_words(stopped.reason), turn);
         AssignmentNews told;
         told.assignment.award = award_text(stopped.task, stopped.epoch);
         told.stop = stop_of(stopped.reason);

@@ -25,6 +25,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace starling::node {
@@ -36,6 +37,7 @@ public:
     explicit WorkerService(const Cores& cores)
         : auctions_(cores.auctions),
           rules_(cores.rules),
+          causes_(cores.causes),
           node_name_(cores.setup.name),
           here_(cores.store),
           slots_(cores.auctions) {}
@@ -72,6 +74,7 @@ private:
         CallId call;
         auction::Award award;
         BootTime until;
+        AttemptStep attempt{};
     };
 
     struct Arrival {
@@ -80,6 +83,10 @@ private:
     };
 
     void end_attempt(CallId call, const Award& text, const auction::Fault& fault, const Turn& turn);
+    // These record nothing unless a slot runs the award.
+    void record_failure(const auction::Award& award, std::string_view reason, const Turn& turn);
+    AttemptStep record_result(const auction::Award& award, const Value& result, std::size_t bytes,
+                              const Turn& turn);
     static void report(CallId call, auction::ReportVerdict verdict, const Turn& turn);
     void tell_assignments(const Turn& turn);
     void tell_assignment(const Arrival& arrival, bool behind, const Turn& turn);
@@ -93,6 +100,7 @@ private:
 
     auction::Auctions& auctions_;
     const StandingRules& rules_;
+    CauseLog& causes_;
     std::string node_name_;
     Position here_;
     Early<Arrival> assignments_;

@@ -84,9 +84,17 @@ void WorkerSlots::drain_worker_of(const auction::Award& award, Moment now) {
     auctions_.drain_agent(servers_.at(slots_.at(busy->first)).owner.id, now);
 }
 
-void WorkerSlots::occupy(Slot slot, const auction::Award& award, const std::string& skill,
-                         std::optional<BootTime> deadline) {
-    busy_[slot] = {award, skill, deadline};
+const AttemptStep& WorkerSlots::occupy(Slot slot, const auction::Award& award,
+                                       const std::string& skill, std::optional<BootTime> deadline,
+                                       const Cause& own) {
+    Busy& busy = busy_[slot];
+    busy = {award, skill, deadline, {own, servers_.at(slots_.at(slot)).owner.profile.agent}};
+    return busy.attempt;
+}
+
+const AttemptStep* WorkerSlots::attempt_of(const auction::Award& award) const {
+    const auto busy = slot_of(award);
+    return busy == busy_.end() ? nullptr : &busy->second.attempt;
 }
 
 std::optional<BootTime> WorkerSlots::deadline_of(const TaskId& task) const {

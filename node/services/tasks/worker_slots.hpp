@@ -15,6 +15,7 @@
 #include "auction/auctions.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/turn.hpp"
+#include "node/services/tasks/task_steps.hpp"
 
 #include <cstdint>
 #include <map>
@@ -49,8 +50,11 @@ public:
     // The worker that runs this award gets no more tasks.
     void drain_worker_of(const auction::Award& award, Moment now);
 
-    void occupy(Slot slot, const auction::Award& award, const std::string& skill,
-                std::optional<BootTime> deadline);
+    // Returns the attempt, whose step is `own`. REQUIRES: server_of(slot).
+    const AttemptStep& occupy(Slot slot, const auction::Award& award, const std::string& skill,
+                              std::optional<BootTime> deadline, const Cause& own);
+    // Null if no slot runs this award.
+    [[nodiscard]] const AttemptStep* attempt_of(const auction::Award& award) const;
     // Empty if the task has no deadline, or does not run here.
     [[nodiscard]] std::optional<BootTime> deadline_of(const TaskId& task) const;
     // Null if no slot runs this award.
@@ -73,6 +77,7 @@ private:
         auction::Award award;
         std::string skill;
         std::optional<BootTime> deadline{};
+        AttemptStep attempt{};
         std::optional<Slot> lent{};
         std::set<CallId> waits{};  // the SlotLendAsks of this task
     };

@@ -3,9 +3,11 @@
 #include "base/mutant.hpp"
 #include "node/calls/consults.hpp"
 #include "node/calls/questions.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/votes/vote_input.hpp"
 #include "node/services/votes/vote_rules.hpp"
+#include "node/services/votes/vote_steps.hpp"
 #include "node/services/votes/vote_views.hpp"
 #include "quorum/quorum.hpp"
 
@@ -163,7 +165,7 @@ void VoteCoordinator::consult(const std::string& id, const VoteRecord& record) {
                    .topic = std::string(vote_topic),
                    .data = elector_request(id, record),
                    .within = record.terms.within,
-                   .trace = record.trace,
+                   .trace = carried_trace(record.trace, step_of_vote(id, record)),
                    .behind = !record.position.empty() && !position_.is_reached(record.position)};
     for (const std::uint32_t elector : pending_electors(record)) {
         const auto on_end = [this, id, asked, elector](const Result<Consulted>& end,
@@ -211,7 +213,7 @@ void VoteCoordinator::ask_human(const std::string& id, const VoteRecord& record)
     const auto on_answer = [this, id](const Result<HumanQuestion>& question, const Turn& at) {
         on_question(id, question, at.now.boot_time);
     };
-    QuestionOpenAsk ask{vote_question(id, record)};
+    QuestionOpenAsk ask{vote_question(id, record), traceparent_of(step_of_vote(id, record))};
     // The policy may not let a successor speak for the asker.
     if (rules_.foreign_agent(record.asker, gossip_.id())) ask.request.agent.clear();
     open_.at(id).calls = {calls_.ask(std::move(ask), on_answer)};

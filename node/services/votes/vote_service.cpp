@@ -6,6 +6,7 @@
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/votes/vote_input.hpp"
+#include "node/services/votes/vote_steps.hpp"
 #include "node/services/votes/vote_views.hpp"
 
 #include <algorithm>
@@ -56,11 +57,12 @@ VoteService::VoteService(const Cores& cores)
       rules_(cores.rules),
       calls_(cores.calls),
       metrics_(cores.decisions),
+      causes_(cores.causes),
       self_(cores.gossip.id()),
       position_(cores.store),
       records_(cores, vote_prefix,
-               [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
-                   on_record(stored, turn);
+               [this](const StrictRecord& stored, bool is_live, const Turn& turn) {
+                   on_record(stored, is_live, turn);
                }),
       coordinator_(cores, records_) {}
 
@@ -86,11 +88,13 @@ void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
         return answer(call, tl::unexpected(too_many_votes(index_.is_full())), turn);
     }
     metrics_.begin(call, DecisionKind::vote, motion.agent, turn.now.boot_time);
-    const auto store = [this, call, id, timeout = motion.timeout](VoteRecord record,
+    const auto store = [this, call, id, timeout = motion.timeout](VoteRecord draft,
                                                                   const Turn& at) {
-        open(call, id, std::move(record), timeout, at);
+        open(call, id, std::move(draft), timeout, at);
     };
-    coordinator_.begin(id, new_record(call, motion, std::move(*terms), turn), store, turn);
+    VoteRecord record = new_record(call, motion, std::move(*terms), turn);
+    record_vote_opened(causes_, id, record, turn.now);
+    coordinator_.begin(id, std::move(record), store, turn);
 }
 
 VoteRecord VoteService::new_record(CallId call, const Motion& motion, VoteTerms terms,
@@ -135,7 +139,7 @@ void VoteService::delete_expired(const Turn& turn) {
     }
 }
 
-void VoteService::on_record(const StrictRecord& stored, const Turn& turn) {
+void VoteService::on_record(const StrictRecord& stored, bool is_live, const Turn& turn) {
     const std::string& id = stored.name;
     const auto record = vote_record_in(stored.value);
     const auto* bytes = stored.value.as<Value::Bytes>();
@@ -144,6 +148,8 @@ void VoteService::on_record(const StrictRecord& stored, const Turn& turn) {
         index_.erase(id);
     } else if (record->phase == VotePhase::closed) {
         index_.put(id, record->closed_ms, bytes->size());
+        if (is_live && record->coordinator == self_)
+            record_vote_closed(causes_, id, *record, turn.now);
     } else {
         index_.put(id, std::nullopt, bytes->size());
         return coordinator_.follow(id, *record, turn.now.boot_time);

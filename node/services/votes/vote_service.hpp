@@ -57,7 +57,7 @@ private:
         std::optional<CallId> inner{};  // the call to the agreement service
     };
 
-    void on_record(const StrictRecord& stored, const Turn& turn);
+    void on_record(const StrictRecord& stored, bool is_live, const Turn& turn);
     [[nodiscard]] VoteRecord new_record(CallId call, const Motion& motion, VoteTerms terms,
                                         const Turn& turn);
     void open(CallId call, const std::string& id, VoteRecord record, Duration timeout,
@@ -72,6 +72,7 @@ private:
     const StandingRules& rules_;
     ServiceCalls& calls_;
     DecisionMetrics& metrics_;
+    CauseLog& causes_;
     NodeId self_;
     Position position_;
     StrictRecords records_;

@@ -1,0 +1,133 @@
+#include "node/core/call_steps.hpp"
+
+#include <string>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+StepId reservation_step_id(const Reservation& reservation) {
+    return step_id(StepKind::reserve, std::string_view(reservation.id),
+                   step_id(StepKind::reserve, std::string_view(reservation.limit)));
+}
+
+// This node does not know the trace of the earlier step, so a query finds it by its id.
+void link_earlier_step(StepNote& step, const Cause& earlier) {
+    step.also = {&earlier, 1};
+}
+
+}  // namespace
+
+template <class Ask, class Record>
+void CallSteps::on_success(CallId call, std::string_view agent, const Turn& turn, Record record) {
+    if (!causes_.is_on()) return;
+    expected_[call] = [this, cause = cause_of_call(turn),
+                       actor = std::string(acting_agent(agent, turn)),
+                       record = std::move(record)](ByteView response, Moment now) {
+        const auto answer = answer_from<typename Ask::Answer>(decoder_, response);
+        if (answer)
+            record(*answer, StepNote{.id = causes_.fresh_id(), .cause = cause, .agent = actor},
+                   now);
+    };
+}
+
+void CallSteps::expect(CallId call, const ReserveAsk& ask, const Turn& turn) {
+    const auto record = [this, limit = ask.limit, id = ask.options.id, amount = ask.amount](
+                            const ReserveOutcome& outcome, StepNote step, Moment now) {
+        if (outcome.reservation.repeated) return;
+        const std::string detail = amount.text();
+        const std::string attempted = outcome.refusal ? "to reserve from " + limit : std::string();
+        step.detail = detail;
+        if (outcome.refusal) {
+            step.kind = StepKind::failure;
+            step.subject = id.empty() ? limit : id;
+            step.name = attempted;
+            step.reason = outcome.refusal->message;
+        } else {
+            step.kind = StepKind::reserve;
+            step.id = reservation_step_id(outcome.reservation);
+            step.subject = outcome.reservation.id;
+            step.name = limit;
+        }
+        causes_.record(step, now);
+    };
+    on_success<ReserveAsk>(call, ask.options.agent, turn, record);
+}
+
+void CallSteps::expect(CallId call, const SettleAsk& ask, const Turn& turn) {
+    const auto record = [this, kind = ask.settlement.kind](const Reservation& reservation,
+                                                           StepNote step, Moment now) {
+        const Cause reserved{{}, reservation_step_id(reservation)};
+        const std::string detail =
+            reservation.counted.text() + " of " + reservation.amount.text() + " counts";
+        step.kind = kind == SettlementKind::give_back ? StepKind::release : StepKind::settle;
+        step.subject = reservation.id;
+        step.name = reservation.limit;
+        step.detail = detail;
+        link_earlier_step(step, reserved);
+        causes_.record(step, now);
+    };
+    on_success<SettleAsk>(call, {}, turn, record);
+}
+
+void CallSteps::expect(CallId call, const TaskCancelAsk& ask, const Turn& turn) {
+    const auto record = [this, reason = ask.reason](const TaskInfo& task, StepNote step,
+                                                    Moment now) {
+        const auto id = TaskId::from_hex(task.id);
+        if (task.state != TaskState::cancelled || !id) return;
+        const Cause offer{{}, step_id(StepKind::offer, id->view())};
+        step.kind = StepKind::cancel;
+        step.subject = task.id;
+        step.reason = reason;
+        link_earlier_step(step, offer);
+        causes_.record(step, now);
+    };
+    on_success<TaskCancelAsk>(call, {}, turn, record);
+}
+
+void CallSteps::expect(CallId call, const DecideProposeAsk& /*ask*/, const Turn& turn) {
+    const auto record = [this](const Decision& decision, StepNote step, Moment now) {
+        if (decision.outcome != RegisterOutcome::applied) return;
+        step.kind = StepKind::vote;
+        step.id = step_id(StepKind::vote, std::string_view(decision.name));
+        step.subject = decision.name;
+        step.reason = decision.question;
+        causes_.record(step, now);
+    };
+    on_success<DecideProposeAsk>(call, {}, turn, record);
+}
+
+void CallSteps::expect(CallId call, const DecideVoteAsk& ask, const Turn& turn) {
+    const auto record = [this, ballot = ask.ballot](const Decision& decision, StepNote step,
+                                                    Moment now) {
+        if (decision.outcome != RegisterOutcome::applied) return;
+        const Cause proposal{{}, step_id(StepKind::vote, std::string_view(decision.name))};
+        step.kind = StepKind::ballot;
+        step.subject = decision.name;
+        step.reason = ballot.reason;
+        step.detail = ballot.option;
+        link_earlier_step(step, proposal);
+        causes_.record(step, now);
+        if (!decision.closed) return;
+        causes_.record({.kind = StepKind::decision,
+                        .id = causes_.fresh_id(),
+                        .cause = cause_after(step.cause, step.id),
+                        .subject = decision.name,
+                        .reason = decision.why,
+                        .detail = decision.decided},
+                       now);
+    };
+    on_success<DecideVoteAsk>(call, ask.ballot.agent, turn, record);
+}
+
+bool CallSteps::on_answers(const Effects& out, Moment now) {
+    const std::size_t before = expected_.size();
+    if (before == 0) return false;
+    for (const Answer& answer : out.answers()) {
+        const auto expected = expected_.extract(answer.call);
+        if (expected) expected.mapped()(out.view(answer.body), now);
+    }
+    return expected_.size() < before;
+}
+
+}  // namespace starling::node

@@ -1,0 +1,155 @@
+#include "node/services/state/state_steps.hpp"
+
+#include "node/kit/carried_causes.hpp"
+#include "node/kit/key_records.hpp"
+#include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
+#include "node/services/state/state_values.hpp"
+#include "quorum/record.hpp"
+#include <starling/mail.hpp>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t described_value_bytes = 1024;  // a longer value is not decoded for its step
+
+std::string stored_value_in_brief(const Bytes& bytes) {
+    if (bytes.size() > described_value_bytes) return std::to_string(bytes.size()) + " bytes";
+    return value_in_brief(detail::unpacked(bytes));
+}
+
+struct WriteSummary {
+    StepKind kind = StepKind::write;
+    std::string detail{};
+};
+
+WriteSummary summary_of_strict(const Bytes& bytes) {
+    const bool is_short = bytes.size() <= described_value_bytes;
+    const auto record =
+        is_short ? quorum::Record::from(bytes) : quorum::Record::without_value(bytes);
+    if (!record) return {};
+    if (record->step == quorum::ActStep::fail) return {StepKind::act_end, "it failed"};
+    if (record->value_version && record->step == quorum::ActStep::end) return {StepKind::act_end};
+    const bool begins = record->step == quorum::ActStep::begin;
+    return {begins ? StepKind::act : StepKind::write,
+            is_short && !begins ? value_in_brief(record->value) : std::string()};
+}
+
+WriteSummary summary_of_change(const crdt::Change& change) {
+    if (change.type == crdt::Type::set) {
+        return {StepKind::write,
+                (change.after ? "with " : "without ") + stored_value_in_brief(change.element)};
+    }
+    if (!change.after) return {StepKind::erase};
+    if (change.type == crdt::Type::agreed) return summary_of_strict(*change.after);
+    return {StepKind::write, stored_value_in_brief(*change.after)};
+}
+
+}  // namespace
+
+// A deletion can take any number of operations, so the dots are counted from the end.
+void StateSteps::on_written(const WriteAsk& ask, const crdt::Dot& first, const Turn& turn) {
+    crdt::Dot dot = store_.next_dot();
+    if (!causes_.is_on() || dot == first) return;
+    const bool is_one_each = dot.counter - first.counter == ask.steps.size();
+    for (std::size_t place = ask.steps.size(); place-- > 0;) {
+        --dot.counter;
+        const WriteStep& step = ask.steps[place];
+        if (step.action == WriteAction::publish) {
+            record_event(step, ask.options, dot, turn);
+        } else if (!is_one_each) {
+            return;
+        }
+    }
+}
+
+void StateSteps::record_event(const WriteStep& step, const WriteOptions& options,
+                              const crdt::Dot& dot, const Turn& turn) {
+    const bool is_message = step.key.starts_with(mail_types);
+    if (!is_message && step.key.starts_with(reserved_prefix)) return;  // I2
+    const auto* id = step.value["id"].as<std::string>();
+    const auto* subject = step.value["subject"].as<std::string>();
+    const std::string version = id == nullptr ? version_text(dot) : std::string();
+    StepNote note{.kind = is_message ? StepKind::send : StepKind::publish,
+                  .id = write_step_id(dot),
+                  .cause = cause_in(options.trace),
+                  .agent = acting_agent(options.agent, turn),
+                  .subject = id == nullptr ? version : *id,
+                  .name = step.key,
+                  .reason = options.reason};
+    std::string recipient;
+    if (is_message) {
+        CloudEvent event;
+        event.type = step.key;
+        recipient = mail_of(event).to;
+        note.name = recipient;
+    } else if (subject != nullptr) {
+        note.detail = *subject;
+    }
+    causes_.record(note, turn.now);
+}
+
+void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
+    if (!causes_.is_on()) return;
+    if (change.cause == crdt::Cause::write) return record_write(change, turn);
+    if (change.contest) record_conflict(*change.contest, turn);
+}
+
+void StateSteps::record_write(const crdt::Change& change, const Turn& turn) {
+    if (change.key.starts_with(group_prefix) || !service_range(change.key).empty()) return;  // I2
+    if (!change.before && !change.after) return;
+    const WriteSummary summary = summary_of_change(change);
+    const bool is_act = summary.kind == StepKind::act || summary.kind == StepKind::act_end;
+    StepNote note{.kind = summary.kind,
+                  .id = write_step_id(change.version),
+                  .cause = cause_in(shown_trace(change.author.trace, 0).carried),
+                  .agent = change.author.agent,
+                  .subject = change.key,
+                  .detail = summary.detail};
+    if (is_act)
+        note.name = change.author.reason.empty() ? std::string_view("an act")
+                                                 : std::string_view(change.author.reason);
+    if (!is_act) note.reason = change.author.reason;
+    Cause handler;
+    if (change.author.reason.starts_with("group ")) {
+        if (const auto noted = hooks_.set_causes.extract(change.key)) handler = noted.mapped();
+    }
+    if (handler.step != 0) note.also = {&handler, 1};
+    causes_.record(note, turn.now);
+}
+
+// Only the writers' nodes record it, so that a large mesh does not repeat the step.
+void StateSteps::record_conflict(const crdt::View& view, const Turn& turn) {
+    const auto is_own = [&](const crdt::Sibling& each) {
+        return each.version.origin.node == store_.origin().node;
+    };
+    const auto is_same = [&](const crdt::Sibling& each) {
+        return each.value == view.siblings.front().value;
+    };
+    if (std::ranges::none_of(view.siblings, is_own)) return;
+    if (std::ranges::all_of(view.siblings, is_same)) return;
+    std::vector<Cause> writes;
+    std::string writers;
+    for (const crdt::Sibling& each : view.siblings) {
+        writes.push_back(step_of_write(shown_trace(each.author.trace, 0).carried, each.version));
+        writers.append(writers.empty() ? "written concurrently by " : ", ");
+        writers.append(each.author.agent.empty() ? each.version.origin.node.brief()
+                                                 : each.author.agent);
+    }
+    const Cause conflict = step_of_conflict(view);
+    std::iter_swap(writes.begin(), std::ranges::find(writes, conflict.trace, &Cause::trace));
+    causes_.record({.kind = StepKind::conflict,
+                    .id = conflict.step,
+                    .cause = writes.front(),
+                    .subject = view.key,
+                    .detail = writers,
+                    .also = std::span(writes).subspan(1)},
+                   turn.now);
+}
+
+}  // namespace starling::node

@@ -1,0 +1,39 @@
+// Records the steps of writes, events, messages and conflicts.
+//
+// Invariants:
+//   I1  Each operation is one step, which only the node that wrote it records. Any node can derive
+//       its id from the version of the value or the event.
+//   I2  The records of services, receipts and other reserved events have no steps.
+//
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "node/calls/state.hpp"
+#include "node/kit/service.hpp"
+#include "node/kit/write_hook.hpp"
+
+namespace starling::node {
+
+class StateSteps {
+public:
+    explicit StateSteps(const Cores& cores)
+        : causes_(cores.causes), store_(cores.store), hooks_(cores.hooks) {}
+
+    // The events of a write. `first` is what the store's next dot was before it.
+    void on_written(const WriteAsk& ask, const crdt::Dot& first, const Turn& turn);
+
+    void on_change(const crdt::Change& change, const Turn& turn);
+
+private:
+    void record_event(const WriteStep& step, const WriteOptions& options, const crdt::Dot& dot,
+                      const Turn& turn);
+    void record_write(const crdt::Change& change, const Turn& turn);
+    void record_conflict(const crdt::View& view, const Turn& turn);
+
+    CauseLog& causes_;
+    const crdt::Store& store_;
+    WriteHooks& hooks_;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,144 @@
+#include "node/services/tasks/task_steps.hpp"
+
+#include "auction/bid_values.hpp"
+#include "node/kit/carried_causes.hpp"
+
+#include <algorithm>
+
+namespace starling::node {
+namespace {
+
+StepId award_step_id(const TaskId& task, std::uint32_t round) {
+    return step_id(StepKind::award, task.view(), round);
+}
+
+bool has_answered(const auction::Quote& row) {
+    using Outcome = auction::BidOutcome;
+    return row.outcome != Outcome::busy && row.outcome != Outcome::unmatched &&
+           row.outcome != Outcome::breaker_open;
+}
+
+// Such as "cost 2, confidence 0.8".
+std::string price_in_words(const auction::Price& price) {
+    const Value fields = auction::value_of(price);
+    std::string text;
+    for (const char* name : {"cost", "seconds", "confidence"}) {
+        if (fields[name].is_null()) continue;
+        text.append(text.empty() ? "" : ", ").append(name).append(" ");
+        text.append(value_in_brief(fields[name]));
+    }
+    return text;
+}
+
+std::string why_awarded(const auction::Ranked& ranked, const auction::QuoteTable& table) {
+    const auto valid =
+        1 + std::ranges::count(table.rows, auction::BidOutcome::lost, &auction::Quote::outcome);
+    if (valid == 1 && table.omitted == 0) return "the only worker that could take it";
+    const std::string rule =
+        ranked.prefer ? value_in_brief(auction::value_of(*ranked.prefer)) : "\"cheapest\"";
+    return "the best of " + std::string(table.omitted == 0 ? "" : "at least ") +
+           std::to_string(valid) + " workers by " + rule;
+}
+
+}  // namespace
+
+Cause step_of_offer(const TaskId& task, std::string_view trace) {
+    return cause_after(trace, step_id(StepKind::offer, task.view()));
+}
+
+void record_offer(CauseLog& causes, const TaskId& task, const auction::TaskSpec& spec,
+                  const Turn& turn) {
+    if (!causes.is_on()) return;
+    const std::string_view key = spec.key;
+    causes.record({.kind = StepKind::offer,
+                   .id = step_id(StepKind::offer, task.view()),
+                   .cause = cause_in(spec.trace),
+                   .agent = acting_agent(spec.agent, turn),
+                   .subject = task.hex(),
+                   .name = spec.skill,
+                   .others = {&key, key.empty() ? 0U : 1U}},
+                  turn.now);
+}
+
+void record_auction(CauseLog& causes, const auction::Ranked& ranked, const Turn& turn) {
+    if (!causes.is_on()) return;
+    const auction::QuoteTable table = auction::table_from(ranked.table);
+    const Cause offer = step_of_offer(ranked.task, ranked.trace);
+    const std::string id = ranked.task.hex();
+    StepNote award{.kind = StepKind::award,
+                   .id = award_step_id(ranked.task, ranked.round),
+                   .cause = offer,
+                   .agent = ranked.winner,
+                   .subject = id,
+                   .name = ranked.skill};
+    Cause winning_bid;
+    std::string winning_price;
+    for (const auction::Quote& row : table.rows) {
+        if (!has_answered(row)) continue;
+        const std::string price = price_in_words(row.price);
+        const std::string outcome(name_of(row.outcome));
+        const StepId bid = causes.fresh_id();
+        causes.record(
+            {.kind = StepKind::bid,
+             .id = bid,
+             .cause = offer,
+             .agent = row.worker.agent,
+             .subject = id,
+             .name = ranked.skill,
+             .reason = row.price.reason,
+             .detail = price.empty() ? outcome : std::string(price).append(": ").append(outcome)},
+            turn.now);
+        if (row.outcome != auction::BidOutcome::won) continue;
+        winning_bid = {offer.trace, bid};
+        winning_price = price;
+        award.also = {&winning_bid, 1};
+    }
+    const std::string reason = why_awarded(ranked, table);
+    award.reason = reason;
+    award.detail = winning_price;
+    causes.record(award, turn.now);
+}
+
+Cause step_of_attempt(const auction::Assignment& assignment) {
+    const auction::Record& task = assignment.record;
+    const auction::Epoch& epoch = assignment.epoch;
+    const std::uint64_t award = epoch.granter.prefix() + (epoch.term << 32U) + epoch.round;
+    return {step_of_offer(task.id, task.spec.trace).trace,
+            step_id(StepKind::attempt, task.id.view(), award)};
+}
+
+void record_attempt(CauseLog& causes, const auction::Assignment& assignment,
+                    const AttemptStep& attempt, std::span<const crdt::Dot> lacked,
+                    const Turn& turn) {
+    if (!causes.is_on()) return;
+    const auction::Record& task = assignment.record;
+    const Cause award{attempt.own.trace, award_step_id(task.id, assignment.epoch.round)};
+    const std::string number =
+        assignment.attempt > 1 ? "attempt " + std::to_string(assignment.attempt) : std::string();
+    causes.record({.kind = StepKind::attempt,
+                   .id = attempt.own.step,
+                   .cause = {attempt.own.trace, step_id(StepKind::offer, task.id.view())},
+                   .agent = attempt.agent,
+                   .subject = task.id.hex(),
+                   .name = task.spec.skill,
+                   .detail = number,
+                   .also = {&award, assignment.price ? 1U : 0U},
+                   .behind = !lacked.empty(),
+                   .lacked = lacked},
+                  turn.now);
+}
+
+void record_attempt_end(CauseLog& causes, const AttemptStep& attempt, const AttemptEnd& end,
+                        const Turn& turn) {
+    causes.record({.kind = end.kind,
+                   .id = causes.fresh_id(),
+                   .cause = attempt.own,
+                   .agent = attempt.agent,
+                   .subject = end.task.hex(),
+                   .name = end.skill,
+                   .reason = end.reason,
+                   .detail = end.detail},
+                  turn.now);
+}
+
+}  // namespace starling::node
