@@ -1,0 +1,61 @@
+// The console with many tabs, a lost majority and a killed node.
+import assert from "node:assert/strict";
+import type * as Api from "../src/openapi";
+import { group, Tab } from "./browser";
+import { until } from "./mesh";
+
+const FAILOVER_MS = 5000;
+
+group("faults", async ({ mesh, check, open }) => {
+  const tab = await open(mesh.link);
+  const { page } = tab;
+  await tab.shows("Overview");
+
+  await check("ten tabs all load, and all follow the mesh", async () => {
+    const address = `${tab.origin}/console/#/records`;
+    const tabs = await Promise.all(Array.from({ length: 10 }, () => Tab.in(page.context(), address)));
+    for (const each of tabs) await each.shows("Records");
+    await mesh.ask("PUT /v1/state/greeting", { value: "hello" }, 2);
+    for (const each of tabs) {
+      await each.reads("greeting");
+      each.assertNoFault();
+    }
+    for (const each of tabs) await each.page.close();
+  });
+
+  await check("an answer without a majority is undecided, and can be sent again", async () => {
+    const id = await mesh.question({ question: "Refund o-17?" });
+    await tab.go("inbox", { id });
+    await page.getByRole("radio", { name: "yes" }).check();
+    for (const node of ["1", "2", "3", "4"]) await mesh.run("dev", "cut", node);
+    const submit = page.getByRole("button", { name: /^(Answer|Send again)/ });
+    await submit.click();
+    await tab.reads("Undecided");
+    await mesh.run("dev", "heal");
+    await until("the answer", async () => {
+      if (await page.getByText("You answered").isVisible()) return true;
+      await submit.click({ timeout: 1000 });
+      return false;
+    });
+    const answered = await mesh.ask<Api.HumanQuestion>(`GET /v1/questions/${id}`);
+    assert.equal(answered.answer, "yes");
+  });
+
+  await check("the page continues at another node within 5 s", async () => {
+    await tab.go("records");
+    await tab.showsWith("Records", "greeting");
+    const foot = page.locator(".foot");
+    const serving = await until("the node's name", async () => {
+      return /Live from (dev-\d)/.exec((await foot.textContent()) ?? "")?.[1];
+    });
+    await mesh.run("dev", "restart", serving, "--after", "30m");
+    const killedAt = performance.now();
+    await mesh.ask("PUT /v1/state/farewell", { value: "bye" }, serving === "dev-2" ? 3 : 2);
+    await tab.reads("farewell");
+    await foot.filter({ hasText: "Live from" }).waitFor();
+    const took = performance.now() - killedAt;
+    assert.ok(took < FAILOVER_MS, `it took ${Math.round(took)} ms`);
+    await foot.filter({ hasText: "Live from", hasNotText: serving }).waitFor();
+    tab.assertNoFault();
+  });
+});

@@ -1,0 +1,177 @@
+// The console beside a large mesh, and under a busy feed. CONSOLE_SCALE=0.01 shrinks the mesh.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import type { Page } from "playwright-core";
+import type * as Api from "../src/openapi";
+import { group, Tab } from "./browser";
+import { type Mesh, until } from "./mesh";
+
+const SCALE = Number(process.env.CONSOLE_SCALE ?? 1);
+const [TASKS, KEYS] = [100_000 * SCALE, 1_000_000 * SCALE];
+const SCREEN_BYTES = 200_000;
+const FRAME_MS = 50;
+const ROUND_MS = 20_000;
+const HEAP_GROWTH_BYTES = 1_000_000;
+
+type Work = { id: string; epoch: string };
+type Recording = { beat: object; changes: object[] };
+
+async function fill(mesh: Mesh): Promise<void> {
+  const lines = Array.from({ length: KEYS }, (_, n) =>
+    JSON.stringify({ key: `${n % 2 ? "order" : `stock/${n % 100}`}/${n}`, value: { count: n } }),
+  );
+  writeFileSync(`${mesh.directory}/keys.jsonl`, lines.join("\n"));
+  await mesh.run("import", "keys.jsonl", "-q", "--timeout", "5m");
+  await mesh.serve({ skill: "pack", agent: "packer", slots: 64 }, 2, {
+    task: ({ id, epoch }: Work) => mesh.ask(`POST /v1/tasks/${id}/finish`, { epoch }, 2),
+  });
+  let offered = 0;
+  const offerInTurn = async () => {
+    while (offered < TASKS) {
+      await mesh.ask("POST /v1/tasks", { skill: "pack", key: `o-${offered++}`, wait: true });
+    }
+  };
+  await Promise.all(Array.from({ length: 64 }, offerInTurn));
+}
+
+/** The bytes of all responses that a screen needs to appear in a new tab. */
+async function bytesOf(first: Tab, address: string, title: string): Promise<number> {
+  const tab = await Tab.in(first.page.context(), `${first.origin}/console/#/${address}`);
+  await tab.shows(title);
+  const bytes = await tab.page.evaluate(() =>
+    (performance.getEntriesByType("resource") as PerformanceResourceTiming[])
+      .filter((entry) => entry.name.includes("/v1/"))
+      .reduce((sum, entry) => sum + entry.decodedBodySize, 0),
+  );
+  tab.assertNoFault();
+  await tab.page.close();
+  return bytes;
+}
+
+/** Records a beat and a change of several topics from the real feed. */
+async function record(mesh: Mesh): Promise<Recording> {
+  let beat: object | undefined;
+  const changes = new Map<string, object>();
+  await mesh.follow("GET /v1/feed", {}, 1, {
+    beat: async (item: Api.FeedItem) => {
+      beat = item;
+    },
+    change: async (item: Api.FeedItem) => changes.set(item.topic, item),
+  });
+  const first = await until("a beat", async () => beat);
+  await mesh.ask("PUT /v1/state/order/1", { value: 1 });
+  await mesh.ask("POST /v1/events", { type: "order.placed" });
+  await mesh.ask("POST /v1/tasks", { skill: "pack" });
+  await mesh.question({ question: "Refund o-17?" });
+  await until("four topics", async () => changes.size >= 4);
+  const nodes = { ...first, topic: "nodes", count: 1, more: true };
+  return { beat: first, changes: [...changes.values(), nodes] };
+}
+
+/** Runs in the page: replaces the feed with the recording, at 100 events a second. */
+function replayFeed({ beat, changes }: Recording): void {
+  const realFetch = window.fetch;
+  window.fetch = async (path, options) => {
+    if (!String(path).startsWith("/v1/feed")) return realFetch(path, options);
+    const began = performance.now();
+    let sent = 0;
+    const pull = async (stream: ReadableStreamDefaultController) => {
+      await new Promise((resume) => setTimeout(resume, began + sent * 10 - performance.now()));
+      const [name, item] = sent % 500 ? ["change", changes[sent % changes.length]] : ["beat", beat];
+      stream.enqueue(new TextEncoder().encode(`event: ${name}\ndata: ${JSON.stringify(item)}\n\n`));
+      sent++;
+    };
+    return new Response(new ReadableStream({ pull }));
+  };
+}
+
+/** Makes the real responses describe 1,000 nodes, of which a few change their state each time. */
+async function multiplyNodes(page: Page): Promise<void> {
+  let round = 0;
+  const copies = <T>(node: T, length: number) =>
+    Array.from({ length }, (_, n) => ({
+      ...node,
+      id: n.toString(16).padStart(8, "0").repeat(8),
+      name: `node-${n}`,
+      self: n === 0,
+      state: (n + round) % 50 ? "alive" : "suspect",
+      links: [],
+    }));
+  await page.route(/\/v1\/(overview|members)/, async (route) => {
+    round++;
+    const response = await route.fetch();
+    const json = await response.json();
+    if (json.items) json.items = copies(json.items[0], 1000);
+    if (json.nodes) json.nodes = copies(json.nodes[0], 200);
+    if (json.counts) json.counts = { ...json.counts, nodes: 1000, nodes_alive: 980 };
+    await route.fulfill({ response, json });
+  });
+}
+
+function frameTimes(page: Page): Promise<number[]> {
+  return page.evaluate(async (duration) => {
+    const frame = () => new Promise<number>(requestAnimationFrame);
+    const times: number[] = [];
+    for (let last = await frame(), end = last + duration; last < end; ) {
+      const next = await frame();
+      times.push(next - last);
+      last = next;
+    }
+    return times;
+  }, ROUND_MS);
+}
+
+async function heapBytes(page: Page): Promise<number> {
+  const session = await page.context().newCDPSession(page);
+  await session.send("HeapProfiler.collectGarbage");
+  return (await session.send("Runtime.getHeapUsage")).usedSize;
+}
+
+group("scale", async ({ mesh, check, open }) => {
+  await fill(mesh);
+  const tab = await open(mesh.link);
+  await tab.shows("Overview");
+
+  const addresses = {
+    Overview: ["overview"],
+    Inbox: ["inbox"],
+    Why: ["why", "why?thing=order/1"],
+    Tasks: ["tasks", "tasks?state=done&q=o-9"],
+    Events: ["events"],
+    Records: ["records", "records?prefix=order/&key=order/1", "records?prefix=stock/"],
+    Limits: ["limits"],
+    Agents: ["agents?name=packer"],
+    Nodes: ["nodes?name=dev-2"],
+    Search: ["find?q=o"],
+  };
+  for (const [title, each] of Object.entries(addresses)) {
+    for (const address of each) {
+      await check(`${address} loads at most 200 KB of data`, async () => {
+        const bytes = await bytesOf(tab, address, title);
+        console.log(`${address}: ${bytes} bytes`);
+        assert.ok(bytes > 0 && bytes <= SCREEN_BYTES);
+      });
+    }
+  }
+
+  const { page } = tab;
+  await page.addInitScript(replayFeed, await record(mesh));
+  await multiplyNodes(page);
+  await page.reload();
+  for (const title of ["Overview", "Nodes", "Tasks"]) {
+    await check(`${title} stays fluid with 1,000 nodes and 100 events a second`, async () => {
+      await tab.go(title.toLowerCase());
+      await tab.shows(title);
+      const times = await frameTimes(page);
+      const before = await heapBytes(page);
+      times.push(...(await frameTimes(page)));
+      const growth = (await heapBytes(page)) - before;
+      const fluid = times.filter((time) => time < FRAME_MS).length / times.length;
+      console.log(`${title}: ${(100 * fluid).toFixed(1)} % of frames; the heap grew ${growth} bytes`);
+      assert.ok(fluid >= 0.95);
+      assert.ok(growth < HEAP_GROWTH_BYTES);
+      tab.assertNoFault();
+    });
+  }
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});

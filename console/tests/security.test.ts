@@ -1,0 +1,103 @@
+// The defences that need a browser. python/tests/test_console.py has the others.
+import assert from "node:assert/strict";
+import type { Page } from "playwright-core";
+import { group, Tab } from "./browser";
+import { runStory } from "./story";
+
+const marked = (text: string) => `${text}<img id=planted src=x onerror=alert(1)>`;
+
+/** The status of a request that the page's script sends. The default token is its own. */
+function statusFrom(page: Page, method: string, path: string, token = ""): Promise<number> {
+  return page.evaluate(
+    async (sent) => {
+      const own = () => JSON.parse(localStorage.getItem("starling.console") ?? "{}").token;
+      const headers = { Authorization: `Bearer ${sent.token || own()}` };
+      const body = sent.method === "GET" ? undefined : '{"value": 1}';
+      return (await fetch(sent.path, { method: sent.method, headers, body })).status;
+    },
+    { method, path, token },
+  );
+}
+
+group("security", async ({ mesh, check, open }) => {
+  const views = await runStory(mesh, marked);
+  const tab = await open(mesh.link);
+  const { page } = tab;
+  await tab.shows("Overview");
+
+  await check("the code leaves the address, and there is no cookie", async () => {
+    assert.ok(!page.url().includes("code"));
+    assert.deepEqual(await page.context().cookies(), []);
+  });
+
+  for (const { screen, title, query, text } of views) {
+    await check(`markup stays text on the screen ${title}`, async () => {
+      await tab.go(screen, query);
+      await tab.showsWith(title, text);
+      assert.equal(await page.locator("#planted, img, a[href]:not([href^='#'])").count(), 0);
+      tab.assertNoFault();
+    });
+  }
+
+  await check("the browser refuses markup from a script", async () => {
+    const assign = page.evaluate(() => {
+      document.createElement("p").innerHTML = "<b>bold</b>";
+    });
+    await assert.rejects(assign, /TrustedHTML/);
+  });
+
+  await check("a used link signs nobody in", async () => {
+    const second = await open(mesh.link);
+    await second.page.getByRole("heading", { name: "This link was used already" }).waitFor();
+    assert.equal(await second.page.evaluate(() => localStorage.length), 0);
+  });
+
+  await check("a wrong token is refused, and signs the page out", async () => {
+    const other = await open(await mesh.console());
+    await other.shows("Overview");
+    assert.equal(await statusFrom(other.page, "GET", "/v1/status"), 200);
+    assert.equal(await statusFrom(other.page, "GET", "/v1/status", "st1_wrong"), 401);
+    await other.page.evaluate(() => {
+      localStorage.setItem("starling.console", '{"token": "st1_wrong", "agent": "dana"}');
+    });
+    await other.page.reload();
+    await other.page.getByRole("heading", { name: "You are signed out" }).waitFor();
+  });
+
+  await check("another host name for the same port is refused", async () => {
+    // Chromium itself resolves every name under localhost to the loopback address.
+    const rebound = tab.origin.replace("127.0.0.1", "rebound.localhost");
+    const foreign = await Tab.in(page.context(), `${rebound}/console/`);
+    assert.match(await foreign.page.content(), /origin_refused/);
+  });
+
+  await check("a page of another port cannot use a code or a token", async () => {
+    const link = await mesh.console();
+    const { origin } = new URL(link);
+    const foreign = await page.context().newPage();
+    // This response has no content security policy, so only the console can refuse the request.
+    await foreign.goto(`${tab.origin}/none`);
+    const login = `${origin}/v1/console/login`;
+    const body = JSON.stringify({ code: link.split("#code=")[1] });
+    const [response] = await Promise.all([
+      foreign.waitForResponse(login),
+      foreign.evaluate((sent) => fetch(sent.login, { ...sent, mode: "no-cors" }).then(() => {}), {
+        login,
+        body,
+        method: "POST",
+      }),
+    ]);
+    assert.equal(response.status(), 403);
+    await assert.rejects(statusFrom(foreign, "GET", `${origin}/v1/status`), /Failed to fetch/);
+    await (await open(link)).shows("Overview");
+  });
+
+  await check("a read-only console cannot write", async () => {
+    const reader = await open(await mesh.console("--read-only"));
+    await reader.shows("Overview");
+    await reader.go("records", { key: `stock/${marked("kettle")}` });
+    await reader.page.getByRole("button", { name: /^Write/, disabled: true }).waitFor();
+    assert.equal(await statusFrom(reader.page, "PUT", "/v1/state/a"), 403);
+    assert.equal(await statusFrom(page, "PUT", "/v1/state/a"), 200);
+  });
+});
