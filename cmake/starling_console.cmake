@@ -7,7 +7,7 @@ function(starling_console)
   set(inputs "")
   set(bundle "")
   set(files "")
-  if(STARLING_CONSOLE AND EXISTS ${source}/main.tsx)
+  if(STARLING_CONSOLE)
     file(GLOB_RECURSE inputs CONFIGURE_DEPENDS ${source}/*)
     list(FILTER inputs EXCLUDE REGEX "\\.d\\.ts$")
     # The aliases keep a React in some node_modules above the tree out of the bundle.

@@ -13,7 +13,9 @@ group("faults", async ({ mesh, check, open }) => {
 
   await check("ten tabs all load, and all follow the mesh", async () => {
     const address = `${tab.origin}/console/#/records`;
-    const tabs = await Promise.all(Array.from({ length: 10 }, () => Tab.in(page.context(), address)));
+    const tabs = await Promise.all(
+      Array.from({ length: 10 }, () => Tab.in(page.context(), address)),
+    );
     for (const each of tabs) await each.shows("Records");
     await mesh.ask("PUT /v1/state/greeting", { value: "hello" }, 2);
     for (const each of tabs) {

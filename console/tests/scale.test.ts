@@ -167,7 +167,9 @@ group("scale", async ({ mesh, check, open }) => {
       times.push(...(await frameTimes(page)));
       const growth = (await heapBytes(page)) - before;
       const fluid = times.filter((time) => time < FRAME_MS).length / times.length;
-      console.log(`${title}: ${(100 * fluid).toFixed(1)} % of frames; the heap grew ${growth} bytes`);
+      console.log(
+        `${title}: ${(100 * fluid).toFixed(1)} % of frames; the heap grew ${growth} bytes`,
+      );
       assert.ok(fluid >= 0.95);
       assert.ok(growth < HEAP_GROWTH_BYTES);
       tab.assertNoFault();

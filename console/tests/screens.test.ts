@@ -31,7 +31,8 @@ async function inspect(page: Page, name: string): Promise<void> {
       await page.emulateMedia({ colorScheme });
       await page.screenshot({ path: `${PICTURES}/${name}-${width}-${colorScheme}.png` });
       // The schemes differ only in their colours.
-      const rules = colorScheme === "dark" ? { runOnly: ["color-contrast", "link-in-text-block"] } : {};
+      const rules =
+        colorScheme === "dark" ? { runOnly: ["color-contrast", "link-in-text-block"] } : {};
       const found = await lastingFindings(page, rules);
       problems.push(...found.map((finding) => `${width} px, ${colorScheme}: ${finding}`));
     }

@@ -64,7 +64,11 @@ async function runEvents(mesh: Mesh, named: Named, trace: string): Promise<void>
 async function runConflict(mesh: Mesh, named: Named, trace: string): Promise<void> {
   const route = `PUT /v1/state/promise/${encodeURIComponent(named("o-17"))}`;
   const write = (agent: string, value: string, node: number) =>
-    mesh.ask(route, { agent: named(agent), value: named(value), reason: named("stock"), trace }, node);
+    mesh.ask(
+      route,
+      { agent: named(agent), value: named(value), reason: named("stock"), trace },
+      node,
+    );
   await mesh.run("dev", "cut", "5", "--timeout", "60s");
   await write("fulfillment", "next-day", 1);
   await write("pricing", "economy", 5);
