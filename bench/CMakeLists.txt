@@ -15,6 +15,12 @@ foreach(bench durable_sets events limits)
   target_link_libraries(bench_${bench} PRIVATE starling::starling Threads::Threads)
 endforeach()
 
+add_executable(bench_causes EXCLUDE_FROM_ALL causes.cpp)
+set_target_properties(bench_causes PROPERTIES OUTPUT_NAME causes CXX_EXTENSIONS OFF
+  RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)
+target_compile_options(bench_causes PRIVATE -Wall -Wextra -Wpedantic)
+target_link_libraries(bench_causes PRIVATE starling::starling Threads::Threads)
+
 if(TARGET warehouse_floor)
   add_executable(bench_robots EXCLUDE_FROM_ALL robots.cpp)
   set_target_properties(bench_robots PROPERTIES OUTPUT_NAME robots CXX_EXTENSIONS OFF

@@ -53,6 +53,7 @@ starling_test(sim_world LABELS sim COST 240 COMPONENTS sim SOURCES
 set(agents_libraries cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLite3
   fmt::fmt Threads::Threads)
 starling_test(sim_agents LABELS sim COMPONENTS agents LIBRARIES ${agents_libraries} SOURCES
+  agents_causes_test.cpp
   agents_explore_test.cpp
   agents_groups_test.cpp
   agents_locks_test.cpp
