@@ -96,6 +96,7 @@ nav:
           - internals/design/tasks.md
           - internals/design/bids.md
           - internals/design/events.md
+          - internals/design/causes.md
           - internals/design/contracts.md
           - internals/design/disks.md
           - internals/design/simulator.md

@@ -75,6 +75,13 @@ target_sources(starling_node PRIVATE
   services/asking/ask_reasons.cpp
   services/asking/ask_service.cpp
   services/asking/merging.cpp
+  services/causes/audit.cpp
+  services/causes/cause_service.cpp
+  services/causes/gathered_steps.cpp
+  services/causes/map_inquiry.cpp
+  services/causes/step_search.cpp
+  services/causes/step_store.cpp
+  services/causes/why_inquiry.cpp
   services/claims/claim_service.cpp
   services/claims/claims.cpp
   services/consults/consult_service.cpp

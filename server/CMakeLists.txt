@@ -49,6 +49,7 @@ target_sources(starling_server PRIVATE
   routes/routes_agreement.cpp
   routes/routes_asks.cpp
   routes/routes_bids.cpp
+  routes/routes_causes.cpp
   routes/routes_claims.cpp
   routes/routes_conflicts.cpp
   routes/routes_connect.cpp

@@ -437,6 +437,18 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "revocations_last"},
     {378, "node/services/tokens/token_service.cpp", "a revocation leaves the token's streams open",
      "revocations_end_use"},
+    {381, "node/services/causes/step_store.cpp", "the checksum of a chunk of steps is not compared",
+     "node_test"},
+    {382, "node/services/causes/step_store.cpp", "a restart forgets the filter of the open segment",
+     "node_test"},
+    {383, "node/services/causes/step_store.cpp", "steps are kept beyond their budget", "node_test"},
+    {384, "node/services/causes/why_inquiry.cpp", "steps are ordered by their clocks alone",
+     "node_test"},
+    {385, "node/services/causes/why_inquiry.cpp", "a lost step is not rebuilt from the live value",
+     "node_test"},
+    {386, "node/services/causes/audit.cpp", "the audit ignores a wrong signature", "node_test"},
+    {387, "node/services/causes/cause_service.cpp", "steps are not copied to another node",
+     "node_test"},
 });
 
 }  // namespace starling::sim

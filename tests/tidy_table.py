@@ -34,6 +34,7 @@ LAYERS = {
              ["services/members", "services/agreement", "services/tasks", "services/voters"],
              ["services/recovery"],
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
+             ["services/causes"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
              ["services/listings"],

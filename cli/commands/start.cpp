@@ -86,8 +86,19 @@ Result<Options> node_options_of(const Invocation& call) {
         }
         options.history_bytes = *bytes;
     }
+    if (call.has("causes-size")) {
+        const auto bytes = parse_size(call.text("causes-size"));
+        if (!bytes || (*bytes != 0 && *bytes < history_min)) {
+            return failure(ErrorCode::invalid, "bad_option",
+                           "--causes-size " + printable(call.text("causes-size")) +
+                               ": neither 0 nor a size of at least 1M, such as 256M or 2G",
+                           "starling help node");
+        }
+        options.causes_bytes = *bytes;
+    }
     for (const auto& [option, age] : {std::pair{"history-age", &options.history_age},
                                       std::pair{"events-age", &options.events_age},
+                                      std::pair{"causes-age", &options.causes_age},
                                       std::pair{"join-timeout", &options.join_timeout}}) {
         if (!call.has(option)) continue;
         const auto given = parse_duration(call.text(option));
@@ -366,6 +377,9 @@ const std::vector<Command> node_table{
            "256M"},
           {"history-age", "TIME", "maximum age of change log entries (default no limit)"},
           {"events-age", "TIME", "event retention (default 24h)"},
+          {"causes-size", "SIZE", "size limit of the steps behind starling why; 0 records none",
+           "1G"},
+          {"causes-age", "TIME", "retention of those steps (default 720h)"},
           {"drain", "TIME", "how long SIGTERM waits for work in flight; 0s disables the wait",
            "8s"},
           {"log", "LEVEL", "debug, info, warn, error or off", "info"},

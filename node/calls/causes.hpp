@@ -41,8 +41,9 @@ struct TraceBeginAsk {
     using Answer = TraceContext;
 
     TraceStart start;
+    std::string step{};  // its id, if an HTTP client has chosen one; a repetition is harmless
 
-    STARLING_FIELDS(start)
+    STARLING_FIELDS(start, step)
 };
 
 struct WhyAsk {

@@ -70,6 +70,7 @@ void on(const Serving& request, const ReadyAsk& ask) {
 
 void on(const Serving& request, const LeaveAsk& ask) {
     request.parts.auctions.drain(request.turn.now, request.turn.out);
+    request.parts.the<CauseService>().flush(request.turn);
     request.parts.members.on(request.call, ask, request.turn);
 }
 

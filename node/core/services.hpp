@@ -5,6 +5,7 @@
 
 #include "node/services/agreement/agreement_service.hpp"
 #include "node/services/asking/ask_service.hpp"
+#include "node/services/causes/cause_service.hpp"
 #include "node/services/claims/claim_service.hpp"
 #include "node/services/consults/consult_service.hpp"
 #include "node/services/consults/handler_service.hpp"
@@ -48,6 +49,6 @@ using Services =
                TaskService, TaskSearchService, FindService, WorkerService, AskService, AgentService,
                ActService, ClaimService, RemovalService, DepartureService, FeatureService,
                QuestionService, ConsultService, HandlerService, VoteService, LimitService,
-               DoctorService, LadderService>;
+               DoctorService, LadderService, CauseService>;
 
 }  // namespace starling::node

@@ -34,6 +34,7 @@ SECTIONS = {
     "Contracts": "contracts",
     "Events": "events, groups, dead-events",
     "Messages": "mail, inbox",
+    "Causes": "why, map, traces, audit",
     "Limits": "limits, reservations",
     "Registers, leases, decisions and claims": "registers, leases, holds, acts, watch, decisions, "
     "claims",

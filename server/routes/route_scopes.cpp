@@ -41,11 +41,14 @@ const std::vector<AccessGroup> access_groups{
      }},
     {one_scope_of(node::scope::read),
      {
+         "GET /v1/audit",
          "GET /v1/dead-letters",
          "GET /v1/dead-letters/{task}",
          "GET /v1/decisions",
          "GET /v1/events",
          "GET /v1/features/{feature}/values",
+         "GET /v1/map",
+         "GET /v1/why/{thing}",
          "GET /v1/find",
          "GET /v1/questions",
          "GET /v1/tasks",
@@ -98,6 +101,10 @@ const std::vector<AccessGroup> access_groups{
     {one_scope_of(node::scope::read | node::scope::metrics),
      {
          "GET /v1/doctor",
+     }},
+    {one_scope_of(node::scope::write | node::scope::work | node::scope::events),
+     {
+         "POST /v1/traces",
      }},
     {one_scope_of(node::scope::write),
      {

@@ -181,11 +181,11 @@ std::span<const Route> routes() {
              {node_routes(),     removal_routes(),   state_routes(),    conflict_routes(),
               console_routes(),  policy_routes(),    contract_routes(), token_routes(),
               transfer_routes(), agreement_routes(), vote_routes(),     hold_routes(),
-              claim_routes(),    question_routes(),  event_routes(),    group_routes(),
-              mail_routes(),     limit_routes(),     listing_routes(),  task_routes(),
-              bid_routes(),      ask_routes(),       consult_routes(),  feature_routes(),
-              agent_routes(),    tool_routes(),      connect_routes(),  watch_routes(),
-              endpoint_routes(), doctor_routes(),    recovery_routes()}) {
+              cause_routes(),    claim_routes(),     question_routes(), event_routes(),
+              group_routes(),    mail_routes(),      limit_routes(),    listing_routes(),
+              task_routes(),     bid_routes(),       ask_routes(),      consult_routes(),
+              feature_routes(),  agent_routes(),     tool_routes(),     connect_routes(),
+              watch_routes(),    endpoint_routes(),  doctor_routes(),   recovery_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

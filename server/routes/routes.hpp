@@ -100,6 +100,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> vote_routes();       // routes_votes.cpp
 [[nodiscard]] std::span<const Route> watch_routes();      // routes_watches.cpp
 [[nodiscard]] std::span<const Route> hold_routes();       // routes_holds.cpp
+[[nodiscard]] std::span<const Route> cause_routes();      // routes_causes.cpp
 [[nodiscard]] std::span<const Route> claim_routes();      // routes_claims.cpp
 [[nodiscard]] std::span<const Route> question_routes();   // routes_questions.cpp
 [[nodiscard]] std::span<const Route> limit_routes();      // routes_limits.cpp

@@ -386,6 +386,15 @@ def features(ask):
     assert server("error")["name"] == "feature_missing"
 
 
+def causes(ask):
+    trace = ask("POST /v1/traces", reason="a complaint", agent="ann")
+    ask("PUT /v1/state/{key}", "explained", value=1, agent="bob", trace=trace["traceparent"])
+    assert ask("GET /v1/why/{thing}", "explained")["items"][0]["id"] == trace["step"]
+    assert ask("GET /v1/why/{thing}", "explained", format="otlp")["resourceSpans"]
+    assert ask("GET /v1/map")["steps"] > 0
+    assert ask("GET /v1/audit")["ok"]
+
+
 def mismatches(ask):
     """The comparison with the document notices each kind of difference."""
     written = ask("PUT /v1/state/{key}", "mismatch", value=1)
@@ -410,7 +419,7 @@ def main():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
                 for part in (node, state, events, mail, agreement, limits, tasks, bids, features,
-                             mismatches):
+                             causes, mismatches):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0

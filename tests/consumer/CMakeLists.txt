@@ -23,6 +23,7 @@ add_executable(consumer
   calls/asks.cpp
   calls/bids.cpp
   calls/connect.cpp
+  calls/causes.cpp
   calls/diagnosis.cpp
   calls/features.cpp
   calls/consults.cpp

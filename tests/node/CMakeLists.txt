@@ -6,6 +6,7 @@ starling_test(node_test
     asking_test.cpp
     attempts_test.cpp
     bids_test.cpp
+    causes_test.cpp
     conflicts_test.cpp
     ladder_test.cpp
     contract_calls_test.cpp

@@ -134,6 +134,7 @@ Setup Village::setup_of(std::size_t index) const {
                 {}};
     setup.history_bytes = history_bytes;
     setup.events_age = events_age;
+    setup.causes_bytes = causes_bytes;
     setup.voting = voting;
     const auto journal = houses_[index].shelf.read(Table::meta, view_of(journal_id_key));
     if (journal) setup.journal = *JournalId::from_bytes(*journal);

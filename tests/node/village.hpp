@@ -61,6 +61,7 @@ public:
     // Of nodes that start from now on.
     std::uint64_t history_bytes = limits::log_bytes;
     Duration events_age = limits::events_kept;
+    std::uint64_t causes_bytes = limits::causes_bytes;
     Voting voting = Voting::spare;
 
     // Stops a node without a word, or starts it again from its shelf with the next boot.

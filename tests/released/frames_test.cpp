@@ -8,6 +8,7 @@
 #include "gossip/messages.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
+#include "node/services/causes/step_frames.hpp"
 #include "node/services/consults/consult_frames.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/features/feature_frames.hpp"
@@ -69,12 +70,12 @@ constexpr auto messages() {
 }
 
 constexpr auto known = messages<
-    SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, LimitSliceStored,
-    gossip::Hello, Reject, Mark, Recalled, gossip::Ping, gossip::Pong, gossip::Cells,
-    gossip::TableDigest, gossip::TableEntries, gossip::RevocationNews, gossip::RemovalNotice,
-    crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies, quorum::Purge, quorum::Prepare,
-    quorum::Promise, quorum::Accept, quorum::Accepted, quorum::Conflict, quorum::Read,
-    quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed, quorum::Seats,
+    SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, StepsWanted, StepsGiven,
+    StepsCopied, LimitSliceStored, gossip::Hello, Reject, Mark, Recalled, gossip::Ping,
+    gossip::Pong, gossip::Cells, gossip::TableDigest, gossip::TableEntries, gossip::RevocationNews,
+    gossip::RemovalNotice, crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies, quorum::Purge,
+    quorum::Prepare, quorum::Promise, quorum::Accept, quorum::Accepted, quorum::Conflict,
+    quorum::Read, quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed, quorum::Seats,
     quorum::ElectorateNews, quorum::Compare, quorum::Compared, auction::TasksWanted,
     auction::TasksGiven, auction::TasksEnded, auction::EndsConfirmed, auction::Cfp,
     auction::Propose, auction::Refuse, auction::AcceptProposal, auction::RejectProposal,

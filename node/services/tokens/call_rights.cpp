@@ -2,6 +2,7 @@
 
 #include "node/calls/agreement.hpp"
 #include "node/calls/asking.hpp"
+#include "node/calls/causes.hpp"
 #include "node/calls/conflicts.hpp"
 #include "node/calls/consults.hpp"
 #include "node/calls/contracts.hpp"
@@ -354,6 +355,13 @@ void token_rule(CallCheck& check, MailReadAsk& ask) {
     check.acts_as(ask.name.to);
 }
 
+// ---- causes
+
+void token_rule(CallCheck& check, TraceBeginAsk& ask) {
+    check.needs(scope::write | scope::work | scope::events);
+    check.acts_as(ask.start.agent);
+}
+
 // ---- the table
 
 struct RightsRow {
@@ -393,6 +401,8 @@ std::vector<RightsRow> all_rights_rows() {
         rows, scope::read | scope::work);
     add_scoped<TaskSearchAsk, FindAsk>(rows, scope::read);
     add_ruled<PrefixesAsk, KeyRuleAsk>(rows);
+    add_scoped<WhyAsk, CauseMapAsk, AuditAsk>(rows, scope::read);
+    add_ruled<TraceBeginAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);

@@ -1,0 +1,263 @@
+#include "node/services/causes/why_inquiry.hpp"
+
+#include "base/mutant.hpp"
+#include "node/calls/causes.hpp"
+#include "node/kit/key_records.hpp"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+using StepList = std::vector<const GatheredStep*>;
+
+constexpr int why_rounds_max = 16;
+constexpr std::size_t asked_at_once = 64;  // more would make most filters match
+constexpr std::size_t missing_shown = 100;
+constexpr std::size_t explanation_bytes = 220U << 10U;
+
+std::uint64_t steps_apart(const GatheredStep& a, const GatheredStep& b) {
+    return std::max(a.at_us, b.at_us) - std::min(a.at_us, b.at_us);
+}
+
+bool is_newer_step(const GatheredStep* a, const GatheredStep* b) {
+    return std::tie(a->at_us, a->kind, a->id) > std::tie(b->at_us, b->kind, b->id);
+}
+
+// A key outlives its stories, so only its newest step is a target.
+bool is_step_on_key(StepKind kind) {
+    return kind == StepKind::write || kind == StepKind::erase || kind == StepKind::read ||
+           kind == StepKind::act || kind == StepKind::act_end || kind == StepKind::conflict ||
+           kind == StepKind::resolve;
+}
+
+// The live value of a key keeps the agent, reason and cause of its write.
+template <class Live>
+GatheredStep rebuilt_write(const std::string& key, const Live& live) {
+    const Cause cause = cause_in(shown_trace(live.author.trace, 0).carried);
+    GatheredStep step;
+    step.kind = StepKind::write;
+    step.id = write_step_id(live.version);
+    step.trace = cause_after(cause, step.id).trace;
+    step.at_us = live.time.ms() * 1000;
+    if (cause.step != 0) step.causes.push_back(cause);
+    step.agent = live.author.agent;
+    step.subjects = {key};
+    step.reason = live.author.reason;
+    step.node = live.version.origin.node;
+    step.source = StepSource::record;
+    return step;
+}
+
+// The earliest step whose causes are all listed comes next. A cycle is broken at its earliest step.
+std::vector<std::size_t> causal_order_of(const StepList& steps) {
+    using Place = std::tuple<bool, std::uint64_t, StepKind, std::size_t>;
+    std::map<StepId, std::size_t> places;
+    for (std::size_t at = 0; at < steps.size(); ++at) places[steps[at]->id] = at;
+    std::vector<std::size_t> awaited(steps.size());
+    std::vector<std::vector<std::size_t>> effects(steps.size());
+    const auto place_of = [&](std::size_t at) {
+        const bool waits = STARLING_MUTANT(384, awaited[at] != 0, false);
+        return Place{waits, steps[at]->at_us, steps[at]->kind, at};
+    };
+    std::set<Place> left;
+    for (std::size_t at = 0; at < steps.size(); ++at) {
+        for (const Cause& cause : steps[at]->causes) {
+            if (!places.contains(cause.step)) continue;
+            effects[places[cause.step]].push_back(at);
+            ++awaited[at];
+        }
+        left.insert(place_of(at));
+    }
+    std::vector<std::size_t> order;
+    while (!left.empty()) {
+        order.push_back(std::get<3>(*left.begin()));
+        left.erase(left.begin());
+        for (const std::size_t effect : effects[order.back()]) {
+            if (left.erase(place_of(effect)) == 0) continue;
+            --awaited[effect];
+            left.insert(place_of(effect));
+        }
+    }
+    return order;
+}
+
+std::vector<std::string> missing_causes_of(const StepList& steps, const GatheredSteps& all) {
+    std::set<std::string> missing;
+    for (const GatheredStep* step : steps) {
+        for (const Cause& cause : step->causes) {
+            if (all.find(cause.step) != nullptr || missing.size() == missing_shown) continue;
+            missing.insert(step_hex(cause.step));
+        }
+    }
+    return {missing.begin(), missing.end()};
+}
+
+std::size_t encoded_size_of(const CauseStep& step) {
+    Bytes bytes;
+    Writer out(bytes);
+    write_field(out, step);
+    return bytes.size();
+}
+
+}  // namespace
+
+WhyInquiry::WhyInquiry(WhyQuery query, std::span<const crdt::View> live, StepId write)
+    : query_(std::move(query)), write_(write), named_(cause_in(query_.thing)) {
+    const auto digits = from_hex(query_.thing);
+    if (digits && digits->size() == sizeof(StepId)) named_.step = load_u64(*digits);
+    for (const crdt::View& view : live) {
+        if (view.siblings.empty()) live_.push_back(rebuilt_write(view.key, view));
+        if (view.type == crdt::Type::agreed && view.value.empty() && !live_.empty()) {
+            live_.back().kind = StepKind::erase;
+        }
+        for (const auto& sibling : view.siblings) live_.push_back(rebuilt_write(view.key, sibling));
+    }
+    if (write_ != 0) std::erase_if(live_, [&](const auto& step) { return step.id != write_; });
+}
+
+void WhyInquiry::ask_for(StepQuery& query, StepId id) {
+    if (id == 0 || query.ids.size() == asked_at_once) return;
+    if (asked_ids_.insert(id).second) query.ids.push_back(id);
+}
+
+void WhyInquiry::ask_for(StepQuery& query, const TraceId& trace) {
+    if (trace.is_zero() || query.traces.size() == asked_at_once) return;
+    if (asked_traces_.insert(trace).second) query.traces.push_back(trace);
+}
+
+StepQuery WhyInquiry::first_query() {
+    StepQuery query{.subject = query_.thing};
+    ask_for(query, write_);
+    for (const GatheredStep& step : live_) {
+        ask_for(query, step.id);
+        ask_for(query, step.trace);
+    }
+    if (live_.empty() && write_ == 0) {
+        ask_for(query, named_.step);
+        ask_for(query, named_.trace);
+    }
+    return query;
+}
+
+void WhyInquiry::choose_targets(GatheredSteps& all) {
+    Steps about;
+    Steps of_trace;
+    for (const auto& [id, step] : all.steps) {
+        const bool is_about = std::ranges::find(step.subjects, query_.thing) != step.subjects.end();
+        if (is_about) about.push_back(&step);
+        if (step.trace == named_.trace) of_trace.push_back(&step);
+    }
+    std::ranges::sort(about, is_newer_step);
+    for (const GatheredStep& live : live_) {
+        if (STARLING_MUTANT(385, true, false)) all.steps.emplace(live.id, live);
+        targets_.push_back(live.id);
+    }
+    if (write_ != 0) {
+        if (targets_.empty()) targets_.push_back(write_);
+    } else if (!live_.empty()) {
+        // A conflict or an act that is newer than the value is what the key waits for.
+        const GatheredStep* newest = about.empty() ? nullptr : about.front();
+        const bool is_open = newest != nullptr && newest->at_us >= live_.front().at_us &&
+                             (newest->kind == StepKind::conflict || newest->kind == StepKind::act);
+        if (is_open) targets_.insert(targets_.begin(), newest->id);
+    } else if (!about.empty()) {
+        if (is_step_on_key(about.front()->kind)) about.resize(1);
+        for (const GatheredStep* step : about) targets_.push_back(step->id);
+    } else if (all.find(named_.step) != nullptr) {
+        targets_.push_back(named_.step);
+    } else if (!of_trace.empty()) {
+        targets_.push_back((*std::ranges::min_element(of_trace, is_newer_step))->id);
+    }
+}
+
+WhyInquiry::Steps WhyInquiry::main_steps(const GatheredSteps& all) const {
+    Steps main;
+    std::set<StepId> seen;
+    const auto visit = [&](StepId id) {
+        const GatheredStep* step = all.find(id);
+        if (step != nullptr && seen.insert(id).second) main.push_back(step);
+    };
+    for (const StepId target : targets_) visit(target);
+    for (std::size_t at = 0; at < main.size(); ++at) {
+        const GatheredStep* step = main[at];
+        for (const Cause& cause : step->causes) visit(cause.step);
+    }
+    return main;
+}
+
+WhyInquiry::Steps WhyInquiry::story(const GatheredSteps& all, const Steps& main) const {
+    std::set<StepId> listed;
+    std::set<TraceId> traces;
+    for (const GatheredStep* step : main) {
+        listed.insert(step->id);
+        traces.insert(step->trace);
+        for (const Cause& cause : step->causes) traces.insert(cause.trace);
+    }
+    Steps others;
+    for (const auto& [id, step] : all.steps) {
+        if (traces.contains(step.trace) && !listed.contains(id)) others.push_back(&step);
+    }
+    std::ranges::sort(others, {}, [&](const GatheredStep* step) {
+        return std::tuple(step->kind != StepKind::trace, steps_apart(*step, *main.front()),
+                          step->id);
+    });
+    others.insert(others.begin(), main.begin(), main.end());
+    return others;
+}
+
+StepQuery WhyInquiry::next(GatheredSteps& all) {
+    if (++rounds_ == 1) return first_query();
+    if (rounds_ == 2) choose_targets(all);
+    StepQuery query;
+    const Steps main = main_steps(all);
+    for (const GatheredStep* step : main) {
+        ask_for(query, step->trace);
+        for (const Cause& cause : step->causes) {
+            if (all.find(cause.step) == nullptr) ask_for(query, cause.step);
+            ask_for(query, cause.trace);
+        }
+    }
+    const Steps steps = story(all, main);
+    for (const GatheredStep* step :
+         std::span(steps).first(std::min<std::size_t>(steps.size(), query_.limit))) {
+        for (const crdt::Dot& dot : step->lacked) {
+            if (all.find(write_step_id(dot)) == nullptr) ask_for(query, write_step_id(dot));
+        }
+    }
+    if (query.is_empty() || (rounds_ <= why_rounds_max && main.size() <= query_.limit))
+        return query;
+    all.truncated = true;
+    return {};
+}
+
+Explanation WhyInquiry::answer(const GatheredSteps& all, const gossip::Gossip& members) const {
+    Steps main = main_steps(all);
+    Steps steps = story(all, main);
+    std::vector<CauseStep> shown;
+    std::size_t bytes = 0;
+    for (const GatheredStep* step : steps) {
+        CauseStep next = shown_step(*step, all, members);
+        next.main = shown.size() < main.size();
+        bytes += encoded_size_of(next);
+        if (shown.size() == query_.limit || bytes > explanation_bytes) break;
+        shown.push_back(std::move(next));
+    }
+    Explanation explanation;
+    explanation.thing = shown_step_text(query_.thing);
+    explanation.truncated = all.truncated || shown.size() < steps.size();
+    explanation.since_ms = all.since_ms;
+    steps.resize(shown.size());
+    if (!shown.empty()) explanation.target = shown.front().id;
+    for (const std::size_t at : causal_order_of(steps)) {
+        explanation.steps.push_back(std::move(shown[at]));
+    }
+    main.resize(std::min(main.size(), steps.size()));
+    explanation.missing = missing_causes_of(main, all);
+    return explanation;
+}
+
+}  // namespace starling::node
