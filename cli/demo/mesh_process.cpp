@@ -25,7 +25,7 @@ constexpr std::uintmax_t demo_log_max = 1U << 20U;
 
 // Options of `starling node` that keep a demo small, as the suffixes of their variables.
 constexpr auto demo_node_options = std::to_array<std::pair<const char*, const char*>>(
-    {{"HISTORY_SIZE", "16M"}, {"EVENTS_AGE", "1h"}, {"CAUSES_BYTES", "16M"}});
+    {{"HISTORY_SIZE", "16M"}, {"EVENTS_AGE", "1h"}, {"CAUSES_SIZE", "16M"}});
 
 // The error that `starling dev --json` printed before it exited.
 Error dev_failure(const std::string& output) {

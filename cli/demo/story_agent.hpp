@@ -19,6 +19,8 @@
 
 namespace starling::cli::demo {
 
+using starling::Agent;  // other commands have their own types of this name
+
 // Pricing and support share the first budget, and the carriers share the second.
 inline constexpr const char* goodwill_budget = "budget/goodwill";
 inline constexpr const char* freight_budget = "budget/freight";
