@@ -21,10 +21,14 @@ export function setNodeTime(time: string): void {
   clockOffset = Date.parse(time) - Date.now();
 }
 
+export function nodeTime(): number {
+  return Date.now() + clockOffset;
+}
+
 export function reloadAll(): void {
   reloads.set(reloads.get() + 1);
 }
 
 setInterval(() => {
-  if (!paused.get() && !lost.get() && !document.hidden) now.set(Date.now() + clockOffset);
+  if (!paused.get() && !lost.get() && !document.hidden) now.set(nodeTime());
 }, 1000);

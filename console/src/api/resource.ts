@@ -8,7 +8,9 @@ import { Store } from "./store";
 /** After a failure, `data` is the last document that was loaded, if any. */
 export type Resource<T> = { data?: T; failure?: Failure };
 
-type Options = {
+type Options<T> = {
+  /** Replaces the single request. It must be the same function in every render. */
+  get?: (path: string) => Promise<T>;
   /** Ignore changes that name only other things. */
   name?: string;
   /** The least time between the end of one load and the next, which limits the mesh's work. */
@@ -21,7 +23,7 @@ export const loading = new Store(0);
 function follow<T>(
   path: string,
   topics: string,
-  options: Options,
+  options: Options<T>,
   show: (loaded: Resource<T>) => void,
 ): () => void {
   let data: T | undefined;
@@ -48,7 +50,7 @@ function follow<T>(
     clearTimeout(rest);
     state = "loading";
     wanted = "no";
-    request<T>("GET", path).then(
+    (options.get ? options.get(path) : request<T>("GET", path)).then(
       (loaded) => {
         data = loaded;
         finish();
@@ -82,14 +84,14 @@ function follow<T>(
 export function useResource<T>(
   path: string | null,
   topics: string,
-  options: Options = {},
+  options: Options<T> = {},
 ): Resource<T> {
   const [loaded, setLoaded] = useState<Resource<T> & { path?: string }>({});
-  const { name, restMs } = options;
+  const { get, name, restMs } = options;
   useEffect(() => {
     if (path === null) return undefined;
-    return follow<T>(path, topics, { name, restMs }, (next) => setLoaded({ ...next, path }));
-  }, [path, topics, name, restMs]);
+    return follow<T>(path, topics, { get, name, restMs }, (next) => setLoaded({ ...next, path }));
+  }, [path, topics, get, name, restMs]);
 
   const pending = path !== null && loaded.path !== path;
   useLayoutEffect(() => {

@@ -12,8 +12,8 @@ import { Loaded } from "../../ui/Loaded";
 import { Steady } from "../../ui/Steady";
 import { num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
+import { newestEvents } from "./newest";
 
-const SHOWN = 30;
 const HEAD = ["Time", "Type", "Subject", "Agent", "Data", num("Cause")];
 
 function EventRow({ event }: { event: Api.Event }) {
@@ -42,8 +42,9 @@ function EventRow({ event }: { event: Api.Event }) {
 /** `clear` is the address without the filter, if `type` is one. */
 export function Tail({ type, clear }: { type: string; clear?: string }) {
   const events = useResource<Api.EventPage>(
-    withQuery("/v1/events/list", { type, newest: true, max: SHOWN }),
+    withQuery("/v1/events/list", { type: type || "*" }),
     "events",
+    { get: newestEvents, restMs: 2000 },
   );
   const none = clear ? (
     <NoMatch title={`No event matches “${type}”`} clear={clear} />
@@ -55,7 +56,11 @@ export function Tail({ type, clear }: { type: string; clear?: string }) {
     />
   );
   return (
-    <Card title="Tail" hint="newest first, as this node received them">
+    <Card
+      title="Tail"
+      hint="newest first, as this node received them"
+      note={events.data?.more && "These events are part of a burst. Newer ones are not shown."}
+    >
       <Loaded from={events}>
         {({ items }) =>
           items.length === 0 ? (
