@@ -1,4 +1,5 @@
 // The stored steps and the queries on them, in a mesh of NodeCores with crashes and lost frames.
+#include "base/mutant.hpp"
 #include "node/calls/state.hpp"
 #include "node/services/causes/cause_service.hpp"
 #include "tests/node/village.hpp"
@@ -121,14 +122,18 @@ TEST_CASE("a crash loses buffered steps, and the live value still explains itsel
     CHECK(story.missing.size() == 1);
 }
 
-TEST_CASE("a cause is listed before its effect although its time is later", "[node][causes]") {
+bool lists_a_late_cause_first() {
     Shop mesh(1);
     const std::string trace(32, 'a');
     const std::string step(16, 'b');
     mesh.set(0, "invoice", {"billing", "offer", "00-" + trace + "-" + step + "-01"});
     mesh.run(10ms);
     REQUIRE(mesh.ask<TraceContext>(0, TraceBeginAsk{{"support", "late", trace}, step}));
-    CHECK(agents_in(mesh.why(0, "invoice")) == "support billing");
+    return agents_in(mesh.why(0, "invoice")) == "support billing";
+}
+
+TEST_CASE("a cause is listed before its effect although its time is later", "[node][causes]") {
+    CHECK(lists_a_late_cause_first());
 }
 
 TEST_CASE("the map counts influences, and names agents that share keys", "[node][causes]") {
@@ -211,6 +216,61 @@ TEST_CASE("invalid requests about causes are refused", "[node][causes]") {
     CHECK(mesh.ask<TraceContext>(0, TraceBeginAsk{}).error().name == "invalid");
     CHECK(mesh.ask<TraceContext>(0, TraceBeginAsk{{"ann", "why"}, "zz"}).error().name == "invalid");
 }
+
+#ifdef STARLING_MUTANTS
+bool notices_damage_in(Table table) {
+    Shop mesh(1);
+    mesh.set(0, "invoice", {"billing"});
+    mesh.run(300ms);
+    mesh.flip_last_byte(table, mesh.rows(table).back());
+    return !mesh.audit().problems.empty();
+}
+
+bool has_story_after_restart(Duration delay) {
+    Shop mesh(1);
+    mesh.set(0, "invoice", {"billing"});
+    mesh.run(delay);
+    mesh.restart(0);
+    const Explanation story = mesh.why(0, "invoice");
+    const bool was_stored = delay > CauseService::flush_after;
+    return story.steps.size() == 1 && was_stored == (story.steps[0].source == StepSource::node);
+}
+
+bool keeps_a_small_budget() {
+    Shop mesh(1);
+    mesh.causes_bytes = 64U << 10U;
+    mesh.restart(0);
+    for (int each = 0; each < 500; ++each) mesh.begin(0, {"ann", std::string(250, 'x')});
+    return mesh.stored_bytes() <= mesh.causes_bytes;
+}
+
+bool has_steps_of_a_dead_node() {
+    Shop mesh(3);
+    mesh.complain("1");
+    mesh.run(300ms);
+    mesh.kill(1);
+    return agents_in(mesh.why(0, "invoice/1")) == "support pricing billing";
+}
+
+void expect_to_find(std::uint32_t mutant, bool (*holds)()) {
+    INFO("mutant " << mutant);
+    CHECK(holds());
+    choose_mutant(mutant);
+    const bool held = holds();
+    choose_mutant(0);
+    CHECK_FALSE(held);
+}
+
+TEST_CASE("the tests of causes find their mutants", "[node][causes]") {
+    expect_to_find(381, [] { return notices_damage_in(Table::cause_chunks); });
+    expect_to_find(382, [] { return has_story_after_restart(300ms); });
+    expect_to_find(383, keeps_a_small_budget);
+    expect_to_find(384, lists_a_late_cause_first);
+    expect_to_find(385, [] { return has_story_after_restart(0ms); });
+    expect_to_find(386, [] { return notices_damage_in(Table::batches); });
+    expect_to_find(387, has_steps_of_a_dead_node);
+}
+#endif
 
 }  // namespace
 }  // namespace starling::node::causes_test

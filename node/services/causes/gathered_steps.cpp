@@ -43,6 +43,7 @@ constexpr auto step_phrases = std::to_array<std::string_view>({
 static_assert(step_phrases.size() == static_cast<std::size_t>(last_of(StepKind{})) + 1);
 
 std::string phrase_of_step(const CauseStep& step) {
+    if (step.kind == StepKind::trace && !step.reason.empty()) return step.reason;
     const bool is_act = step.kind == StepKind::act || step.kind == StepKind::act_end;
     std::string name = step.name;
     if (name.empty()) name = is_act ? "an act" : step.subject;
@@ -127,11 +128,11 @@ CauseStep shown_step(const GatheredStep& step, const GatheredSteps& all,
     shown.kind = step.kind;
     shown.subject = shown_step_text(step.subjects.front());
     shown.name = shown_step_text(step.name);
-    shown.what = phrase_of_step(shown);
     for (const std::string& other : std::span(step.subjects).subspan(1)) {
         shown.others.push_back(shown_step_text(other));
     }
     shown.reason = shown_step_text(step.reason);
+    shown.what = phrase_of_step(shown);
     shown.detail = shown_step_text(step.detail);
     for (const Cause& cause : step.causes) shown.causes.push_back(step_hex(cause.step));
     shown.behind = step.behind;
