@@ -14,7 +14,7 @@ export function Foot() {
   const stopped = useStore(paused);
   const disconnected = useStore(lost);
   const live = stopped ? ["warn", `Paused at ${time}`] : ["ok", `Live from ${node}, ${time}`];
-  const [tone, text] = disconnected ? ["bad", `Disconnected since ${time}`] : live;
+  const [tone, text] = disconnected ? ["bad", `Offline since ${time}`] : live;
   return (
     <div className="foot">
       <p className="soft">

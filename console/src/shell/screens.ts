@@ -1,7 +1,6 @@
 // The screens in the order of the side bar. To add a screen, add a row.
 
 import type { ComponentType } from "react";
-import type * as Api from "../openapi";
 import { Agents } from "../screens/agents/Agents";
 import { Events } from "../screens/events/Events";
 import { Find } from "../screens/find/Find";
@@ -15,6 +14,8 @@ import { Tasks } from "../screens/tasks/Tasks";
 import { Why } from "../screens/why/Why";
 import type { IconName, Tone } from "../ui/Icon";
 
+type Counted = "questions" | "conflicts" | "groups_troubled" | "nodes_troubled";
+
 export type Screen = {
   path: string;
   title: string;
@@ -25,7 +26,7 @@ export type Screen = {
   /** Further controls in the top bar. */
   tools?: ComponentType;
   /** The count that follows the title in the side bar, unless it is zero. */
-  badge?: { of: keyof Api.Overview["counts"]; tone: Tone; meaning: string };
+  badge?: { of: Counted; tone: Tone; meaning: string };
 };
 
 const WORK = "Work and data";

@@ -32,7 +32,7 @@ export function FilterField({ name, label }: { name: string; label: string }) {
   );
 }
 
-export type Tab = { value: string; label: string; count?: number };
+export type Tab = { value: string; label: string; count?: number | null };
 
 /** One button for each value of the parameter `name`. */
 export function Tabs({ name, tabs }: { name: string; tabs: Tab[] }) {
@@ -46,7 +46,7 @@ export function Tabs({ name, tabs }: { name: string; tabs: Tab[] }) {
           aria-pressed={tab.value === address.get(name)}
           onClick={() => go(address.with({ [name]: tab.value, after: null }))}
         >
-          {tab.label} {tab.count !== undefined && <span>{count(tab.count)}</span>}
+          {tab.label} {tab.count != null && <span>{count(tab.count)}</span>}
         </button>
       ))}
     </div>

@@ -83,7 +83,10 @@ export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sa
         note={`At most ${count(Math.max(0, ...lags))} since ${clock(samples[0]?.at)}. Sampled while this screen is open.`}
       >
         <div className="body">
-          <Sparkline values={lags} label={`Waiting events: ${trend(samples)}`} />
+          <Sparkline
+            values={[...Array(Math.max(12 - lags.length, 0)).fill(null), ...lags]}
+            label={`Waiting events: ${trend(samples)}`}
+          />
         </div>
       </Card>
       {group.dead > 0 && <DeadEvents group={group} />}

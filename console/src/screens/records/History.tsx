@@ -1,7 +1,7 @@
 // The changes of a key, each with the fields that it changed.
 
 import { route, withQuery } from "../../api/client";
-import { isMap, member } from "../../api/json";
+import { member } from "../../api/json";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { useAddress } from "../../shell/address";
@@ -46,11 +46,9 @@ function Difference({ change, earlier }: { change: Api.Change; earlier?: Api.Cha
       </>
     );
   if (earlier?.action !== "set" || earlier.value_gone) {
-    return isMap(value) ? (
-      <>Set to {plural(Object.keys(value).length, "field")}</>
-    ) : (
+    return (
       <>
-        Set to <code>{brief(value)}</code>
+        Set to <code>{brief(value, 80)}</code>
       </>
     );
   }

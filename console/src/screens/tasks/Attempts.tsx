@@ -103,7 +103,7 @@ export function Attempts({ task }: { task: Api.Task }) {
   const late =
     task.stale_refused > 0 ? `; ${plural(task.stale_refused, "late result")} refused` : "";
   return (
-    <Card title="Attempts" hint={`started ${plural(task.executions, "time")}${late}`}>
+    <Card title="Attempts" hint={`${plural(task.executions, "execution")}${late}`}>
       <Scroll label="Attempts">
         <svg
           className="chart timeline"

@@ -2,7 +2,7 @@
 
 import { parseJson } from "../../api/json";
 import { useAddress } from "../../shell/address";
-import { agentName, clock, dotted, quoted, shortId } from "../../text/format";
+import { clock, dotted, quoted, shortId } from "../../text/format";
 import { Part } from "../../ui/Card";
 import { Facts } from "../../ui/Facts";
 import { KeyLink } from "../../ui/Links";
@@ -76,7 +76,7 @@ export function StepDetails({ step, steps }: { step: Step; steps: Step[] }) {
       <Part title="Selected step">
         <Facts
           rows={[
-            ["Agent", `${agentName(step.agent)} on ${nodeOf(step)}`],
+            ["By", step.agent ? `${step.agent} on ${nodeOf(step)}` : nodeOf(step)],
             ["At", clock(step.at, true)],
             ["Did", <Did key="did" step={step} href={familyOf(step).open?.(step)} />],
             ["Reason", quoted(step.reason)],

@@ -92,7 +92,7 @@ function Explanation({ story }: { story: Api.Explanation }) {
             )}
           </Title>
           <p className="soft">
-            {extent(items)} The heavy line leads from the first cause to this step.
+            {extent(items)} The heavy line leads from the first cause to the result.
           </p>
         </div>
         {behind[0] && (
