@@ -21,7 +21,10 @@ function Reset({ group }: { group: string }) {
     <ActionButton
       label="Reset"
       title={`Reset the group ${group}?`}
-      effect="The group handles all retained events from this time again, and publishes its output as new events."
+      effect={
+        "The group handles all retained events from this time again, " +
+        "and publishes its output as new events."
+      }
       confirm="Reset"
       fields={
         <TextField
@@ -80,7 +83,10 @@ export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sa
       <Card
         title="Waiting events"
         hint={trend(samples)}
-        note={`At most ${count(Math.max(0, ...lags))} since ${clock(samples[0]?.at)}. Sampled while this screen is open.`}
+        note={
+          `At most ${count(Math.max(0, ...lags))} since ${clock(samples[0]?.at)}. ` +
+          "Sampled while this screen is open."
+        }
       >
         <div className="body">
           <Sparkline

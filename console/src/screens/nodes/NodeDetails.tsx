@@ -71,7 +71,8 @@ export function NodeDetails({ member }: { member: Api.Member }) {
         <Banner tone={look.tone}>
           <b>{name} does not respond.</b>{" "}
           {quorum &&
-            `${quorum.available} of ${plural(quorum.voters, "voter")} remain; a quorum is ${quorum.needed}.`}
+            `${quorum.available} of ${plural(quorum.voters, "voter")} remain; ` +
+              `a quorum is ${quorum.needed}.`}
         </Banner>
       )}
       <Strip

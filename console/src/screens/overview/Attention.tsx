@@ -54,7 +54,9 @@ function sharing({ agents, keys, count: number }: Shared[number]): Item {
     kind: "shared",
     thing: keys[0] ?? "",
     title: `${agents.map(agentName).join(" and ")} share records without a rule`,
-    detail: `Both wrote ${plural(number, "key")}, such as ${keys[0]}, for which the policy has no rule.`,
+    detail:
+      `Both wrote ${plural(number, "key")}, ` +
+      `such as ${keys[0]}, for which the policy has no rule.`,
   };
 }
 

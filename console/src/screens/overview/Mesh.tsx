@@ -120,7 +120,10 @@ export function Mesh({ overview }: { overview: Api.Overview }) {
       title="Mesh"
       hint={`${count(counts.nodes_alive)} of ${plural(counts.nodes, "node")} alive`}
       actions={quorum.holds ? <Tag tone="ok">Quorum holds</Tag> : <Tag tone="bad">No quorum</Tag>}
-      note={`${drawn} ${quorum.available} of ${plural(quorum.voters, "voter")} available; a quorum is ${quorum.needed}.`}
+      note={
+        `${drawn} ${quorum.available} of ${plural(quorum.voters, "voter")} available; ` +
+        `a quorum is ${quorum.needed}.`
+      }
     >
       {ring ? <Ring nodes={nodes} /> : <Squares nodes={nodes} />}
     </Card>

@@ -45,7 +45,10 @@ export function Conflict({ conflict }: { conflict: Api.Conflict }) {
             <ActionButton
               label={`Take ${label(write.value)}`}
               title={`Resolve the conflict on ${key}?`}
-              effect={`All readers will get ${brief(write.value, 200)}. The other values remain only in the history.`}
+              effect={
+                `All readers will get ${brief(write.value, 200)}. ` +
+                "The other values remain only in the history."
+              }
               confirm={`Take ${label(write.value)}`}
               fields={<TextField name="reason" label="Reason" />}
               send={async (field) => {

@@ -108,7 +108,10 @@ function Changes({ name, concurrent, changes }: Props & { changes: Api.Change[] 
 
 // One batch, and so one version, can change a set several times.
 function identity(change: Api.Change): string {
-  return `${change.version} ${change.action} ${change.type === "set" ? brief(change.value, 1000) : ""}`;
+  return (
+    `${change.version} ${change.action} ` +
+    `${change.type === "set" ? brief(change.value, 1000) : ""}`
+  );
 }
 
 export function History({ name, concurrent }: Props) {

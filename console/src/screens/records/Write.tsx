@@ -23,7 +23,8 @@ export function Write({ entry, resolves }: { entry: Api.Entry; resolves: boolean
       effect={
         resolves
           ? "The value replaces all concurrent values, and ends the conflict."
-          : "The value replaces the present one for all agents, unless the key has changed on this node meanwhile."
+          : "The value replaces the present one for all agents, " +
+            "unless the key has changed on this node meanwhile."
       }
       confirm="Write another value"
       fields={

@@ -25,7 +25,7 @@ const OUTCOMES: Record<string, string> = {
   unmatched: "Condition not met",
 };
 
-/** Drops the noise of floating-point sums, and keeps every digit that a bidder is likely to give. */
+/** Drops the noise of floating-point sums. */
 function term(value: number | null): string {
   return value === null ? DASH : String(Number(Number(value).toPrecision(12)));
 }
@@ -67,7 +67,10 @@ function terms(offer: Api.Offer | undefined): string {
   const preference = prefer
     ? ` The task prefers ${typeof prefer === "string" ? `the ${prefer} bid` : printJson(prefer)}.`
     : "";
-  return `The lowest score wins.${preference}${offer?.require ? ` It requires ${offer.require}.` : ""}`;
+  return (
+    "The lowest score wins." +
+    `${preference}${offer?.require ? ` It requires ${offer.require}.` : ""}`
+  );
 }
 
 export function Auction({ task }: { task: Api.Task }) {

@@ -11,7 +11,10 @@ function Cancel({ task }: { task: Api.Task }) {
     <ActionButton
       label="Cancel"
       title={`Cancel ${task.skill}?`}
-      effect="Its worker is asked to stop, and no result is accepted. Side effects that have already happened remain."
+      effect={
+        "Its worker is asked to stop, and no result is accepted. " +
+        "Side effects that have already happened remain."
+      }
       confirm="Cancel the task"
       fields={<TextField name="reason" label="Reason" />}
       send={async (field) => {
@@ -30,7 +33,10 @@ function Requeue({ task }: { task: Api.Task }) {
     <ActionButton
       label="Requeue"
       title={`Requeue ${task.skill}?`}
-      effect="The task runs again with a full set of attempts. Side effects of its earlier attempts may be repeated."
+      effect={
+        "The task runs again with a full set of attempts. " +
+        "Side effects of its earlier attempts may be repeated."
+      }
       confirm="Requeue"
       send={async () => {
         await request("POST", route`/v1/dead-letters/${task.id}/requeue`, {});
@@ -50,7 +56,10 @@ function OfferAgain({ offer }: { offer: Api.Offer }) {
     <ActionButton
       label="Offer again"
       title={`Offer ${offer.skill} again?`}
-      effect="This creates a new task with the same payload and terms, so its work is done a second time."
+      effect={
+        "This creates a new task with the same payload and terms, " +
+        "so its work is done a second time."
+      }
       confirm="Offer again"
       send={async (_, key) => {
         const task = await request<Api.Task>("POST", "/v1/tasks", { ...given, payload, key });

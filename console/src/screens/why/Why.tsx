@@ -27,7 +27,10 @@ function extent(steps: Step[]): string {
   const times = steps.map((step) => step.at_us / 1000);
   const agents = plural(distinct(steps.map((step) => step.agent)), "agent");
   const nodes = plural(distinct(steps.map((step) => step.node)), "node");
-  return `${plural(steps.length, "step")} by ${agents} on ${nodes} in ${duration(Math.max(...times) - Math.min(...times))}.`;
+  return (
+    `${plural(steps.length, "step")} by ${agents} on ${nodes} ` +
+    `in ${duration(Math.max(...times) - Math.min(...times))}.`
+  );
 }
 
 function completeness({
@@ -42,7 +45,8 @@ function completeness({
   return [
     complete && "The chain is complete: its first step has no cause.",
     missing.length > 0 &&
-      `The chain is broken: it lacks ${plural(missing.length, "cause")}, expired, lost or in another system.${retention}`,
+      `The chain is broken: it lacks ${plural(missing.length, "cause")}, ` +
+        `expired, lost or in another system.${retention}`,
     truncated && "The story has more steps than are shown.",
     unanswered.length > 0 &&
       `${unanswered
