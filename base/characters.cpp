@@ -83,4 +83,25 @@ std::string place_text(std::string_view text, std::size_t offset) {
            std::to_string(std::ranges::count_if(before.substr(line), is_start) + 1);
 }
 
+std::string shortened(std::string_view text, std::size_t most) {
+    if (text.size() <= most) return std::string(text);
+    const auto continues = [&] {
+        return (static_cast<unsigned char>(text[most]) & 0xc0U) == 0x80U;
+    };
+    while (most > 0 && continues()) --most;
+    return std::string(text.substr(0, most)) + "...";
+}
+
+std::string shell_word(std::string_view word) {
+    constexpr std::string_view plain =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./,:=@%+";
+    if (!word.empty() && word.find_first_not_of(plain) == std::string_view::npos) {
+        return std::string(word);
+    }
+    std::string quoted = "'";
+    for (const char letter : word)
+        quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+    return quoted + '\'';
+}
+
 }  // namespace starling

@@ -21,4 +21,10 @@ namespace starling {
 // "line 3, column 7" of the byte at this offset; both begin with 1, columns count characters.
 [[nodiscard]] std::string place_text(std::string_view text, std::size_t offset);
 
+// At most so many bytes of a text, "..." behind what was cut; no character is cut in two.
+[[nodiscard]] std::string shortened(std::string_view text, std::size_t most);
+
+// A word as a shell takes it: in quotes unless it is plain.
+[[nodiscard]] std::string shell_word(std::string_view word);
+
 }  // namespace starling

@@ -115,6 +115,11 @@ enum class Kind : std::uint8_t {
     events_wanted = 80,
     events_given = 81,
 
+    // overviews and feeds
+    activity_wanted = 77,
+    activity_report = 78,
+    feed_pulse = 79,
+
     // changing the voters
     electorate = 107,  // the latest one that the sender knows
     compare = 108,     // which of these registers differ at your replica?
@@ -175,6 +180,8 @@ enum class Kind : std::uint8_t {
         Kind::agents_asked, Kind::agents_told, Kind::checkup,
         // causes: no outcome rests on them
         Kind::steps_wanted, Kind::steps_given, Kind::steps_copied,
+        // overviews and feeds: figures that are in memory only
+        Kind::activity_wanted, Kind::activity_report, Kind::feed_pulse,
         // consultations: nothing of them is stored
         Kind::handler_sought, Kind::handler_found, Kind::consult_opened, Kind::consult_polled,
         Kind::consult_replied, Kind::consult_closed,

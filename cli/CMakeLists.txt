@@ -47,6 +47,7 @@ target_sources(starling_cli PRIVATE
   commands/new_agent.cpp
   commands/offers.cpp
   commands/openapi.cpp
+  commands/overview.cpp
   commands/policy.cpp
   commands/remove_all.cpp
   commands/start.cpp

@@ -69,7 +69,8 @@ std::span<const Command> commands() {
               limit_commands(),       help_commands(),       openapi_commands(),
               event_commands(),       group_commands(),      mail_commands(),
               wait_commands(),        backup_commands(),     transfer_commands(),
-              inbox_commands(),       doctor_commands(),     cause_commands()}) {
+              inbox_commands(),       doctor_commands(),     overview_commands(),
+              cause_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -17,6 +17,7 @@ target_sources(starling_node PRIVATE
   client/listing_calls.cpp
   client/mail_calls.cpp
   client/member_calls.cpp
+  client/overview_calls.cpp
   client/removal_calls.cpp
   client/lock_calls.cpp
   client/public_types.cpp
@@ -42,6 +43,7 @@ target_sources(starling_node PRIVATE
   founding/founding.cpp
   kit/carried_causes.cpp
   kit/cause_log.cpp
+  kit/activity.cpp
   kit/decision_metrics.cpp
   kit/departures.cpp
   kit/key_records.cpp
@@ -148,6 +150,11 @@ target_sources(starling_node PRIVATE
   services/members/findings.cpp
   services/members/member_service.cpp
   services/members/removal_service.cpp
+  services/overview/activity_service.cpp
+  services/overview/attention.cpp
+  services/overview/feed_service.cpp
+  services/overview/overview_service.cpp
+  services/overview/summary.cpp
   services/questions/question_drafts.cpp
   services/questions/question_index.cpp
   services/questions/question_record.cpp

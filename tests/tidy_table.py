@@ -38,7 +38,7 @@ LAYERS = {
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
              ["services/listings"],
-             ["services/ladder", "services/tokens"], ["core"]],
+             ["services/ladder", "services/tokens"], ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],
     "server": [["common"], ["http"], ["documents"], ["routes"], ["tools", "console"]],

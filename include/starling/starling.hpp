@@ -40,6 +40,7 @@
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 #include <starling/options.hpp>
+#include <starling/overview.hpp>
 #include <starling/pending.hpp>
 #include <starling/policy.hpp>
 #include <starling/question.hpp>

@@ -1,6 +1,7 @@
 #include "node/core/requests.hpp"
 
 #include "node/calls/state.hpp"
+#include "node/core/agent_actions.hpp"
 #include "node/core/token_requests.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
@@ -256,6 +257,7 @@ void decode_and_serve(const Serving& request, ByteView bytes) {
         refuse_for_lack_of_room(request);
         return;
     }
+    count_action(request.parts, *ask, request.turn.now.boot_time);
     adopt_cause(*ask, request.turn);
     if constexpr (requires { request.parts.call_steps.expect(request.call, *ask, request.turn); }) {
         request.parts.call_steps.expect(request.call, *ask, request.turn);

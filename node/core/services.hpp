@@ -25,6 +25,9 @@
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
 #include "node/services/members/removal_service.hpp"
+#include "node/services/overview/activity_service.hpp"
+#include "node/services/overview/feed_service.hpp"
+#include "node/services/overview/overview_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/recovery/recovery_service.hpp"
 #include "node/services/state/act_service.hpp"
@@ -42,13 +45,12 @@
 
 namespace starling::node {
 
-using Services =
-    std::tuple<RecoveryService, VoterService, StateService, HistoryService, ContractService,
-               TokenService, TransferService, EventService, EventExchange, EventSweeper,
-               GroupService, SurveyService, MailService, SeenByService, AgreementService,
-               TaskService, TaskSearchService, FindService, WorkerService, AskService, AgentService,
-               ActService, ClaimService, RemovalService, DepartureService, FeatureService,
-               QuestionService, ConsultService, HandlerService, VoteService, LimitService,
-               DoctorService, LadderService, CauseService>;
+using Services = std::tuple<
+    ActivityService, RecoveryService, VoterService, StateService, HistoryService, ContractService,
+    TokenService, TransferService, EventService, EventExchange, EventSweeper, GroupService,
+    SurveyService, MailService, SeenByService, AgreementService, TaskService, TaskSearchService,
+    FindService, WorkerService, AskService, AgentService, ActService, ClaimService, RemovalService,
+    DepartureService, FeatureService, QuestionService, ConsultService, HandlerService, VoteService,
+    LimitService, DoctorService, OverviewService, FeedService, LadderService, CauseService>;
 
 }  // namespace starling::node

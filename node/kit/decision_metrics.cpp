@@ -20,6 +20,15 @@ void DecisionMetrics::record(DecisionKind kind, const std::string& agent, Durati
     const bool has_room = counts_.size() < agents_max || counts_.contains(agent);
     const bool is_named = has_room && agent.size() <= limits::name_bytes;
     count_latency(counts_[is_named ? agent : std::string(other_agents)][kind], latency);
+    activity_.current().decisions.count(latency);
+    activity_.agent(agent).decisions.count(latency);
+}
+
+void DecisionMetrics::count_rollbacks(Rollback kind, std::uint64_t count) {
+    if (count == 0) return;
+    rollbacks_.at(static_cast<std::size_t>(kind)) += count;
+    StepTally& tally = activity_.current();
+    (kind == Rollback::event ? tally.repeated_events : tally.unfinished_acts) += count;
 }
 
 void DecisionMetrics::on_answers(const Effects& out, BootTime now) {

@@ -13,6 +13,7 @@
 
 #include "base/effects.hpp"
 #include "base/moment.hpp"
+#include "node/kit/activity.hpp"
 #include <starling/status.hpp>
 
 #include <array>
@@ -37,9 +38,10 @@ public:
     void begin(CallId call, DecisionKind kind, const std::string& agent, BootTime now);
     void record(DecisionKind kind, const std::string& agent, Duration latency);
 
-    void count_rollbacks(Rollback kind, std::uint64_t count) {
-        rollbacks_.at(static_cast<std::size_t>(kind)) += count;
-    }
+    void count_rollbacks(Rollback kind, std::uint64_t count);
+
+    // The same figures and others over time, for overviews.
+    [[nodiscard]] Activity& activity() { return activity_; }
 
     // ---- for the core
     void on_answers(const Effects& out, BootTime now);
@@ -58,6 +60,7 @@ private:
     std::map<CallId, Open> open_;
     std::map<std::string, std::map<DecisionKind, std::vector<std::uint64_t>>> counts_;  // by agent
     std::array<std::uint64_t, 2> rollbacks_{};
+    Activity activity_;
 };
 
 }  // namespace starling::node

@@ -82,6 +82,11 @@ from .mail import Note as Note
 from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
+from .overview import AgentFigures as AgentFigures
+from .overview import AttentionItem as AttentionItem
+from .overview import FeedItem as FeedItem
+from .overview import Gauge as Gauge
+from .overview import Overview as Overview
 from .questions import HumanQuestion as HumanQuestion
 from .records import AgentInfo as AgentInfo
 from .records import Decision as Decision

@@ -268,6 +268,8 @@ class SyncMesh(SyncHolds, SyncFeatures):
     members = _blocking(Mesh.members)
     agents = _blocking(Mesh.agents)
     watch_members = _iterating(Mesh.watch_members)
+    overview = _blocking(Mesh.overview)
+    feed = _iterating(Mesh.feed)
     request = _blocking(Mesh.request)
     remove_handler = _blocking(Mesh.remove_handler)
     ready = _blocking(Mesh.ready)

@@ -29,6 +29,7 @@ from .local_node import LocalNode
 from .mail import Mail
 from .mail_handler import MailHandlers
 from .named_errors import AgentMismatch
+from .overview import Overviews
 from .places import node_place
 from .policy import Policy
 from .questions import Questions
@@ -54,6 +55,7 @@ class Mesh(
     Events,
     Mail,
     Limits,
+    Overviews,
     Questions,
     Votes,
     Work,

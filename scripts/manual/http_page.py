@@ -27,6 +27,7 @@ SECTIONS = {
     "Node and members": "status, ready, members, endpoints, GET /v1/events, "
     "mesh, leave, admit, backup, "
     "recover, disturb, connect, doctor, healthz, readyz, metrics",
+    "Overview and feed": "overview, feed",
     "Access tokens": "tokens, token, console",
     "State": "state, history, export, import, GET /v1/watch, policy, rules",
     "Search": "find",

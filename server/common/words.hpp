@@ -23,6 +23,8 @@ using starling::harmless;
 using starling::parse_duration;
 using starling::place_text;
 using starling::printable;
+using starling::shell_word;
+using starling::shortened;
 
 // "512K", "256M", "2G", or bytes; nothing when malformed.
 [[nodiscard]] std::optional<std::uint64_t> parse_size(std::string_view text);
@@ -46,11 +48,5 @@ using starling::printable;
 
 // Returns the parts that are not empty.  Spaces around a comma belong to the comma.
 [[nodiscard]] std::vector<std::string> split(std::string_view text, char separator);
-
-// At most so many bytes of a text, "..." behind what was cut; no character is cut in two.
-[[nodiscard]] std::string shortened(std::string_view text, std::size_t most);
-
-// A word as a shell takes it: in quotes unless it is plain.
-[[nodiscard]] std::string shell_word(std::string_view word);
 
 }  // namespace starling::cli

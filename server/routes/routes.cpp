@@ -185,7 +185,8 @@ std::span<const Route> routes() {
               group_routes(),    mail_routes(),      limit_routes(),    listing_routes(),
               task_routes(),     bid_routes(),       ask_routes(),      consult_routes(),
               feature_routes(),  agent_routes(),     tool_routes(),     connect_routes(),
-              watch_routes(),    endpoint_routes(),  doctor_routes(),   recovery_routes()}) {
+              watch_routes(),    endpoint_routes(),  doctor_routes(),   overview_routes(),
+              recovery_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

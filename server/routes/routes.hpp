@@ -89,6 +89,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> removal_routes();    // routes_removals.cpp
 [[nodiscard]] std::span<const Route> connect_routes();    // routes_connect.cpp
 [[nodiscard]] std::span<const Route> doctor_routes();     // routes_doctor.cpp
+[[nodiscard]] std::span<const Route> overview_routes();   // routes_overview.cpp
 [[nodiscard]] std::span<const Route> endpoint_routes();   // routes_endpoints.cpp
 [[nodiscard]] std::span<const Route> recovery_routes();   // routes_recovery.cpp
 [[nodiscard]] std::span<const Route> state_routes();      // routes_state.cpp

@@ -152,6 +152,8 @@ def node(ask):
     assert ask("GET /v1/ready")["ready"]
     own = ask("GET /v1/status")["id"]
     assert ask("GET /v1/doctor")["node"] == own
+    assert ask("GET /v1/overview")["node"] == own
+    assert ask.stream("GET /v1/feed")("beat")["topic"] == "beat"
     assert ask("GET /v1/endpoints")["node"] == own
     assert ask("GET /v1/members")["items"][0]["id"] == own
     assert ask.stream("GET /v1/events")("member")["member"]["id"] == own

@@ -25,6 +25,7 @@ add_executable(consumer
   calls/connect.cpp
   calls/causes.cpp
   calls/diagnosis.cpp
+  calls/overview.cpp
   calls/features.cpp
   calls/consults.cpp
   calls/groups.cpp

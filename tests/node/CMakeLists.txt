@@ -13,6 +13,7 @@ starling_test(node_test
     contracts_test.cpp
     core_test.cpp
     doctor_test.cpp
+    overview_test.cpp
     envelope_test.cpp
     event_identity_test.cpp
     event_keeper_test.cpp

@@ -15,6 +15,7 @@
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/limits/limit_frames.hpp"
 #include "node/services/listings/task_search.hpp"
+#include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
@@ -83,11 +84,12 @@ constexpr auto known = messages<
     auction::Recorded, auction::Grant, auction::Granted, auction::StoreResult,
     auction::StoredResult, auction::Renew, auction::Query, auction::QueryAnswer,
     auction::DigestNews, auction::Renewed, auction::Informed, auction::Progress, AgentsAsked,
-    AgentsTold, Checkup, HandlerSought, HandlerFound, ConsultOpened, ConsultPolled, ConsultReplied,
-    ConsultClosed, auction::PieceWanted, auction::Piece, auction::QuoteWanted, auction::Quotes,
-    TasksSought, TasksFound, quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked,
-    quorum::NamesTold, crdt::LogGone, crdt::SnapshotWanted, crdt::Snapshot, EventsWanted,
-    EventsGiven, ConsumersCutOff, FeatureWanted, FeatureTold, FeatureClock>();
+    AgentsTold, Checkup, ActivityWanted, ActivityReport, FeedPulse, HandlerSought, HandlerFound,
+    ConsultOpened, ConsultPolled, ConsultReplied, ConsultClosed, auction::PieceWanted,
+    auction::Piece, auction::QuoteWanted, auction::Quotes, TasksSought, TasksFound,
+    quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
+    crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
+    FeatureTold, FeatureClock>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

@@ -117,6 +117,16 @@ GroupService::GroupService(const Cores& cores)
     cores.hooks.changes.push_back(
         {group_prefix,
          [this](const crdt::Change& copy, const Turn& turn) { on_copy(copy, turn); }});
+    cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
+}
+
+void GroupService::list_presence(std::vector<AgentPresence>& all) const {
+    for (const auto& [name, share] : shares_) {
+        for (const auto& [call, consumer] : share.deliveries().consumers()) {
+            if (!consumer.has_ended)
+                all.push_back({.agent = consumer.options.agent, .is_consumer = true});
+        }
+    }
 }
 
 // ------------------------------------------------------------------------------------- consumers

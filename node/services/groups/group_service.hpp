@@ -93,6 +93,7 @@ private:
     };
 
     void on_copy(const crdt::Change& copy, const Turn& turn);
+    void list_presence(std::vector<AgentPresence>& all) const;
     // False: it was answered.
     [[nodiscard]] bool look(Seeing& seeing, const Turn& turn);
     void find_event(GroupChange change, const std::string& place, const Turn& turn);

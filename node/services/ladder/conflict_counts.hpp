@@ -25,6 +25,10 @@ public:
     // A conflict without an open escalation was resolved by hand.
     void on_resolved_by_write() { ++ends_["manual"]; }
 
+    [[nodiscard]] std::uint64_t writes() const { return writes_; }
+
+    [[nodiscard]] std::uint64_t losses() const { return losses_; }
+
     void measure(Metrics& metrics) const;
 
 private:

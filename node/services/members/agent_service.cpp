@@ -55,6 +55,24 @@ bool AgentsTold::decode(Reader& in, AgentsTold& told) {
     return in.ok();
 }
 
+AgentService::AgentService(const Cores& cores)
+    : gossip_(cores.gossip), auctions_(cores.auctions), rules_(cores.rules) {
+    cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
+}
+
+// The skills of one call share its slots.
+void AgentService::list_presence(std::vector<AgentPresence>& all) const {
+    for (const auto& [call, attached] : attached_) {
+        all.push_back({attached.agent, attached.session});
+        if (attached.skills.empty()) continue;
+        const auto* worker =
+            auctions_.roster().find(attached.skills.front(), auction::AgentId{call.value});
+        if (worker == nullptr) continue;
+        all.back().slots = worker->slots.total;
+        all.back().busy = worker->slots.running;
+    }
+}
+
 void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) {
     if (ask.agent.size() > limits::name_bytes || ask.session.size() > limits::name_bytes) {
         turn.out.answer(call, too_long());

@@ -64,8 +64,9 @@ public:
     static constexpr std::size_t told_bytes = 64 * 1024;  // about, of one node
     static constexpr Duration answer_within = std::chrono::seconds{1};
 
-    explicit AgentService(const Cores& cores)
-        : gossip_(cores.gossip), auctions_(cores.auctions), rules_(cores.rules) {}
+    explicit AgentService(const Cores& cores);
+    AgentService(const AgentService&) = delete;  // the node's Activity refers to it
+    AgentService& operator=(const AgentService&) = delete;
 
     void on(CallId call, const AgentAttachAsk& ask, const Turn& turn);
     void on(CallId call, const AgentsAsk& ask, const Turn& turn);
@@ -104,6 +105,7 @@ private:
     [[nodiscard]] AgentsTold told_here(BootTime now) const;
     void add_workers(AttachedAgent& agent, CallId call, const Attached& attached,
                      BootTime now) const;
+    void list_presence(std::vector<AgentPresence>& all) const;
     [[nodiscard]] static AgentPage page_of(const Survey& survey);
 
     const gossip::Gossip& gossip_;

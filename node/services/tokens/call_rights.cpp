@@ -12,6 +12,7 @@
 #include "node/calls/listings.hpp"
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
+#include "node/calls/overview.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/questions.hpp"
 #include "node/calls/votes.hpp"
@@ -406,6 +407,7 @@ std::vector<RightsRow> all_rights_rows() {
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);
+    add_scoped<OverviewAsk, FeedAsk>(rows, scope::read);
     add_scoped<GroupsAsk>(rows, scope::read | scope::events | scope::metrics);
     add_scoped<DeadEventsAsk>(rows, scope::read | scope::events);
     add_ruled<GetAsk, LatestAsk, HistoryAsk, ListAsk, WatchAsk, ContestsAsk, EscalationsAsk,

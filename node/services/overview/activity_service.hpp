@@ -1,0 +1,50 @@
+// Counts this node's writes, staleness and lost tasks, and reports its activity to whoever asks.
+//
+// Invariants:
+//   I1  Each write, conflict and rollback is counted at one node, so sums over a mesh are right.
+//   I2  The service sends a frame only in response to one.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/kit/activity.hpp"
+#include "node/kit/service.hpp"
+#include "node/services/ladder/conflict_counts.hpp"
+#include "node/services/overview/overview_frames.hpp"
+
+#include <cstdint>
+#include <tuple>
+
+namespace starling::node {
+
+class ActivityService : public Service {
+public:
+    using Frames = std::tuple<ActivityWanted>;
+
+    static constexpr std::size_t linked_max = 12;  // members, of a mesh whose links are reported
+
+    explicit ActivityService(const Cores& cores);
+    ActivityService(const ActivityService&) = delete;  // its hook refers to it
+    ActivityService& operator=(const ActivityService&) = delete;
+
+    void on(const NodeId& from, const ActivityWanted& wanted, const Turn& turn);
+    void on_tick(const Turn& turn);
+
+private:
+    void count_change(const crdt::Change& change, const Turn& turn);
+    void count_lost_tasks();
+    [[nodiscard]] ActivityReport report_of(const ActivityWanted& wanted, const Turn& turn) const;
+
+    const gossip::Gossip& gossip_;
+    const crdt::Store& store_;
+    const auction::Auctions& auctions_;
+    const StandingRules& rules_;
+    ServiceCalls& calls_;
+    Activity& activity_;
+    BootTime began_;
+    ConflictCounts conflicts_;
+    std::uint64_t reassigned_ = 0;  // the auctions' totals, as far as they are counted
+    std::uint64_t dead_lettered_ = 0;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,170 @@
+#include "node/services/overview/overview_service.hpp"
+
+#include "node/calls/groups.hpp"
+#include "node/calls/questions.hpp"
+#include "node/calls/state.hpp"
+#include "node/policy/standing_rules.hpp"
+#include "quorum/quorum.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration overview_window_min = std::chrono::minutes{1};
+constexpr Duration overview_window_max = std::chrono::hours{24};
+constexpr std::uint32_t overview_questions = 10;
+constexpr std::size_t remembered_workers_max = 100;
+
+bool has_same_steps(const ActivityWindow& a, const ActivityWindow& b) {
+    return a.ring == b.ring && a.points == b.points;
+}
+
+// I4
+Duration pause_after_measuring(const GroupList& list, Duration took) {
+    constexpr Duration per_event = std::chrono::microseconds{250};
+    constexpr Duration longest = std::chrono::minutes{1};
+    std::uint64_t backlog = 0;
+    for (const GroupInfo& group : list.groups) backlog = std::max(backlog, group.lag);
+    return std::min(longest, std::max(per_event * static_cast<std::int64_t>(backlog), took * 20));
+}
+
+MemberState surveyed_state(gossip::MemberState state) {
+    if (state == gossip::MemberState::alive) return MemberState::alive;
+    if (state == gossip::MemberState::suspect) return MemberState::suspect;
+    if (state == gossip::MemberState::dead) return MemberState::dead;
+    return state == gossip::MemberState::left ? MemberState::left : MemberState::absent;
+}
+
+}  // namespace
+
+void OverviewService::on(CallId call, const OverviewAsk& ask, const Turn& turn) {
+    if (ask.window < overview_window_min || ask.window > overview_window_max) {
+        const Error error{
+            ErrorCode::invalid, "invalid",
+            "the window of " + std::to_string(count_ms(ask.window)) + " ms is out of range",
+            "use a window from 1m to 24h", Changed::no};
+        return turn.out.answer(call, Failed{error});
+    }
+    const BootTime now = turn.now.boot_time;
+    const ActivityWindow window = activity_.window_of(ask.window, now);
+    std::erase_if(cache_, [&](const Cached& each) { return now >= each.until; });
+    for (const Cached& each : cache_) {
+        if (has_same_steps(each.window, window)) return turn.out.answer(call, Ok{each.overview});
+    }
+    for (auto& [number, round] : rounds_) {
+        if (!has_same_steps(round.survey.window, window)) continue;
+        round.callers.insert(call);
+        return;
+    }
+    begin(call, window, turn);
+}
+
+template <class Ask>
+void OverviewService::read_into(std::uint64_t number, Ask ask,
+                                typename Ask::Answer MeshSurvey::*field) {
+    ++rounds_.at(number).local_reads;
+    calls_.ask(std::move(ask), [this, number, field](const auto& answer, const Turn& /*turn*/) {
+        const auto round = rounds_.find(number);
+        if (round == rounds_.end()) return;
+        if (answer) round->second.survey.*field = *answer;
+        --round->second.local_reads;
+    });
+}
+
+void OverviewService::begin(CallId call, const ActivityWindow& window, const Turn& turn) {
+    const std::uint64_t number = ++last_round_;
+    std::vector<NodeId> members = surveyed_members(gossip_);
+    members.push_back(gossip_.id());
+    turn.out.send_all(members, ActivityWanted{number, window});
+    rounds_[number] = {{call}, turn.now.boot_time, {members.begin(), members.end()}, 0, {window}};
+    read_into(number, StatusAsk{}, &MeshSurvey::status);
+    read_into(number, QuestionListAsk{{.max = overview_questions}}, &MeshSurvey::questions);
+    read_into(number, ContestsAsk{}, &MeshSurvey::conflicts);
+    measure_groups(turn.now.boot_time);
+}
+
+void OverviewService::measure_groups(BootTime now) {
+    if (is_measuring_groups_ || now < groups_due_) return;
+    is_measuring_groups_ = true;
+    calls_.ask(GroupsAsk{}, [this, now](const Result<GroupList>& list, const Turn& later) {
+        is_measuring_groups_ = false;
+        if (!list) return;
+        groups_ = *list;
+        groups_due_ = later.now.boot_time + pause_after_measuring(*list, later.now.boot_time - now);
+    });
+}
+
+void OverviewService::on(const NodeId& from, const ActivityReport& report, const Turn& turn) {
+    const auto found = rounds_.find(report.round);
+    if (found == rounds_.end()) return;
+    Round& round = found->second;
+    if (report.history.size() != round.survey.window.points) return;
+    if (round.awaited.erase(from) == 0) return;
+    round.survey.reports[from] = {report, turn.now.boot_time - round.began};
+}
+
+void OverviewService::on_call_ended(CallId call) {
+    for (auto& [number, round] : rounds_) round.callers.erase(call);
+}
+
+void OverviewService::add_members(MeshSurvey& survey, BootTime now) const {
+    for (const gossip::MemberView& member : gossip_.members()) {
+        OverviewNode node{.id = member.id.hex(),
+                          .name = member.claim ? member.claim->name : std::string(),
+                          .state = surveyed_state(member.state),
+                          .self = member.id == gossip_.id(),
+                          .voter = quorum_.registers().electorate().seat_of(member.id) != nullptr};
+        if (member.heard && !node.self)
+            node.last_heard = std::max(now - *member.heard, Duration{0});
+        survey.members.emplace(member.id, std::move(node));
+    }
+}
+
+void OverviewService::remember_workers(const Overview& overview, BootTime now) {
+    for (const OverviewAgent& agent : overview.agents) {
+        if (agent.slots) workers_seen_[agent.agent] = now;
+    }
+    while (workers_seen_.size() > remembered_workers_max) {
+        workers_seen_.erase(std::ranges::min_element(workers_seen_, {},
+                                                     [](const auto& each) { return each.second; }));
+    }
+}
+
+void OverviewService::conclude(Round& round, const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    MeshSurvey& survey = round.survey;
+    survey.now_ms = wall_ms(turn.now.wall);
+    survey.groups = groups_;
+    add_members(survey, now);
+    for (const auto& [agent, seen] : workers_seen_) {
+        if (now - seen < survey.length()) survey.former_workers.push_back(agent);
+    }
+    Overview overview = summary_of(survey, rules_.policy());
+    remember_workers(overview, now);
+    if (const auto lag = overview.gauges.event_lag.value) {
+        StepTally& tally = activity_.current();
+        tally.lag_us = std::max(tally.lag_us, lag);
+    }
+    for (const CallId caller : round.callers) turn.out.answer(caller, Ok{overview});
+    cache_.push_back({survey.window, now + fresh_for, std::move(overview)});
+}
+
+void OverviewService::on_tick(const Turn& turn) {
+    for (auto each = rounds_.begin(); each != rounds_.end();) {
+        Round& round = each->second;
+        const bool is_complete = round.awaited.empty() && !is_measuring_groups_;
+        const bool is_late = turn.now.boot_time >= round.began + patience;
+        const bool ends = round.local_reads == 0 && (is_complete || is_late);
+        if (ends) conclude(round, turn);
+        each = ends ? rounds_.erase(each) : std::next(each);
+    }
+}
+
+std::optional<BootTime> OverviewService::next_deadline() const {
+    if (rounds_.empty()) return std::nullopt;
+    return rounds_.begin()->second.began + patience;
+}
+
+}  // namespace starling::node
