@@ -40,6 +40,7 @@ nav:
       - guides/policy.md
       - guides/conflicts.md
       - guides/contracts.md
+      - guides/why.md
       - guides/patterns.md
       - guides/python.md
       - guides/typed-values.md

@@ -49,3 +49,7 @@ if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.h
     -DSHARED=${with_shared} -DCCACHE=${STARLING_CCACHE}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run.cmake)
 endif()
+
+# tests/nightly/test_tracing.py builds this agent when it runs.
+add_executable(tracing_agent EXCLUDE_FROM_ALL nightly/tracing_agent.cpp)
+target_link_libraries(tracing_agent PRIVATE starling::starling Threads::Threads)
