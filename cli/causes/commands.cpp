@@ -17,7 +17,7 @@ namespace starling::cli {
 namespace {
 
 Result<Value> explanation_for(const Invocation& call, const std::string& format) {
-    constexpr std::uint64_t steps_max = 2000;
+    constexpr std::uint64_t steps_max = 1000;
     const auto most = call.number("max", 1, steps_max);
     if (!most) return tl::unexpected(most.error());
     if (call.words[0].empty()) {
@@ -106,7 +106,7 @@ const std::vector<Command> cause_command_table{
      .summary = "show the steps that led to a value, a task or an event",
      .usage = "THING",
      .options = {{"of-version", "VERSION", "explain this older write of a key, from history"},
-                 {"max", "N", "show at most N steps, up to 2000", "500"},
+                 {"max", "N", "show at most N steps, up to 1000", "500"},
                  {"otlp", "", "print the steps as OpenTelemetry spans, in OTLP/JSON"},
                  {"collector", "URL", "with --otlp: send the spans to this OTLP/HTTP endpoint"}},
      .examples = {"starling why invoice/o-17", "starling why invoice/o-17 --json",

@@ -96,7 +96,7 @@ class Causes(Session):
             thing: A key, a decision, or the id of a task, event, message, reservation, question,
                 trace or step.
             version: For a key, the version of an older write to explain instead of the newest.
-            limit: The most steps to return, up to 2,000.
+            limit: The most steps to return, up to 1,000.
 
         Returns:
             The steps, with causes before their effects. The story is empty if none is known.
