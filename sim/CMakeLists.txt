@@ -60,6 +60,7 @@ target_sources(starling_sim PRIVATE
   clients/recovery_load.cpp
   clients/register_load.cpp
   report/page.cpp
+  report/sheet.cpp
   report/text.cpp
   checks/quote_check.cpp
   checks/removal_check.cpp
@@ -100,3 +101,14 @@ target_sources(starling_sim PRIVATE
   checks/event_retention.cpp
   plan/deadlines.cpp
   plan/swarm_events.cpp)
+
+# The report uses the console's stylesheet. Plain CSS needs no bundler.
+set(report_style "")
+foreach(name tokens base shell controls cards charts narrow report)
+  set(sheet ${PROJECT_SOURCE_DIR}/console/src/styles/${name}.css)
+  file(READ ${sheet} text)
+  string(APPEND report_style "${text}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sheet})
+endforeach()
+configure_file(report/style.cpp.in report_style.cpp @ONLY)
+target_sources(starling_sim PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/report_style.cpp)

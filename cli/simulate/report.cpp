@@ -77,7 +77,8 @@ const std::vector<Command> sim_report_table{
      .examples = {"starling sim report failed/seed-17.plan --out seed-17.html"},
      .notes = "The report is one HTML file that works offline. It shows faults, convergence, "
               "staleness, decisions, tasks, invariants, the scenario and the command to reproduce "
-              "it. Exit code 9: an invariant was violated; the report is still written.",
+              "it. The console's screen Simulations opens it too. Exit code 9: an invariant was "
+              "violated; the report is still written.",
      .run = sim_report},
 };
 

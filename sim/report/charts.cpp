@@ -1,7 +1,6 @@
 #include "sim/report/charts.hpp"
 
 #include "node/core/frames.hpp"
-#include "sim/report/svg.hpp"
 
 #include <fmt/format.h>
 
@@ -15,10 +14,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::int64_t page_width = 1040;
+constexpr std::int64_t page_width = 1120;
 constexpr std::int64_t left_margin = 64;
-constexpr std::int64_t plot_width = page_width - left_margin - 16;
-constexpr std::int64_t lane = 16;
+constexpr std::int64_t plot_width = page_width - left_margin - 24;
+constexpr std::int64_t lane = 20;
 constexpr std::size_t lanes_max = 64;
 constexpr std::size_t task_lanes_max = 40;
 
@@ -39,6 +38,8 @@ public:
             svg.line({at(time), 0}, {at(time), bottom}, "grid");
             svg.text(at(time), bottom + 14, brief(time), "tick", Anchor::middle);
         }
+        svg.text(left_margin + plot_width / 2, bottom + 30, "Simulated time", "axis",
+                 Anchor::middle);
     }
 
 private:
@@ -80,8 +81,37 @@ std::string node_name(std::uint32_t host) {
     return fmt::format("node {}", host + 1);
 }
 
-std::string style_of(FaultKind kind) {
-    return fmt::format("fault f{}", static_cast<unsigned>(kind) % 12);
+// A row of keys below the axis of a chart.
+class Legend {
+public:
+    Legend(Svg& svg, std::int64_t bottom) : svg_(svg), y_(bottom + 48) {}
+
+    void box(std::string_view style, std::string_view name) {
+        svg_.box({x_, y_ - 5, 18, 10}, style);
+        label(name);
+    }
+
+    void line(std::string_view style, std::string_view name) {
+        svg_.line({x_, y_}, {x_ + 18, y_}, style);
+        label(name);
+    }
+
+    static constexpr std::int64_t height = 58;  // with the axis
+
+private:
+    void label(std::string_view name) {
+        svg_.text(x_ + 24, y_ + 4, name);
+        x_ += 44 + 6 * static_cast<std::int64_t>(name.size());
+    }
+
+    Svg& svg_;
+    std::int64_t x_ = left_margin;
+    std::int64_t y_;
+};
+
+std::string_view style_of(FaultKind kind) {
+    if (is_crash(kind)) return "crash";
+    return row_of(kind).target == Target::sides ? "network" : "fault";
 }
 
 std::string told_of(const Strike& strike) {
@@ -91,37 +121,36 @@ std::string told_of(const Strike& strike) {
     return text;
 }
 
-void draw_strike(Svg& svg, const TimeAxis& axis, const Strike& strike, std::size_t lanes) {
-    const std::int64_t from = axis.at(strike.from);
-    const std::int64_t width = std::max<std::int64_t>(3, axis.at(strike.to) - from);
-    const auto draw = [&](std::uint32_t host, std::int64_t inset) {
-        if (host >= lanes) return;
-        svg.box({from, host * lane + 2 + inset, width, lane - 4 - 2 * inset},
-                style_of(strike.fault.kind), told_of(strike));
-    };
-    if (row_of(strike.fault.kind).target == Target::host) return draw(strike.fault.host, 0);
-    // The smaller side is the one that is away from the others.
-    const bool left = strike.fault.left.size() <= strike.fault.right.size();
-    for (const std::uint32_t host : left ? strike.fault.left : strike.fault.right) draw(host, 3);
+// Of a fault between two sides, the smaller side is the one that is away from the others.
+std::vector<std::uint32_t> struck_lanes(const Fault& fault, std::size_t lanes) {
+    std::vector<std::uint32_t> hosts{fault.host};
+    if (row_of(fault.kind).target == Target::sides) {
+        hosts = fault.left.size() <= fault.right.size() ? fault.left : fault.right;
+    }
+    std::erase_if(hosts, [lanes](std::uint32_t host) { return host >= lanes; });
+    return hosts;
 }
 
-std::int64_t draw_legend(Svg& svg, const Story& story, std::int64_t top) {
-    std::vector<FaultKind> kinds;
+void draw_strikes(Svg& svg, const TimeAxis& axis, const Story& story, std::size_t lanes) {
     for (const Strike& strike : story.strikes) {
-        if (std::ranges::find(kinds, strike.fault.kind) == kinds.end()) {
-            kinds.push_back(strike.fault.kind);
+        const std::int64_t from = axis.at(strike.from);
+        const std::int64_t width = std::max<std::int64_t>(3, axis.at(strike.to) - from);
+        for (const std::uint32_t host : struck_lanes(strike.fault, lanes)) {
+            svg.box({from, host * lane + 2, width, lane - 4}, style_of(strike.fault.kind),
+                    told_of(strike));
         }
     }
-    std::ranges::sort(kinds);
-    std::int64_t x = left_margin;
-    for (const FaultKind kind : kinds) {
-        svg.box({x, top, 12, 10}, style_of(kind));
-        svg.text(x + 17, top + 10, row_of(kind).word, "tick");
-        x += 30 + 8 * static_cast<std::int64_t>(row_of(kind).word.size());
+    // A fault gets its name unless that would overlap the name before it.
+    std::vector<std::int64_t> free_from(lanes);
+    for (const Strike& strike : story.strikes) {
+        const std::int64_t x = axis.at(strike.from) + 5;
+        const std::string_view word = row_of(strike.fault.kind).word;
+        for (const std::uint32_t host : struck_lanes(strike.fault, lanes)) {
+            if (x < free_from[host]) continue;
+            svg.text(x, host * lane + 14, word, "label");
+            free_from[host] = x + 7 * static_cast<std::int64_t>(word.size());
+        }
     }
-    svg.line({x, top + 5}, {x + 12, top + 5}, "death");
-    svg.text(x + 17, top + 10, "a node considers another dead", "tick");
-    return top + 20;
 }
 
 Points steps_of(const Curve& curve, const LogAxis& axis, std::int64_t height) {
@@ -159,65 +188,77 @@ std::optional<Duration> percentile(std::span<const Duration> samples, std::uint3
     return samples[std::clamp<std::size_t>(rank, 1, samples.size()) - 1];
 }
 
-std::string ribbon_chart(const Story& story) {
+Picture ribbon_chart(const Story& story) {
     const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
     const auto bottom = static_cast<std::int64_t>(lanes) * lane;
-    Svg svg(page_width, bottom + 48, "faults over time");
+    Svg svg(page_width, bottom + Legend::height, "faults over time");
     const TimeAxis axis(story.ends);
     axis.draw(svg, bottom);
     for (std::uint32_t host = 0; host < lanes; ++host) {
-        svg.text(left_margin - 6, host * lane + 12, node_name(host), "tick", Anchor::end);
+        svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
     }
-    for (const Strike& strike : story.strikes) draw_strike(svg, axis, strike, lanes);
+    draw_strikes(svg, axis, story, lanes);
     for (const auto& [time, host] : story.deaths) {
         if (host >= lanes) continue;
-        svg.line({axis.at(time), host * lane + 1}, {axis.at(time), host * lane + lane - 1},
+        svg.line({axis.at(time), host * lane + lane - 5}, {axis.at(time), host * lane + lane},
                  "death");
     }
     svg.line({axis.at(story.healed_at), 0}, {axis.at(story.healed_at), bottom}, "healed",
              "all faults have ended");
-    static_cast<void>(draw_legend(svg, story, bottom + 26));
+    Legend legend(svg, bottom);
+    legend.box("crash", "process killed");
+    legend.box("network", "network fault");
+    legend.box("fault", "other fault");
+    legend.line("death", "the node declares another dead");
+    legend.line("healed", "all faults have ended");
     return svg.finish();
 }
 
-std::string distribution_chart(std::string_view label, const std::vector<Curve>& curves,
-                               Duration goal) {
-    constexpr std::int64_t width = page_width / 2 - left_margin - 24;
-    constexpr std::int64_t height = 180;
-    Svg svg(page_width / 2 - 8, height + 46, label);
+Picture distribution_chart(std::string_view x_axis, std::string_view y_axis,
+                           const std::vector<Curve>& curves, Duration goal) {
+    constexpr std::int64_t width = page_width / 2 - left_margin - 48;
+    constexpr std::int64_t top = 24;
+    constexpr std::int64_t height = 160;
+    constexpr std::int64_t bottom = top + height;
+    Svg svg(page_width / 2 - 24, bottom + Legend::height, fmt::format("{}: {}", x_axis, y_axis));
     const LogAxis axis(width);
     for (const Duration tick : {Duration{10us}, Duration{100us}, Duration{1ms}, Duration{10ms},
                                 Duration{100ms}, Duration{1s}, Duration{10s}, Duration{100s}}) {
-        svg.line({axis.at(tick), 0}, {axis.at(tick), height}, "grid");
-        svg.text(axis.at(tick), height + 14, brief(tick), "tick", Anchor::middle);
+        svg.line({axis.at(tick), top}, {axis.at(tick), bottom}, "grid");
+        svg.text(axis.at(tick), bottom + 14, brief(tick), "tick", Anchor::middle);
     }
     for (const std::int64_t percent : {0, 25, 50, 75, 100}) {
-        const std::int64_t y = height - height * percent / 100;
-        svg.text(left_margin - 6, std::max<std::int64_t>(10, y + 4), fmt::format("{} %", percent),
-                 "tick", Anchor::end);
+        const std::int64_t y = bottom - height * percent / 100;
+        svg.line({left_margin, y}, {left_margin + width, y}, "grid");
+        svg.text(left_margin - 6, y + 4, fmt::format("{} %", percent), "tick", Anchor::end);
+    }
+    svg.text(left_margin, top - 10, fmt::format("{} within this time", y_axis), "axis");
+    svg.text(left_margin + width / 2, bottom + 30, fmt::format("{} (logarithmic)", x_axis), "axis",
+             Anchor::middle);
+    Legend legend(svg, bottom);
+    for (std::size_t i = 0; i < curves.size(); ++i) {
+        Points points = steps_of(curves[i], axis, height);
+        for (auto& point : points) point.second += top;
+        const std::string style = fmt::format("curve{}", (curves.size() - 1 - i) % 4);
+        svg.polyline(points, style);
+        legend.line(style, curves[i].name);
     }
     if (goal > Duration{0}) {
-        svg.line({axis.at(goal), 0}, {axis.at(goal), height}, "goal", "goal " + brief(goal));
-        svg.text(axis.at(goal) + 3, 10, brief(goal), "goaltext");
-    }
-    std::int64_t x = left_margin;
-    for (std::size_t i = 0; i < curves.size(); ++i) {
-        svg.polyline(steps_of(curves[i], axis, height), fmt::format("curve c{}", i % 4));
-        svg.box({x, height + 28, 12, 4}, fmt::format("key k{}", i % 4));
-        svg.text(x + 17, height + 34, curves[i].name, "tick");
-        x += 40 + 7 * static_cast<std::int64_t>(curves[i].name.size());
+        svg.line({axis.at(goal), top}, {axis.at(goal), bottom}, "target");
+        svg.text(axis.at(goal) + 5, bottom - 6, "target " + brief(goal), "label");
+        legend.line("target", "target for 95 %");
     }
     return svg.finish();
 }
 
-std::string accuracy_chart(const Story& story) {
+Picture accuracy_chart(const Story& story) {
     const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
     const auto bottom = static_cast<std::int64_t>(lanes) * lane;
-    Svg svg(page_width, bottom + 22, "wrong beliefs about members over time");
+    Svg svg(page_width, bottom + Legend::height, "membership errors over time");
     const TimeAxis axis(story.ends);
     axis.draw(svg, bottom);
     for (std::uint32_t host = 0; host < lanes; ++host) {
-        svg.text(left_margin - 6, host * lane + 12, node_name(host), "tick", Anchor::end);
+        svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
         for (std::size_t second = 0; second < story.wrong[host].size(); ++second) {
             const std::uint32_t wrong = story.wrong[host][second];
             if (wrong == 0) continue;
@@ -225,17 +266,23 @@ std::string accuracy_chart(const Story& story) {
             const std::int64_t x = axis.at(from);
             svg.box(
                 {x, host * lane + 1, std::max<std::int64_t>(1, axis.at(from + 1s) - x), lane - 2},
-                fmt::format("wrong w{}", std::min(wrong, 4U)),
+                fmt::format("wrong{}", std::min(wrong, 3U)),
                 fmt::format("{} at {}: wrong about {}", node_name(host), brief(from), wrong));
         }
     }
+    Legend legend(svg, bottom);
+    legend.box("wrong1", "1 member");
+    legend.box("wrong2", "2 members");
+    legend.box("wrong3", "3 or more");
     return svg.finish();
 }
 
-std::string task_chart(const Story& story) {
+Picture task_chart(const Story& story) {
     const std::size_t lanes = std::min(story.tasks.size(), task_lanes_max);
     const auto bottom = static_cast<std::int64_t>(lanes) * 8;
-    Svg svg(page_width, bottom + 22, "tasks over time");
+    Svg svg(page_width, bottom + Legend::height, "tasks over time");
+    svg.text(left_margin - 6, 8, "first task", "tick", Anchor::end);
+    if (lanes > 2) svg.text(left_margin - 6, bottom, "later tasks", "tick", Anchor::end);
     const TimeAxis axis(story.ends);
     axis.draw(svg, bottom);
     for (std::size_t i = 0; i < lanes; ++i) {
@@ -251,17 +298,22 @@ std::string task_chart(const Story& story) {
         const Duration started = std::min(task.started, story.ends);
         const Duration ended = std::min(task.accepted, story.ends);
         draw(task.offered, std::min({first, started, ended}), "waiting");
-        if (first < ended)
-            draw(first, ended, task.awarded.size() > 1 ? "awarded again" : "awarded");
+        if (first < ended) draw(first, ended, task.awarded.size() > 1 ? "reawarded" : "awarded");
         if (started < ended) draw(started, ended, task.ended_otherwise ? "ended" : "running");
     }
+    Legend legend(svg, bottom);
+    legend.box("waiting", "waiting");
+    legend.box("awarded", "awarded");
+    legend.box("reawarded", "awarded more than once");
+    legend.box("running", "running");
+    legend.box("ended", "cancelled or dead-lettered");
     return svg.finish();
 }
 
-std::string message_chart(const Story& story) {
+Picture message_chart(const Story& story) {
     constexpr std::int64_t gap = 34;
     const auto bottom = static_cast<std::int64_t>(story.nodes - 1) * gap + 20;
-    Svg svg(page_width, bottom + 44, "messages over time");
+    Svg svg(page_width, bottom + Legend::height, "messages over time");
     if (story.messages.empty()) return svg.finish();
     const Duration begin = story.messages.front().sent;
     const Duration width = std::max(story.messages.back().arrived - begin, Duration{1us});
@@ -282,34 +334,32 @@ std::string message_chart(const Story& story) {
             brief(message.arrived - message.sent), brief(message.sent - begin));
         svg.line({x_at(message.sent), y_at(message.from)},
                  {x_at(message.arrived), y_at(message.to)},
-                 fmt::format("message m{}", std::min(message.kind / 10, 4)), title);
+                 fmt::format("message{}", std::min(message.kind / 10, 4)), title);
     }
     svg.text(left_margin, bottom + 14, brief(begin), "tick");
     svg.text(left_margin + plot_width, bottom + 14, "+ " + brief(width), "tick", Anchor::end);
-    std::int64_t x = left_margin;
+    svg.text(left_margin + plot_width / 2, bottom + 30, "Simulated time", "axis", Anchor::middle);
+    Legend legend(svg, bottom);
     constexpr std::array<std::string_view, 5> groups = {"links", "membership", "state", "agreement",
                                                         "work"};
     for (std::size_t i = 0; i < groups.size(); ++i) {
-        svg.line({x, bottom + 30}, {x + 14, bottom + 30}, fmt::format("message m{}", i));
-        svg.text(x + 19, bottom + 34, groups[i], "tick");
-        x += 40 + 7 * static_cast<std::int64_t>(groups[i].size());
+        legend.line(fmt::format("message{}", i), groups[i]);
     }
     return svg.finish();
 }
 
-std::string traffic_chart(const Story& story) {
+Picture traffic_chart(const Story& story) {
     const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
     const std::uint64_t most = std::max<std::uint64_t>(1, std::ranges::max(story.bytes_sent));
     Svg svg(page_width, static_cast<std::int64_t>(lanes) * lane + 4, "bytes sent by each node");
     for (std::uint32_t host = 0; host < lanes; ++host) {
         const std::uint64_t bytes = story.bytes_sent[host];
         const auto width =
-            static_cast<std::int64_t>(bytes * static_cast<std::uint64_t>(plot_width - 90) / most);
-        svg.text(left_margin - 6, host * lane + 12, node_name(host), "tick", Anchor::end);
-        svg.box({left_margin, host * lane + 2, std::max<std::int64_t>(1, width), lane - 4},
-                "key k0");
+            static_cast<std::int64_t>(bytes * static_cast<std::uint64_t>(plot_width - 130) / most);
+        svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
+        svg.box({left_margin, host * lane + 6, std::max<std::int64_t>(1, width), lane - 12}, "bar");
         const auto seconds = static_cast<std::uint64_t>(std::max<std::int64_t>(1, story.ends / 1s));
-        svg.text(left_margin + width + 6, host * lane + 12,
+        svg.text(left_margin + width + 6, host * lane + 14,
                  fmt::format("{} KiB, {} B/s", bytes / 1024, bytes / seconds), "tick");
     }
     return svg.finish();

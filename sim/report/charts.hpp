@@ -11,6 +11,7 @@
 #pragma once
 
 #include "sim/report/chronicle.hpp"
+#include "sim/report/svg.hpp"
 
 #include <span>
 #include <string>
@@ -25,15 +26,15 @@ struct Curve {
     std::uint64_t total = 0;            // of which the samples are those that finished
 };
 
-[[nodiscard]] std::string ribbon_chart(const Story& story);
+[[nodiscard]] Picture ribbon_chart(const Story& story);
 
 // `goal` is drawn as a line to compare with; zero: none.
-[[nodiscard]] std::string distribution_chart(std::string_view label,
-                                             const std::vector<Curve>& curves, Duration goal);
-[[nodiscard]] std::string accuracy_chart(const Story& story);
-[[nodiscard]] std::string task_chart(const Story& story);
-[[nodiscard]] std::string message_chart(const Story& story);
-[[nodiscard]] std::string traffic_chart(const Story& story);
+[[nodiscard]] Picture distribution_chart(std::string_view x_axis, std::string_view y_axis,
+                                         const std::vector<Curve>& curves, Duration goal);
+[[nodiscard]] Picture accuracy_chart(const Story& story);
+[[nodiscard]] Picture task_chart(const Story& story);
+[[nodiscard]] Picture message_chart(const Story& story);
+[[nodiscard]] Picture traffic_chart(const Story& story);
 
 // More lanes than these would show nothing.
 inline constexpr std::uint32_t message_lanes_max = 30;

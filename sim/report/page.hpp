@@ -1,6 +1,7 @@
-// A run as one page: opens offline, in any browser, light or dark.
+// A run as one HTML page in the console's design. It loads nothing and runs no script.
 //
-//      ToldRun ──page_of──> HTML with its pictures inside, the plan and the command to run it again
+// The page also holds its contents as JSON, in the element with the id `starling-report`. The
+// console reads only that (console/src/screens/simulations/report.ts), so change both together.
 //
 // Pure function: thread safe.
 #pragma once
@@ -8,8 +9,12 @@
 #include "sim/run.hpp"
 
 #include <string>
+#include <string_view>
 
 namespace starling::sim {
+
+// Made by CMake from console/src/styles.
+extern const std::string_view report_style;
 
 // `again` is the command that repeats the run.
 [[nodiscard]] std::string page_of(const ToldRun& run, const std::string& again);

@@ -67,6 +67,20 @@ TEST_CASE("what had nothing to check is named apart from what held", "[sim][repo
     CHECK(contains(page, "Nothing to check in this run: replicas_agree."));
 }
 
+TEST_CASE("figures are compared with their targets, and no samples are no success",
+          "[sim][report]") {
+    ToldRun told;
+    told.story.bytes_sent = {0};
+    told.story.staleness = {51ms};
+    told.report.register_times = {200ms};
+    const std::string page = page_of(told, "</script>");
+    CHECK(contains(page, R"("value":"51","unit":"ms","note":"Over target of 50 ms","tone":"bad")"));
+    CHECK(contains(page, R"("note":"Within target of 200 ms","tone":"ok")"));
+    CHECK(contains(page, R"("note":"No samples; the target is 200 ms","tone":"")"));
+    CHECK(contains(page, ">Context staleness (logarithmic)</text>"));
+    CHECK(page.find("</script>") == page.rfind("</script>"));
+}
+
 TEST_CASE("a time is told in three digits", "[sim][report]") {
     CHECK(brief(0s) == "0");
     CHECK(brief(1500us) == "1.5 ms");

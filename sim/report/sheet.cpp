@@ -1,0 +1,148 @@
+#include "sim/report/sheet.hpp"
+
+#include "base/hash.hpp"
+#include "sim/plan/text.hpp"
+#include "sim/report/charts.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <array>
+
+namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration staleness_goal = 50ms;
+constexpr Duration decision_goal = 200ms;
+
+SheetFigure p95_figure(const std::string& name, std::span<const Duration> samples, Duration goal) {
+    const auto p95 = percentile(samples, 95);
+    if (!p95) return {name, "–", "", "No samples; the target is " + brief(goal), ""};
+    const std::string text = brief(*p95);
+    const std::size_t blank = text.find(' ');
+    const bool is_within = *p95 <= goal;
+    return {name, text.substr(0, blank), blank == std::string::npos ? "" : text.substr(blank + 1),
+            fmt::format("{} target of {}", is_within ? "Within" : "Over", brief(goal)),
+            is_within ? "ok" : "bad"};
+}
+
+std::vector<SheetFigure> sheet_figures(const ToldRun& run) {
+    const std::uint64_t violations = run.report.violations();
+    return {{"Violations", std::to_string(violations), "",
+             violations == 0 ? "Meets target of 0" : "Over target of 0",
+             violations == 0 ? "ok" : "bad"},
+            p95_figure("Decision latency, p95", run.report.register_times, decision_goal),
+            p95_figure("Time to award, p95", run.story.awards, decision_goal),
+            p95_figure("Context staleness, p95", run.story.staleness, staleness_goal),
+            {"Faults injected", std::to_string(run.story.strikes.size()), "",
+             "The times include them", ""}};
+}
+
+std::vector<std::string> sheet_violations(const Report& report) {
+    std::vector<std::string> lines;
+    for (const auto& [name, result] : report.invariants) {
+        if (!result.first) continue;
+        lines.push_back(fmt::format("{}, first at {} on node {}: {} ({} in total)", name,
+                                    brief(result.first->at), result.first->host + 1,
+                                    result.first->what, result.violations));
+    }
+    for (const std::string& name : report.missing) lines.push_back("This run had no " + name);
+    return lines;
+}
+
+SheetChart spread_chart(const Story& story) {
+    constexpr std::array<std::string_view, 4> names = {"half of the nodes", "90 %", "99 %",
+                                                       "all nodes"};
+    const std::uint64_t updates = story.spread.times[0].size();
+    std::vector<Curve> curves;
+    for (std::size_t i = 0; i < names.size(); ++i) {
+        // In a small mesh 90 % of the nodes are all of them.
+        const bool last = i + 1 == names.size();
+        if (!last && Spread::share_of(story.nodes, i) == story.nodes) continue;
+        curves.push_back({names[i], story.spread.times[i], updates});
+    }
+    return {"Convergence",
+            fmt::format("How soon updates reached the nodes. {} were still spreading at the end.",
+                        story.spread.unfinished),
+            false, distribution_chart("Time since the commit", "Share of updates", curves, 0s)};
+}
+
+void add_distributions(std::vector<SheetChart>& charts, const ToldRun& run) {
+    const auto add = [&](const char* title, const char* about, const Curve& curve, Duration goal) {
+        if (curve.samples.empty()) return;
+        charts.push_back(
+            {title, about, false,
+             distribution_chart(title, fmt::format("Share of {}", curve.name), {curve}, goal)});
+    };
+    add("Decision latency", "From a call of a register to its response.",
+        {"calls", run.report.register_times, 0}, decision_goal);
+    add("Time to award", "From the moment a task is stored to its first award.",
+        {"tasks", run.story.awards, 0}, decision_goal);
+    add("Context staleness", "From a commit until another node has applied it.",
+        {"deliveries", run.story.staleness, 0}, staleness_goal);
+    if (!run.story.spread.times[0].empty()) charts.push_back(spread_chart(run.story));
+}
+
+std::vector<SheetChart> sheet_charts(const ToldRun& run) {
+    const Story& story = run.story;
+    std::vector<SheetChart> charts;
+    charts.push_back({"Faults", "After the last fault has ended, the mesh must converge.", true,
+                      ribbon_chart(story)});
+    charts.push_back({"Membership errors",
+                      "How many members each node wrongly considered alive or dead.", true,
+                      accuracy_chart(story)});
+    add_distributions(charts, run);
+    if (!story.tasks.empty()) {
+        charts.push_back({"Tasks", "A sample of the tasks, from the offer to the accepted result.",
+                          true, task_chart(story)});
+    }
+    if (story.nodes <= message_lanes_max && !story.messages.empty()) {
+        charts.push_back({"Messages",
+                          "From shortly before the first fault. Hover over a line to read it.",
+                          true, message_chart(story)});
+    }
+    charts.push_back({"Traffic", "The bytes that each node sent.", true, traffic_chart(story)});
+    return charts;
+}
+
+}  // namespace
+
+Sheet sheet_of(const ToldRun& run, const std::string& again) {
+    const Report& report = run.report;
+    const Plan& plan = report.plan;
+    Sheet sheet;
+    std::vector<std::string> idle;
+    for (const auto& [name, result] : report.invariants) {
+        if (result.is_idle())
+            idle.push_back(name);
+        else
+            sheet.invariants.push_back({name, result.checks, result.violations});
+    }
+    if (!idle.empty()) {
+        sheet.idle = fmt::format("Nothing to check in this run: {}.", fmt::join(idle, ", "));
+    }
+    sheet.title = fmt::format("{} nodes, {}, seed {}", plan.nodes, brief(plan.duration), plan.seed);
+    sheet.ok = report.ok();
+    sheet.verdict = sheet.ok ? "every invariant held" : "an invariant was violated";
+    sheet.scenario = text_of(plan);
+    sheet.summary = fmt::format(
+        "{} checks of {} invariants, {} violated; {} had nothing to check. Scenario {}, trace {}.",
+        report.checks(), sheet.invariants.size(), report.violations(), idle.size(),
+        to_hex(Hasher("starling/sim/plan").add(view_of(sheet.scenario)).finish().view().first(8)),
+        report.trace_hash);
+    sheet.command = again;
+    sheet.violations = sheet_violations(report);
+    sheet.figures = sheet_figures(run);
+    const auto p99 = percentile(run.story.staleness, 99);
+    sheet.counts = {{"Values written", std::to_string(report.load.puts)},
+                    {"Tasks offered", std::to_string(report.load.tasks)},
+                    {"Staleness, p99", p99 ? brief(*p99) : "–"},
+                    {"Frames sent", std::to_string(report.network.frames)},
+                    {"Bytes sent", fmt::format("{} KiB", report.network.bytes / 1024)}};
+    sheet.charts = sheet_charts(run);
+    return sheet;
+}
+
+}  // namespace starling::sim
