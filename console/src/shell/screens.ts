@@ -10,6 +10,7 @@ import { Nodes } from "../screens/nodes/Nodes";
 import { Overview } from "../screens/overview/Overview";
 import { WindowChoice } from "../screens/overview/WindowChoice";
 import { Records } from "../screens/records/Records";
+import { Simulations } from "../screens/simulations/Simulations";
 import { Tasks } from "../screens/tasks/Tasks";
 import { Why } from "../screens/why/Why";
 import type { IconName, Tone } from "../ui/Icon";
@@ -76,5 +77,6 @@ export const SCREENS: Screen[] = [
     view: Nodes,
     badge: { of: "nodes_troubled", tone: "bad", meaning: "in trouble" },
   },
+  { path: "simulations", title: "Simulations", icon: "sim", group: "Mesh", view: Simulations },
   { path: "find", title: "Search", icon: "search", view: Find },
 ];

@@ -12,7 +12,10 @@ function Figure({ name, value, unit, note, tone }: Report["figures"][number]) {
   return (
     <div className={over ? "gauge over" : "gauge"}>
       <h2>{name}</h2>
-      <p className="value">{value}<small>{unit}</small></p>
+      <p className="value">
+        {value}
+        <small>{unit}</small>
+      </p>
       <p className="small line">
         {tone && <Icon name={over ? "alert" : "done"} tone={over ? "bad" : "ok"} />}
         <span className={over ? "bad" : "faint"}>{note}</span>
@@ -49,24 +52,39 @@ export const Run = memo(function Run({ report }: { report: Report }) {
         <p className="soft">{report.summary}</p>
         <pre className="code">{report.command}</pre>
       </div>
-      {report.violations.map(({ id, line }) => <Banner key={id} tone="bad">{line}</Banner>)}
+      {report.violations.map(({ id, line }) => (
+        <Banner key={id} tone="bad">
+          {line}
+        </Banner>
+      ))}
       <div className="card gauges">
-        {report.figures.map((figure) => <Figure key={figure.id} {...figure} />)}
+        {report.figures.map((figure) => (
+          <Figure key={figure.id} {...figure} />
+        ))}
       </div>
       <dl className="strip">
-        {report.counts.map(({ id, name, value }) => <div key={id}><dt>{name}</dt><dd>{value}</dd></div>)}
+        {report.counts.map(({ id, name, value }) => (
+          <div key={id}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
       </dl>
       <div className="two">
         {report.charts.map(({ id, title, about, wide, picture }) => (
           <div key={id} className={wide ? "sim-wide" : undefined}>
-            <Card title={title} hint={about}><Chart picture={picture} /></Card>
+            <Card title={title} hint={about}>
+              <Chart picture={picture} />
+            </Card>
           </div>
         ))}
       </div>
       <div className="two">
         <Invariants report={report} />
         <Card title="Scenario" hint="Save it as a file to run, change or shrink it.">
-          <div className="body"><pre className="code">{report.scenario}</pre></div>
+          <div className="body">
+            <pre className="code">{report.scenario}</pre>
+          </div>
         </Card>
       </div>
     </div>

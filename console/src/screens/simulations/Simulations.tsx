@@ -15,7 +15,10 @@ export function Simulations() {
     try {
       setOpened({ name: file.name, report: await readReport(file) });
     } catch (error) {
-      setOpened({ name: file.name, problem: error instanceof Error ? error.message : String(error) });
+      setOpened({
+        name: file.name,
+        problem: error instanceof Error ? error.message : String(error),
+      });
     }
     target.value = ""; // The same file can be opened again after a new run.
   }
@@ -30,11 +33,20 @@ export function Simulations() {
         <span className="faint small cut">{opened?.name}</span>
       </div>
       {opened?.problem && (
-        <Banner tone="bad" role="alert"><b>Cannot open {opened.name}.</b> {opened.problem}</Banner>
+        <Banner tone="bad" role="alert">
+          <b>Cannot open {opened.name}.</b> {opened.problem}
+        </Banner>
       )}
-      {opened?.report ? <Run report={opened.report} /> : (
-        <Empty icon="sim" title="No report is open" command="starling sim report my.plan --out my.html">
-          The simulator writes a report of a run. This page reads the file in your browser, and does not upload it.
+      {opened?.report ? (
+        <Run report={opened.report} />
+      ) : (
+        <Empty
+          icon="sim"
+          title="No report is open"
+          command="starling sim report my.plan --out my.html"
+        >
+          The simulator writes a report of a run. This page reads the file in your browser, and does
+          not upload it.
         </Empty>
       )}
     </div>
