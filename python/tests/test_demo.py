@@ -1,0 +1,79 @@
+"""`starling demo` on its own nodes, as a viewer uses it."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+PATIENCE = 120.0  # seconds for something that must happen, however slow the machine is
+
+
+class Viewer:
+    """Runs commands in directories that no other test uses."""
+
+    def __init__(self, home: Path) -> None:
+        self.home = home
+        self.program = os.environ["STARLING_PROGRAM"]
+        self.env = {k: v for k, v in os.environ.items() if not k.startswith("STARLING_")}
+        self.env |= {"XDG_RUNTIME_DIR": str(home), "XDG_STATE_HOME": str(home / "state")}
+
+    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
+        command = [self.program, *words]
+        return subprocess.run(
+            command, env=self.env, capture_output=True, text=True, timeout=PATIENCE, check=False
+        )
+
+    def wait_for(self, text: str, *words: str) -> Any:
+        """Repeats a command until it succeeds and prints the text. Returns its document."""
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            done = self.run(*words, "--json")
+            if done.returncode == 0 and text in done.stdout:
+                return json.loads(done.stdout)
+            assert time.monotonic() < deadline, (words, done.stdout, done.stderr)
+            time.sleep(0.2)
+
+
+@pytest.fixture
+def viewer() -> Iterator[Viewer]:
+    with tempfile.TemporaryDirectory(prefix="starling-") as name:
+        yield Viewer(Path(name))
+
+
+def test_the_demo_acts_on_an_answer_and_deletes_its_data(viewer: Viewer) -> None:
+    command = [viewer.program, "demo", "--order-every", "500ms", "--kill-every", "0s", "--json"]
+    with subprocess.Popen(command, env=viewer.env, stdout=subprocess.PIPE, text=True) as demo:
+        try:
+            assert demo.stdout is not None
+            directory = Path(json.loads(demo.stdout.readline())["directory"])
+            inbox = viewer.wait_for("for order o-1002?", "inbox", "ls")
+            question = next(each for each in inbox["items"] if "o-1002?" in each["question"])
+            viewer.wait_for("eva", "inbox", "answer", question["id"], "yes", "--as", "eva")
+            viewer.wait_for("eva answered yes", "get", "refund/o-1002")
+            story = viewer.wait_for("Acme ordered", "why", "refund/o-1002")
+            agents = {step["agent"] for step in story["items"]}
+            assert {"shop", "inventory", "pricing", "fulfilment", "support"} <= agents
+            assert directory.is_dir()
+            demo.send_signal(signal.SIGINT)
+            assert demo.wait(PATIENCE) == 0
+        finally:
+            demo.kill()
+    assert not directory.parent.exists()
+    assert viewer.run("dev", "nodes").returncode != 0
+
+
+@pytest.mark.parametrize("option", ["--order-every", "--kill-every"])
+def test_a_bad_interval_is_refused_before_anything_starts(viewer: Viewer, option: str) -> None:
+    done = viewer.run("demo", option, "1ms")
+    assert done.returncode == 2
+    assert f"{option} 1ms" in done.stderr
+    assert not (viewer.home / "state").exists()
