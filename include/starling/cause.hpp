@@ -1,6 +1,6 @@
 // Causes: why something happened, which agents affect which, and the audit of a node's disk.
 //
-//   auto trace = node.ask(calls::begin_trace({.agent = "support", .reason = "a complaint"})).wait();
+//   auto trace = node.ask(calls::begin_trace({.agent = "support", .reason = "complaint"})).wait();
 //   // Pass trace->traceparent as the `trace` of the calls that follow from it.
 //   auto story = node.ask(calls::why({.thing = "invoice/o-17"})).wait();
 //
@@ -104,7 +104,7 @@ struct WhyQuery {
     // traceparent.
     std::string thing{};
     std::string version{};      // selects one write of a key; empty: the newest
-    std::uint32_t limit = 500;  // steps, from 1 to 2,000
+    std::uint32_t limit = 500;  // steps, from 1 to 1,000
 };
 
 struct Explanation {
@@ -191,16 +191,16 @@ struct AuditReport {
 
 namespace calls {
 
-// Records the first step of a trace. Errors: bad_request.
+// Records the first step of a trace. Errors: invalid.
 [[nodiscard]] STARLING_EXPORT Request<TraceContext> begin_trace(TraceStart start);
 
 // Both ask the other members, need no quorum, and name the members that did not answer within 2 s.
-// Errors: bad_request, busy.
+// Errors: invalid.
 [[nodiscard]] STARLING_EXPORT Request<Explanation> why(WhyQuery query);
 [[nodiscard]] STARLING_EXPORT Request<CauseMap> cause_map(MapQuery query = {});
 
 // Checks the signatures and hash chains of the batches that this node stores, and the checksums of
-// its steps. Errors: busy.
+// its steps.
 [[nodiscard]] STARLING_EXPORT Request<AuditReport> verify_audit();
 
 }  // namespace calls
