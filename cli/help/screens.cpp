@@ -19,8 +19,8 @@ constexpr std::string_view overview_screen =
 usage: starling COMMAND [ARGUMENTS] [OPTIONS]
 
 Start a mesh       demo, dev, cluster secret, node, invite, join, leave
-Inspect it         console, status, members, agents, metrics, why, map
-Share state        get, set, update, del, ls, watch, history
+Inspect it         console, status, members, agents, metrics, find, why, map
+Share state        get, set, update, del, ls, prefixes, watch, history
 Run tasks          task offer, task ls, task show, run, dead ls
 Publish events     event publish, event tail, group ls, wait
 Send messages      send, mail ls, mail read

@@ -102,10 +102,14 @@ struct QuestionQuery {
     std::string after{};  // QuestionPage::last of the page before
     std::uint32_t max = 100;
     std::string prefix{};  // of the id
+    // Only questions in these states, whatever `all` says. Unless `open` is one of them, they are
+    // ordered by the time of their end.
+    std::vector<QuestionState> states{};
+    bool newest = false;  // reverses the order
 };
 
 struct STARLING_EXPORT QuestionPage {
-    std::vector<HumanQuestion> questions{};  // the oldest first
+    std::vector<HumanQuestion> questions{};  // the oldest first, unless the query differs
     bool more = false;
     std::string last{};
     std::uint64_t open = 0;  // the number of open questions in the mesh

@@ -77,6 +77,10 @@ from .limit_records import ShareMissing as ShareMissing
 from .limit_records import ShareUsed as ShareUsed
 from .limits import Hold as Hold
 from .limits import SyncHold as SyncHold
+from .listings import KeyPrefix as KeyPrefix
+from .listings import KeyRule as KeyRule
+from .listings import Match as Match
+from .listings import TaskCounts as TaskCounts
 from .mail import Message as Message
 from .mail import Note as Note
 from .mesh import Mesh as Mesh

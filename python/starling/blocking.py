@@ -21,6 +21,7 @@ from . import forks
 from .asking import ABSENT, Answer, Answers, Merge
 from .blocking_features import SyncFeatures
 from .blocking_holds import SyncHolds
+from .blocking_listings import SyncListings
 from .blocking_parts import SyncMessage
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
@@ -92,7 +93,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh(SyncHolds, SyncFeatures):
+class SyncMesh(SyncHolds, SyncFeatures, SyncListings):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -251,7 +252,6 @@ class SyncMesh(SyncHolds, SyncFeatures):
     bids = _blocking(Mesh.bids)
     task = _blocking(Mesh.task)
     watch_task = _iterating(Mesh.watch_task)
-    tasks = _blocking(Mesh.tasks)
     cancel = _blocking(Mesh.cancel)
     dead_letters = _blocking(Mesh.dead_letters)
     dead_letter = _blocking(Mesh.dead_letter)

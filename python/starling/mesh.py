@@ -25,6 +25,7 @@ from .handlers import SLOTS_MAX, Handler, check_handler, skill_name_of
 from .inputs import decoding, decoding_bid
 from .leases import Lease
 from .limits import Limits
+from .listings import Listings
 from .local_node import LocalNode
 from .mail import Mail
 from .mail_handler import MailHandlers
@@ -55,6 +56,7 @@ class Mesh(
     Events,
     Mail,
     Limits,
+    Listings,
     Overviews,
     Questions,
     Votes,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 from typing import Any
 
 from .errors import Error, Failed
@@ -68,7 +68,9 @@ class Session:
             more["reason"] = reason
         return more
 
-    async def _pages(self, path: str, next_of: str, **query: Any) -> AsyncIterator[dict[str, Any]]:
+    async def _pages(
+        self, path: str, next_of: str, **query: Any
+    ) -> AsyncGenerator[dict[str, Any], None]:
         """Every page of a listing. A page may be empty; its cursor `last` leads to the next one.
 
         `next_of` is the field of the last item that serves as the cursor with nodes of earlier

@@ -332,18 +332,6 @@ class Work(Session):
                     if document["state"] in ENDED:
                         return
 
-    async def tasks(self, state: str | None = None) -> list[TaskInfo]:
-        """Lists the stored tasks.
-
-        Args:
-            state: Only tasks in this state: "waiting", "open", "awarded", "running", "done", "dead"
-                or "cancelled".
-
-        Returns:
-            The tasks, without their results.
-        """
-        return await self._listed("/v1/tasks", state=state)
-
     async def cancel(self, id: str, reason: str = "") -> TaskInfo:
         """Cancels a task.
 
@@ -362,7 +350,10 @@ class Work(Session):
 
     async def dead_letters(self) -> list[TaskInfo]:
         """Returns the dead-lettered tasks."""
-        return await self._listed("/v1/dead-letters")
+        tasks: list[TaskInfo] = []
+        async for page in self._pages("/v1/dead-letters", "last"):
+            tasks += map(TaskInfo.of, page["items"])
+        return tasks
 
     async def dead_letter(self, id: str) -> TaskInfo:
         """Returns one dead-lettered task, with its history in `document`.
@@ -402,12 +393,6 @@ class Work(Session):
             NotFound: The mesh has no such dead letter.
         """
         return TaskInfo.of(await self._node.call("DELETE", path_of("dead-letters", id)))
-
-    async def _listed(self, path: str, **query: Any) -> list[TaskInfo]:
-        tasks: list[TaskInfo] = []
-        async for page in self._pages(path, "last", **query):
-            tasks += map(TaskInfo.of, page["items"])
-        return tasks
 
 
 def _check_offer(skill: str, reason: object, has_two_ids: bool, has_two_payloads: bool) -> None:

@@ -14,6 +14,7 @@
 #include <limits>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace starling::cli {
 
@@ -27,10 +28,10 @@ struct Special {
     bool is_elsewhere = false;  // the path says it, or the handler reads it in its own way
 };
 
-// One of an enumeration's names; nothing when the request says none.
+// The enumerator of this name, which the field `key` gave; nothing if the name is empty or wrong.
 template <Closed T>
-[[nodiscard]] std::optional<T> named_in(Fields& in, std::string_view key) {
-    const std::string name = in.text(key);
+[[nodiscard]] std::optional<T> enumerator_named(const std::string& name, Fields& in,
+                                                std::string_view key) {
     std::string names;
     for (int number = 0; number <= static_cast<int>(last_of(T{})); ++number) {
         const T each{static_cast<std::underlying_type_t<T>>(number)};
@@ -40,6 +41,22 @@ template <Closed T>
     }
     if (!name.empty()) in.fault(std::string(key) + " must be " + names);
     return std::nullopt;
+}
+
+// One of an enumeration's names; nothing when the request says none.
+template <Closed T>
+[[nodiscard]] std::optional<T> named_in(Fields& in, std::string_view key) {
+    return enumerator_named<T>(in.text(key), in, key);
+}
+
+// The same for several names, separated by commas.
+template <Closed T>
+[[nodiscard]] std::vector<T> all_named_in(Fields& in, std::string_view key) {
+    std::vector<T> all;
+    for (const std::string& name : in.texts(key)) {
+        if (const auto each = enumerator_named<T>(name, in, key)) all.push_back(*each);
+    }
+    return all;
 }
 
 template <class T>

@@ -3,25 +3,12 @@
 #include "server/documents/documents.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
-
-#include <utility>
+#include "server/routes/read_into.hpp"
 
 namespace starling::cli {
 namespace {
 
 constexpr std::uint64_t listed_tasks_page_max = 256;
-
-std::vector<TaskState> task_states_in(Fields& in) {
-    std::vector<TaskState> states;
-    for (const std::string& name : in.texts("state")) {
-        if (const auto state = task_state(name)) {
-            states.push_back(*state);
-        } else if (!name.empty()) {
-            in.fault("state must be waiting, open, awarded, running, done, dead or cancelled");
-        }
-    }
-    return states;
-}
 
 void list_tasks(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
@@ -30,7 +17,7 @@ void list_tasks(Node& node, const HttpRequest& request, const Exchange& exchange
                               in.number("max", listed_tasks_page_max, {1, listed_tasks_page_max})),
                           .newest = in.flag("newest"),
                           .counts = in.flag("counts"),
-                          .states = task_states_in(in),
+                          .states = all_named_in<TaskState>(in, "state"),
                           .skill = in.text("skill"),
                           .agent = in.text("agent"),
                           .node = in.text("node"),

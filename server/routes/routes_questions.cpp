@@ -1,8 +1,10 @@
 // The human inbox (starling/question.hpp).
+#include "node/calls/questions.hpp"
 #include "server/common/json.hpp"
 #include "server/documents/fields.hpp"
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
+#include "server/routes/read_into.hpp"
 #include <starling/question.hpp>
 
 #include <chrono>
@@ -123,9 +125,13 @@ void post_question(Node& node, const HttpRequest& request, const Exchange& excha
 void get_questions(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const QuestionQuery query{
-        in.flag("all"), in.text("to"), in.text("after"),
+        in.flag("all"),
+        in.text("to"),
+        in.text("after"),
         static_cast<std::uint32_t>(in.number("max", questions_page_max, {1, questions_page_max})),
-        in.text("prefix")};
+        in.text("prefix"),
+        all_named_in<QuestionState>(in, "state"),
+        in.flag("newest")};
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::list_questions(query)), exchange, [](const QuestionPage& page) {
         Value::List items;
@@ -204,6 +210,10 @@ const std::vector<Route> question_route_table{
      "lists a page of the open questions, oldest first",
      get_questions,
      {{"all", "also the questions that have ended", Field::flag},
+      {"state",
+       "open, answered, expired or withdrawn; separate several with commas. Without open, the "
+       "order is that of their ends"},
+      {"newest", "reverse the order", Field::flag},
       {"to", "only questions that this person may answer"},
       {"prefix", "only questions whose id begins with this"},
       {"max", "at most this many questions, 1 to 1000", Field::number},

@@ -31,6 +31,7 @@ starling_test(node_test
     joining_test.cpp
     limits_test.cpp
     links_test.cpp
+    listings_test.cpp
     mail_calls_test.cpp
     mail_test.cpp
     marks_test.cpp

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 
 namespace starling::node {
 namespace {
@@ -49,6 +50,7 @@ const QuestionIndex::Item& QuestionIndex::note(const QuestionRecord& record, std
         const std::uint64_t ended_ms = std::max(record.ended_ms, record.asked_ms);
         item.ended_ms = ended_ms;
         item.end_seen = now.boot_time;
+        item.state = record.state;
         open_.erase({item.asked_ms, id});
         ended_.emplace(ended_ms, id);
     }
@@ -72,6 +74,13 @@ const QuestionIndex::Item* QuestionIndex::find(const std::string& id) const {
     return found == items_.end() ? nullptr : &found->second;
 }
 
+const QuestionIndex::Order& QuestionIndex::order_for(const QuestionQuery& query) const {
+    if (query.states.empty()) return query.all ? all_ : open_;
+    const auto open = std::ranges::count(query.states, QuestionState::open);
+    if (open == 0) return ended_;
+    return open == std::ssize(query.states) ? open_ : all_;
+}
+
 Result<QuestionIndex::Listed> QuestionIndex::list(const QuestionQuery& query) const {
     const auto cursor = question_cursor(query.after);
     if (!cursor) {
@@ -79,15 +88,19 @@ Result<QuestionIndex::Listed> QuestionIndex::list(const QuestionQuery& query) co
                        "'" + printable(query.after) + "' is not a valid cursor",
                        "pass `last` of the previous page");
     }
-    const Order& order = query.all ? all_ : open_;
+    const Order& order = order_for(query);
     const std::size_t max = std::clamp<std::size_t>(query.max, 1, limits::page_items);
     Listed listed{{.last = query.after, .open = open_.size()}, {}};
     std::size_t bytes = 0;
-    for (auto each = order.upper_bound(*cursor); each != order.end(); ++each) {
+    auto next = query.newest ? order.lower_bound(*cursor) : order.upper_bound(*cursor);
+    if (query.newest && query.after.empty()) next = order.end();
+    while (next != (query.newest ? order.begin() : order.end())) {
+        const auto each = query.newest ? --next : next++;
         const std::string& id = each->second;
         const Item& item = items_.at(id);
         const bool is_for_others = !query.to.empty() && !item.to.empty() && item.to != query.to;
         if (is_for_others || !id.starts_with(query.prefix)) continue;
+        if (!query.states.empty() && std::ranges::count(query.states, item.state) == 0) continue;
         bytes += item.bytes;
         listed.page.more = listed.ids.size() == max || bytes > limits::page_bytes;
         if (listed.page.more) break;

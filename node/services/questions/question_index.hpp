@@ -32,6 +32,7 @@ public:
         BootTime elapsed{};    // the question has certainly had its time by then
         std::optional<std::uint64_t> ended_ms{};
         BootTime end_seen{};
+        QuestionState state{};
     };
 
     const Item& note(const QuestionRecord& record, std::size_t bytes, bool is_live, Moment now);
@@ -56,6 +57,8 @@ public:
 
 private:
     using Order = std::set<std::pair<std::uint64_t, std::string>>;  // by time, then id
+
+    [[nodiscard]] const Order& order_for(const QuestionQuery& query) const;
 
     std::map<std::string, Item> items_;
     Order all_;

@@ -241,7 +241,8 @@ void QuestionService::on(CallId call, const QuestionListAsk& ask, const Turn& tu
     if (!listed) return turn.out.answer(call, Failed{listed.error()});
     for (const std::string& id : listed->ids) {
         auto record = replica(id, turn);
-        if (!record || (!ask.query.all && !record->is_open())) continue;
+        const bool wants_ended = ask.query.all || !ask.query.states.empty();
+        if (!record || (!wants_ended && !record->is_open())) continue;
         listed->page.questions.push_back(shown(std::move(*record), turn));
     }
     turn.out.answer(call, Ok{std::move(listed->page)});
