@@ -8,6 +8,7 @@
 #include "node/calls/tokens.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/console/page.hpp"
 #include "server/http/remote_mesh.hpp"
 
 #include <fmt/format.h>
@@ -96,6 +97,7 @@ Result<ConsoleOptions> remote_console(const Invocation& call, const HttpClient& 
 Result<Exit> run_console(const Invocation& call, Terminal& terminal) {
     const auto port = call.number("port", 0, UINT16_MAX);
     if (!port) return tl::unexpected(port.error());
+    if (const auto missing = console_missing()) return tl::unexpected(*missing);
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     const RemoteMesh* remote = RemoteMesh::at_path(client->path());

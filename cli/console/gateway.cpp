@@ -3,6 +3,7 @@
 #include "node/calls/tokens.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
+#include "server/common/words.hpp"
 #include "server/console/page.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/client.hpp"
@@ -109,7 +110,12 @@ void ConsoleGateway::handle(const HttpRequest& request, const Exchange& exchange
         return exchange.reply(gateway_problem(*refusal));
     }
     const Route* route = route_of(routes(), request);
-    if (route == nullptr) return dispatch(routes(), {}, request, exchange);  // 404 or 405
+    if (route == nullptr) {
+        return exchange.reply(gateway_problem(
+            {ErrorCode::not_found, "route_unknown",
+             "the console has no route " + printable(request.method + " " + request.path),
+             "open /console/", Changed::no}));
+    }
     if (route->path == "/v1/console/login") {
         const auto login = log_in(request);
         return exchange.reply(login ? with_console_headers({.body = json_text(*login)})

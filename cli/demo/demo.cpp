@@ -5,13 +5,17 @@
 #include "cli/dev/selection.hpp"
 #include "cli/signals.hpp"
 #include "cli/terminal.hpp"
+#include "server/common/places.hpp"
 #include "server/common/words.hpp"
+#include "server/console/page.hpp"
 
 #include <fmt/format.h>
 #include <poll.h>
 
 #include <algorithm>
 #include <csignal>
+#include <cstdlib>
+#include <memory>
 #include <mutex>
 
 namespace starling::cli {
@@ -49,7 +53,10 @@ std::string demo_welcome(const DevMesh& mesh, const std::string& console) {
         "its orders, and three carriers bid for each shipment.\n\n",
         mesh.nodes.size());
     if (!console.empty()) text += fmt::format("Open the console: {}\n\n", console);
-    text += "Or try these in another terminal:\n";
+    if (const auto missing = console_missing()) {
+        text += fmt::format("Note: {}.\nTo get it, {}.\n\n", missing->message, missing->hint);
+    }
+    text += "Try these in another terminal:\n";
     if (mesh.name != detail::default_dev_name) {
         text += fmt::format("  export STARLING_DEV={}\n", mesh.name);
     }
@@ -88,22 +95,37 @@ void play_story(MeshProcess& process, const DevMesh& mesh, const DemoTimes& time
     }
 }
 
+// Unless the user chose the name, a demo beside another dev mesh takes demo-2, demo-3 and so on.
+Result<DevMesh> start_demo_mesh(const Invocation& call, std::unique_ptr<MeshProcess>& process) {
+    constexpr int last_number = 9;
+    const bool is_named = call.has("name") || environment_value("STARLING_DEV").has_value();
+    for (int number = 2;; ++number) {
+        const auto name = select_dev(call);
+        if (!name) return tl::unexpected(name.error());
+        process = std::make_unique<MeshProcess>();
+        auto mesh = process->start(*name, stage_nodes);
+        if (mesh || is_named || mesh.error().name != "dev_running" || number > last_number) {
+            return mesh;
+        }
+        const std::string next = fmt::format("demo-{}", number);
+        ::setenv("STARLING_DEV", next.c_str(), 1);  // NOLINT(concurrency-mt-unsafe): one thread
+    }
+}
+
 Result<Exit> run_demo(const Invocation& call, Terminal& terminal) {
     const auto times = demo_times(call);
     if (!times) return tl::unexpected(times.error());
-    const auto name = select_dev(call);
-    if (!name) return tl::unexpected(name.error());
     const auto signals = Signals::block({SIGINT, SIGTERM});
     if (!signals) return tl::unexpected(signals.error());
-    MeshProcess process;
-    const auto mesh = process.start(*name, stage_nodes);
+    std::unique_ptr<MeshProcess> process;
+    const auto mesh = start_demo_mesh(call, process);
     if (!mesh) return tl::unexpected(mesh.error());
     const auto prepared = prepare_story(*mesh, times->pace);
     if (!prepared) return tl::unexpected(prepared.error());
     Value::Map document{{"name", mesh->name}, {"directory", mesh->directory}};
-    if (!process.console().empty()) document["console"] = process.console();
-    terminal.item(std::move(document), [&] { return demo_welcome(*mesh, process.console()); });
-    play_story(process, *mesh, *times, *signals, terminal);
+    if (!process->console().empty()) document["console"] = process->console();
+    terminal.item(std::move(document), [&] { return demo_welcome(*mesh, process->console()); });
+    play_story(*process, *mesh, *times, *signals, terminal);
     return Exit::ok;
 }
 
@@ -118,7 +140,8 @@ const std::vector<Command> demo_table{
      .notes = "It starts a dev mesh of five nodes, on which agents bid, share budgets, conflict, "
               "vote and ask you questions. The records of an order are kept for 15 minutes. To "
               "provoke a conflict, the demo sometimes slows all links for a second, which ends "
-              "any dev cut. Ctrl-C stops it and deletes its data.",
+              "any dev cut. If the default dev mesh is already running, the demo takes the name "
+              "demo-2, demo-3 and so on. Ctrl-C stops it and deletes its data.",
      .run = run_demo},
 };
 

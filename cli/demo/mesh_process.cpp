@@ -1,15 +1,20 @@
 #include "cli/demo/mesh_process.hpp"
 
 #include "cli/dev/reservations.hpp"
+#include "server/common/descriptor.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
 #include "server/http/server.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
@@ -37,13 +42,45 @@ Error dev_failure(const std::string& output) {
             Changed::no};
 }
 
+Result<std::string> demo_directory(const std::string& name) {
+    if (auto in_home = state_dir("demo-" + name)) return in_home;
+    return runtime_dir().map([](const std::string& sockets) { return sockets + "/demo"; });
+}
+
 }  // namespace
 
 MeshProcess::~MeshProcess() {
     child_.signal(SIGTERM);
     while (is_running()) std::this_thread::sleep_for(2ms);
+    if (cleanup_pid_ > 0) {
+        ::kill(cleanup_pid_, SIGKILL);
+        ::waitpid(cleanup_pid_, nullptr, 0);
+    }
+    if (!directory_.empty()) remove_data();
+}
+
+void MeshProcess::remove_data() const {
     std::error_code ignored;
-    if (!directory_.empty()) std::filesystem::remove_all(directory_, ignored);
+    std::filesystem::remove_all(directory_, ignored);
+    std::filesystem::remove(std::filesystem::path(directory_).parent_path(), ignored);  // if empty
+}
+
+// `starling dev` and its nodes inherit the lifeline, so the pipe ends after all have exited.
+Result<void> MeshProcess::start_cleanup() {
+    auto pipe = make_pipe();
+    if (!pipe) return tl::unexpected(system_error("pipe", "for the demo", errno));
+    cleanup_pid_ = ::fork();
+    if (cleanup_pid_ < 0) return tl::unexpected(system_error("fork", "for the demo", errno));
+    if (cleanup_pid_ > 0) {
+        lifeline_ = std::move(pipe->in);
+        ::fcntl(lifeline_.get(), F_SETFD, 0);
+        return {};
+    }
+    ::setsid();
+    for (const int fd : {pipe->in.get(), STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) ::close(fd);
+    char byte = 0;
+    if (::read(pipe->out.get(), &byte, 1) == 0) remove_data();
+    ::_exit(0);
 }
 
 bool MeshProcess::is_running() {
@@ -52,7 +89,12 @@ bool MeshProcess::is_running() {
 }
 
 Result<DevMesh> MeshProcess::start(const std::string& name, std::size_t nodes) {
-    const auto directory = state_dir("demo-" + name);
+    if (running_dev()) {
+        return failure(ErrorCode::failed, "dev_running",
+                       fmt::format("a dev mesh called {} is already running", name),
+                       "give the demo another --name");
+    }
+    const auto directory = demo_directory(name);
     if (!directory) return tl::unexpected(directory.error());
     auto lock = lock_dev_directory(*directory);
     if (!lock) return tl::unexpected(lock.error());
@@ -62,13 +104,14 @@ Result<DevMesh> MeshProcess::start(const std::string& name, std::size_t nodes) {
     const std::string log = directory_ + "/dev.log";
     std::error_code ignored;
     for (const std::string& path : {data, log}) std::filesystem::remove_all(path, ignored);
+    if (const auto started = start_cleanup(); !started) return tl::unexpected(started.error());
     for (const auto& [option, value] : demo_node_options) {
         const std::string variable = fmt::format("STARLING_{}", option);
         ::setenv(variable.c_str(), value, 0);  // NOLINT(concurrency-mt-unsafe): one thread
     }
     const auto child = Child::start({"dev", "--nodes", std::to_string(nodes), "--name", name,
                                      "--dir", data, "--json", "--quiet"},
-                                    log);
+                                    log, SIGTERM);
     if (!child) return tl::unexpected(child.error());
     child_ = *child;
     return wait_for_summary(log);

@@ -2,8 +2,10 @@
 //
 // Invariants:
 //   I1  The mesh starts empty, and its data is deleted when it stops. If the demo is killed, the
-//       nodes die with it, and the next demo of that name deletes the data.
-//   I2  It deletes only its own directory, STATE/starling/demo-NAME, while it holds that lock.
+//       mesh stops and a small cleanup process deletes the data. After a crash of the machine, the
+//       next demo of that name does.
+//   I2  It deletes only its own directory, while it holds that lock: STATE/starling/demo-NAME, or
+//       without a home directory a folder beside the mesh's sockets.
 //
 // Not thread safe: the main thread starts and destroys it.
 #pragma once
@@ -37,10 +39,14 @@ public:
     void trim_logs() const;
 
 private:
+    [[nodiscard]] Result<void> start_cleanup();
+    void remove_data() const;
     [[nodiscard]] Result<DevMesh> wait_for_summary(const std::string& log);
 
     std::string directory_;  // empty until it is locked
     Descriptor lock_;
+    Descriptor lifeline_;  // the cleanup process acts when the last copy of it is closed
+    pid_t cleanup_pid_ = 0;
     Child child_;
     std::string console_;
 };

@@ -30,7 +30,7 @@ private:
         c.after(role().pace, [this, &c] { take_order(c); });
         if (is_writing_) return;
         is_writing_ = true;
-        const Order order = order_of(next_++);
+        const Order order = order_of(next_);
         const std::string what =
             fmt::format("{} ordered {} × {}", order.customer, order.units, order.item);
         c.ask(calls::begin_trace({.agent = role().name, .reason = what}),
@@ -45,7 +45,10 @@ private:
                             order.express ? "express delivery" : "standard delivery",
                             {WriteStep::set("order/" + order.id, order_document(order)),
                              announce("order.placed", order)}};
-        commit(c, change, [this](const Result<void>& /*outcome*/) { is_writing_ = false; });
+        commit(c, change, [this](const Result<void>& outcome) {
+            is_writing_ = false;
+            if (outcome) ++next_;  // otherwise the next turn places this order again
+        });
     }
 
     // Deletes the records of old orders, so that the state does not grow.
@@ -93,7 +96,7 @@ private:
             done(outcome);
         };
         const ActOptions options{.agent = role().name,
-                                 .what = fmt::format("take {} for {}", order.units, order.id)};
+                                 .what = fmt::format("picking {} for {}", order.units, order.id)};
         *stream = c.follow(calls::act("stock/" + order.item, options),
                            [this, &c, order, end](const Result<ActState>& act) {
                                if (!act) return end(tl::unexpected(act.error()));

@@ -41,7 +41,7 @@ Result<void> prepare_story(const DevMesh& mesh, std::chrono::milliseconds pace) 
     const auto policy = json_value(story_policy);
     if (!policy) return tl::unexpected(policy.error());
     const auto applied =
-        node->set("starling/policy", *policy, {.agent = "demo", .within = setup_patience})
+        node->set("starling/policy", *policy, {.agent = "shop", .within = setup_patience})
             .wait(setup_patience);
     if (!applied) return tl::unexpected(applied.error());
     const LimitOptions options{

@@ -22,7 +22,7 @@ Motion refund_motion(const Order& order) {
             .electors = {"support", "pricing", "fulfilment"},
             .rules = {.weight = VoteWeight::confidence,
                       .margin = 0.2,
-                      .within = 10s,
+                      .within = 30s,
                       .human = HumanFallback{.default_option = "no", .within = 3min}},
             .data = order_document(order),
             .id = "refund-" + order.id,

@@ -15,13 +15,13 @@ namespace starling::cli {
 namespace {
 
 // In the child between fork and exec: only calls that are safe there.
-[[noreturn]] void become(char* const* arguments, int log, pid_t parent) {
+[[noreturn]] void become(char* const* arguments, int log, pid_t parent, int death_signal) {
     constexpr int cannot_start = 127;
     sigset_t none{};
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
     ::setpgid(0, 0);
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    ::prctl(PR_SET_PDEATHSIG, death_signal);
     if (::getppid() != parent) ::_exit(cannot_start);  // it died before prctl
     const int nothing = ::open("/dev/null", O_RDONLY);
     ::dup2(nothing, STDIN_FILENO);
@@ -33,7 +33,8 @@ namespace {
 
 }  // namespace
 
-Result<Child> Child::start(const std::vector<std::string>& arguments, const std::string& log) {
+Result<Child> Child::start(const std::vector<std::string>& arguments, const std::string& log,
+                           int death_signal) {
     const Descriptor output(::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
     if (!output.is_open()) {
         return tl::unexpected(system_error("open", log, errno));
@@ -46,7 +47,7 @@ Result<Child> Child::start(const std::vector<std::string>& arguments, const std:
     const pid_t parent = ::getpid();
     const pid_t pid = ::fork();
     if (pid < 0) return tl::unexpected(system_error("fork", "", errno));
-    if (pid == 0) become(pointers.data(), output.get(), parent);
+    if (pid == 0) become(pointers.data(), output.get(), parent, death_signal);
     return Child(pid);
 }
 

@@ -7,6 +7,7 @@
 
 #include <sys/types.h>
 
+#include <csignal>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,9 +19,9 @@ public:
     Child() = default;
 
     // Starts this very program with these arguments, output appended to `log`, in its own process
-    // group. It is killed when the calling thread ends, however that happens.
+    // group. It gets `death_signal` when the calling thread ends, however that happens.
     [[nodiscard]] static Result<Child> start(const std::vector<std::string>& arguments,
-                                             const std::string& log);
+                                             const std::string& log, int death_signal = SIGKILL);
 
     [[nodiscard]] bool is_running() const { return pid_ > 0; }
 

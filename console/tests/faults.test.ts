@@ -30,7 +30,7 @@ group("faults", async ({ mesh, check, open }) => {
     await tab.go("inbox", { id });
     await page.getByRole("radio", { name: "yes" }).check();
     for (const node of ["1", "2", "3", "4"]) await mesh.run("dev", "cut", node);
-    const submit = page.getByRole("button", { name: /^(Answer|Send again)/ });
+    const submit = page.getByRole("button", { name: /^(Answer\b|Send again)/ });
     await submit.click();
     await tab.reads("Undecided");
     await mesh.run("dev", "heal");

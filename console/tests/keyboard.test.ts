@@ -36,7 +36,7 @@ group("questions", async ({ mesh, check, open }) => {
     await page.keyboard.press("2");
     await tabTo(page, page.getByRole("textbox", { name: "Reason" }));
     await page.keyboard.type("refunded 1 time before");
-    await tabTo(page, page.getByRole("button", { name: /^Answer/ }));
+    await tabTo(page, page.getByRole("button", { name: /^Answer\b/ }));
     await page.keyboard.press("Enter");
     await tab.reads("You answered");
     const { answer, by, reason } = await until("the answer", async () => received);
@@ -63,7 +63,7 @@ group("questions", async ({ mesh, check, open }) => {
       });
       await each.go("inbox", { id });
       await each.page.getByRole("radio").nth(index).check();
-      await each.page.getByRole("button", { name: /^Answer/ }).click();
+      await each.page.getByRole("button", { name: /^Answer\b/ }).click();
     }
     const final = await until("an answer", async () => {
       const question = await mesh.ask<Api.HumanQuestion>(`GET /v1/questions/${id}`);

@@ -104,6 +104,8 @@ def test_only_the_page_needs_no_token(mesh: TokenMesh, links: tuple[str, str]) -
         assert headers["Referrer-Policy"] == "no-referrer"
         assert "Set-Cookie" not in headers
     assert get(nobody, "/console/../v1/status")[0] == 404
+    status, headers = get(nobody, "/none")
+    assert status == 401 or (status, headers["Content-Security-Policy"]) == (404, POLICY)
     assert get(nobody, "/healthz")[0] == 200
     for token in ("", "wrong", "st1_wrong"):
         assert get(Client(links[0], token, mesh.stack), "/v1/status")[0] == 401
@@ -155,7 +157,8 @@ def test_a_viewer_acts_under_its_own_name(mesh: TokenMesh, viewers: tuple[Client
     assert reading.stream("GET /v1/watch", prefix="a/").next("state")["entry"]["key"] == "a/b c"
     assert acting.refusal("PUT /v1/state/a", value=1, agent="bob") == "agent_mismatch"
     assert acting.refusal("PUT /v1/state/starling/policy", value={}) == NARROW
-    assert acting("POST /v1/tasks", skill="nobody")["agent"] == "erin"
+    own = "GET /v1/tasks/" + acting("POST /v1/tasks", skill="nobody")["id"]
+    until(lambda: acting.send(own)[1].get("agent") == "erin")
     foreign = mesh.local()("POST /v1/tasks", skill="nobody", agent="bob")["id"]
     until(lambda: not acting.refusal("GET /v1/tasks/" + foreign))
     acting("DELETE /v1/tasks/" + foreign)

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -59,9 +60,9 @@ def test_the_demo_acts_on_an_answer_and_deletes_its_data(viewer: Viewer) -> None
             question = next(each for each in inbox["items"] if "o-1002?" in each["question"])
             viewer.wait_for("eva", "inbox", "answer", question["id"], "yes", "--as", "eva")
             viewer.wait_for("eva answered yes", "get", "refund/o-1002")
-            story = viewer.wait_for("Acme ordered", "why", "refund/o-1002")
-            agents = {step["agent"] for step in story["items"]}
-            assert {"shop", "inventory", "pricing", "fulfilment", "support"} <= agents
+            viewer.wait_for("Acme ordered", "why", "refund/o-1002")
+            for agent in ("shop", "inventory", "pricing", "fulfilment", "support"):
+                viewer.wait_for(f'"agent": "{agent}"', "why", "refund/o-1002")
             assert directory.is_dir()
             demo.send_signal(signal.SIGINT)
             assert demo.wait(PATIENCE) == 0
@@ -69,6 +70,24 @@ def test_the_demo_acts_on_an_answer_and_deletes_its_data(viewer: Viewer) -> None
             demo.kill()
     assert not directory.parent.exists()
     assert viewer.run("dev", "nodes").returncode != 0
+
+
+def test_two_demos_need_no_home_and_leave_nothing_even_if_killed(viewer: Viewer) -> None:
+    command = [viewer.program, "demo", "--order-every", "1m", "--kill-every", "0s", "--json"]
+    environment = {"XDG_RUNTIME_DIR": str(viewer.home)}
+    with ExitStack() as stack:
+        for name, ending in (("dev", signal.SIGTERM), ("demo-2", signal.SIGKILL)):
+            demo = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
+            stack.enter_context(demo)
+            stack.callback(demo.send_signal, ending)
+            assert demo.stdout is not None
+            assert json.loads(demo.stdout.readline())["name"] == name
+        refused = viewer.run("demo", "--name", "demo-2")
+        assert "demo-2 is already running" in refused.stderr
+    deadline = time.monotonic() + PATIENCE
+    while left := [files for _, _, files in os.walk(viewer.home) if files]:
+        assert time.monotonic() < deadline, left
+        time.sleep(0.05)
 
 
 @pytest.mark.parametrize("option", ["--order-every", "--kill-every"])

@@ -59,9 +59,10 @@ HttpResponse with_console_headers(HttpResponse response) {
 
 std::optional<Error> console_missing() {
     if (!console_index_html.empty()) return std::nullopt;
-    return Error{ErrorCode::not_found, "route_unknown",
-                 "this program was built without the console",
-                 "build it with -DSTARLING_CONSOLE=ON", Changed::no};
+    return Error{
+        ErrorCode::not_found, "route_unknown", "this program was built without the console",
+        "install esbuild, node-react and node-react-dom, and build with -DSTARLING_CONSOLE=ON",
+        Changed::no};
 }
 
 bool asks_for_page(const HttpRequest& request) {

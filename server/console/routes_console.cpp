@@ -17,6 +17,7 @@ void post_console_code(const Served& served, const HttpRequest& request, const E
     const ConsoleViewer viewer{in.required("agent"), in.flag("read_only")};
     if (const auto error = in.error()) return exchange.fail(*error);
     if (const auto fault = node::fault_in_token_agent(viewer.agent)) return exchange.fail(*fault);
+    if (const auto missing = console_missing()) return exchange.fail(*missing);
     const std::string code = served.console_codes->add(viewer);
     exchange.reply(Value(Value::Map{{"code", code}, {"path", "/console/#code=" + code}}));
 }
