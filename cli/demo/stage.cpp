@@ -21,7 +21,7 @@ constexpr auto setup_patience = 30s;
 constexpr std::int64_t orders_per_period = 300;
 
 constexpr std::string_view story_policy = R"({
-  "records": {"stock/": {"strict": true, "owners": "inventory"}},
+  "records": {"order/": {"owners": "shop"}, "stock/": {"strict": true, "owners": "inventory"}},
   "events": {"order.*": {"max_lag": "1m"}}
 })";
 

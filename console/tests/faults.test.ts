@@ -50,14 +50,32 @@ group("faults", async ({ mesh, check, open }) => {
     const serving = await until("the node's name", async () => {
       return /Live from (dev-\d)/.exec((await foot.textContent()) ?? "")?.[1];
     });
-    await mesh.run("dev", "restart", serving, "--after", "30m");
     const killedAt = performance.now();
+    await mesh.run("dev", "restart", serving, "--after", "30m");
     await mesh.ask("PUT /v1/state/farewell", { value: "bye" }, serving === "dev-2" ? 3 : 2);
     await tab.reads("farewell");
     await foot.filter({ hasText: "Live from" }).waitFor();
     const took = performance.now() - killedAt;
+    console.log(`the page continued after ${Math.round(took)} ms`);
     assert.ok(took < FAILOVER_MS, `it took ${Math.round(took)} ms`);
     await foot.filter({ hasText: "Live from", hasNotText: serving }).waitFor();
+    tab.assertNoFault();
+  });
+
+  await check("without any node the page keeps its data, and reconnects later", async () => {
+    await tab.go("records", { key: "greeting" });
+    await tab.showsWith("Records", "hello");
+    const write = (disabled: boolean) => page.getByRole("button", { name: /^Write/, disabled });
+    await write(false).waitFor();
+    const nodes = ["1", "2", "3", "4", "5"];
+    for (const node of nodes) await mesh.run("dev", "restart", node, "--after", "30m");
+    const banner = page.getByRole("alert").filter({ hasText: "does not answer" });
+    await banner.waitFor();
+    await write(true).waitFor();
+    await tab.reads("hello");
+    for (const node of nodes) await mesh.run("dev", "restart", node);
+    await banner.waitFor({ state: "detached" });
+    await write(false).waitFor();
     tab.assertNoFault();
   });
 });

@@ -1,5 +1,8 @@
 // The defences that need a browser. python/tests/test_console.py has the others.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import type { Page } from "playwright-core";
 import { group, Tab } from "./browser";
 import { runStory } from "./story";
@@ -75,8 +78,9 @@ group("security", async ({ mesh, check, open }) => {
     const link = await mesh.console();
     const { origin } = new URL(link);
     const foreign = await page.context().newPage();
-    // This response has no content security policy, so only the console can refuse the request.
-    await foreign.goto(`${tab.origin}/none`);
+    const server = createServer((_, response) => response.end("another program")).unref();
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    await foreign.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
     const login = `${origin}/v1/console/login`;
     const body = JSON.stringify({ code: link.split("#code=")[1] });
     const [response] = await Promise.all([
@@ -88,8 +92,14 @@ group("security", async ({ mesh, check, open }) => {
       }),
     ]);
     assert.equal(response.status(), 403);
-    await assert.rejects(statusFrom(foreign, "GET", `${origin}/v1/status`), /Failed to fetch/);
-    await (await open(link)).shows("Overview");
+    const owner = await open(link);
+    await owner.shows("Overview");
+    const token = await owner.page.evaluate(
+      () => JSON.parse(localStorage.getItem("starling.console") ?? "{}").token,
+    );
+    const status = `${origin}/v1/status`;
+    assert.equal(await statusFrom(owner.page, "GET", status, token), 200);
+    await assert.rejects(statusFrom(foreign, "GET", status, token), /Failed to fetch/);
   });
 
   await check("a read-only console cannot write", async () => {
@@ -98,6 +108,7 @@ group("security", async ({ mesh, check, open }) => {
     await reader.go("records", { key: `stock/${marked("kettle")}` });
     await reader.page.getByRole("button", { name: /^Write/, disabled: true }).waitFor();
     assert.equal(await statusFrom(reader.page, "PUT", "/v1/state/a"), 403);
+    await assert.rejects(mesh.ask("GET /v1/state/a"), /404/);
     assert.equal(await statusFrom(page, "PUT", "/v1/state/a"), 200);
   });
 });
