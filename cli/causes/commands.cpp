@@ -5,6 +5,7 @@
 #include "cli/causes/texts.hpp"
 #include "cli/causes/traces.hpp"
 #include "cli/client/asking.hpp"
+#include "cli/commands/tasks.hpp"
 #include "cli/terminal.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
@@ -12,9 +13,25 @@
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 namespace starling::cli {
 namespace {
+
+// 0 if standard output is not a terminal.
+std::size_t story_columns() {
+    winsize size{};
+    return ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 ? size.ws_col : 0U;
+}
+
+// Listings show the beginning of a task's id, whereas steps have the whole id.
+bool may_begin_task_id(const std::string& word) {
+    constexpr std::size_t digits_min = 4;
+    constexpr std::size_t digits = 32;
+    return word.size() >= digits_min && word.size() < digits &&
+           word.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
 
 Result<Value> explanation_for(const Invocation& call, const std::string& format) {
     constexpr std::uint64_t steps_max = 1000;
@@ -26,10 +43,16 @@ Result<Value> explanation_for(const Invocation& call, const std::string& format)
     }
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    return client->get("/v1/why/" + percent_encoded(call.words[0]) +
-                       query_of({{"version", call.text("of-version")},
-                                 {"limit", std::to_string(*most)},
-                                 {"format", format}}));
+    const std::string query = query_of({{"version", call.text("of-version")},
+                                        {"limit", std::to_string(*most)},
+                                        {"format", format}});
+    auto story = client->get("/v1/why/" + percent_encoded(call.words[0]) + query);
+    if (!story || !may_begin_task_id(call.words[0])) return story;
+    if (!list_at(*story, format.empty() ? "items" : "resourceSpans").empty()) return story;
+    const auto task = task_target(call, *client);
+    if (task) return client->get("/v1/why" + task->substr(task->rfind('/')) + query);
+    if (task.error().name == "task_malformed") return tl::unexpected(task.error());
+    return story;
 }
 
 std::int64_t span_count_of(const Value& otlp) {
@@ -58,7 +81,10 @@ Result<Exit> send_story(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> run_why(const Invocation& call, Terminal& terminal) {
-    if (!call.has("otlp")) return print(explanation_for(call, ""), terminal, story_text);
+    if (!call.has("otlp")) {
+        return print(explanation_for(call, ""), terminal,
+                     [](const Value& story) { return story_text(story, story_columns()); });
+    }
     if (call.has("collector")) return send_story(call, terminal);
     const auto otlp = explanation_for(call, "otlp");
     if (!otlp) return tl::unexpected(otlp.error());
@@ -105,14 +131,15 @@ const std::vector<Command> cause_command_table{
      .group = "look",
      .summary = "show the steps that led to a value, a task or an event",
      .usage = "THING",
-     .options = {{"of-version", "VERSION", "explain this older write of a key, from history"},
+     .options = {{"of-version", "VERSION", "explain an older write, from history --json"},
                  {"max", "N", "show at most N steps, up to 1000", "500"},
                  {"otlp", "", "print the steps as OpenTelemetry spans, in OTLP/JSON"},
                  {"collector", "URL", "with --otlp: send the spans to this OTLP/HTTP endpoint"}},
      .examples = {"starling why invoice/o-17", "starling why invoice/o-17 --json",
                   "starling why invoice/o-17 --otlp --collector http://localhost:4318"},
      .notes = "THING is a key, a decision, or the id of a task, event, message, reservation, "
-              "question, trace or step. The story lists causes before their effects. > marks the "
+              "question, trace or step. For a task, its key or a prefix of its id is enough. The "
+              "story lists causes before their effects. > marks the "
               "step that was asked about, * a step that led to it, and ! a step that ran on stale "
               "state. The other steps belong to the same trace. If no step is known, the story is "
               "empty and the exit code is 0.",

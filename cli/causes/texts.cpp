@@ -7,10 +7,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace starling::cli {
@@ -39,9 +43,12 @@ std::string counted_noun(std::int64_t count, std::string_view noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
+// Negative if the clocks of two nodes differ.
 std::string span_of_time(double ms) {
-    if (ms < 1000) return fmt::format("{:.1f}ms", ms);
-    return duration_text(std::chrono::milliseconds(static_cast<std::int64_t>(ms)));
+    const double size = std::abs(ms);
+    const std::string sign = ms < 0 ? "-" : "";
+    if (size < 9.95) return sign + fmt::format("{:.1f}ms", size);
+    return sign + duration_text(std::chrono::milliseconds(std::llround(size)));
 }
 
 std::string span_at(const Value& map, std::string_view key) {
@@ -60,11 +67,50 @@ std::string unanswered_text(const Value& document) {
 
 // ---- why
 
+// The number of bytes in the first `count` characters of a UTF-8 text.
+std::size_t bytes_of_characters(std::string_view text, std::size_t count) {
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        if ((static_cast<unsigned char>(text[i]) & 0xc0U) == 0x80U) continue;
+        if (count == 0) return i;
+        --count;
+    }
+    return text.size();
+}
+
+// Continues each last cell that is wider than `room` in further rows, at a blank if it has one.
+CauseRows wrapped_steps(const CauseRows& rows, std::size_t room) {
+    CauseRows wrapped;
+    for (const auto& whole : rows) {
+        std::vector<std::string> row = whole;
+        std::string rest = whole.back();
+        for (std::size_t fits = bytes_of_characters(rest, room); fits < rest.size();
+             fits = bytes_of_characters(rest, room)) {
+            const std::size_t blank = rest.rfind(' ', fits);
+            const bool has_blank = blank != std::string::npos && blank > 2;
+            row.back() = rest.substr(0, has_blank ? blank : fits);
+            rest = "  " + rest.substr(has_blank ? blank + 1 : fits);
+            wrapped.push_back(std::exchange(row, std::vector<std::string>(whole.size())));
+        }
+        row.back() = rest;
+        wrapped.push_back(std::move(row));
+    }
+    return wrapped;
+}
+
+std::string steps_table(const CauseRows& rows, std::size_t columns) {
+    constexpr std::size_t room_min = 24;
+    std::string text = table_text(rows);
+    const std::size_t lead = text.find(rows.front().back());  // the head is ASCII
+    if (columns < lead + room_min) return text;
+    return table_text(wrapped_steps(rows, columns - lead));
+}
+
 std::string step_sentence(const Value& step) {
     constexpr std::size_t detail_bytes = 60;
     std::string text = printable(text_at(step, "what"));
     const std::string detail = text_at(step, "detail");
     const std::string reason = text_at(step, "reason");
+    if (text_at(step, "kind") == "trace" && !reason.empty()) return printable(reason);
     if (!detail.empty()) text += " (" + printable(shortened(detail, detail_bytes)) + ")";
     return reason.empty() ? text : text + ": " + printable(reason);
 }
@@ -72,14 +118,14 @@ std::string step_sentence(const Value& step) {
 void add_stale_rows(CauseRows& rows, const Value& step) {
     const Value::List& lacked = list_at(step, "lacked");
     if (lacked.empty() && flag_at(step, "behind")) {
-        rows.push_back({"", "", "", "", "! stale: its node lacked writes that its cause had seen"});
+        rows.push_back({"!", "", "", "", "stale: its node lacked writes that its cause had seen"});
     }
     for (const Value& write : lacked) {
         const std::string key = text_at(write, "key");
         const std::string agent = text_at(write, "agent");
         rows.push_back(
-            {"", "", "", "",
-             fmt::format("! stale: its node lacked a write{}{} at {}",
+            {"!", "", "", "",
+             fmt::format("stale: its node lacked a write{}{} at {}",
                          key.empty() ? "" : " of " + printable(key),
                          agent.empty() ? "" : " by " + printable(agent), named_node(write))});
     }
@@ -181,12 +227,16 @@ std::string shared_keys_text(const Value& map) {
 
 }  // namespace
 
-std::string story_text(const Value& explanation) {
+std::string story_text(const Value& explanation, std::size_t columns) {
     const Value::List& steps = list_at(explanation, "items");
     const std::string thing = printable(text_at(explanation, "thing"));
     if (steps.empty()) {
-        return fmt::format("No steps are known for {}.\n{}", thing, story_limits(explanation));
+        return fmt::format(
+            "No steps are known for {}.\n{}"
+            "To look up a key or an id by a part of it, use starling find.\n",
+            shell_word(thing), story_limits(explanation));
     }
+    std::set<std::string> agents;
     const std::int64_t start_us = number_at(steps.front(), "at_us");
     CauseRows rows{{"", "AFTER", "AGENT", "NODE", "STEP"}};
     std::string trace = text_at(steps.front(), "trace");
@@ -199,10 +249,15 @@ std::string story_text(const Value& explanation) {
                         shown_agent(text_at(step, "agent")), named_node(step),
                         step_sentence(step)});
         add_stale_rows(rows, step);
+        agents.insert(text_at(step, "agent"));
     }
-    return fmt::format("{}: {} from {}, trace {}\n{}{}", thing,
-                       counted_noun(static_cast<std::int64_t>(steps.size()), "step"),
-                       printable(text_at(steps.front(), "at")), printable(trace), table_text(rows),
+    agents.erase("");
+    const std::string by = agents.empty() ? "" : " by " + counted_noun(std::ssize(agents), "agent");
+    const char* legend =
+        steps.size() == 1 ? "" : "\n> the step that you asked about   * a step that led to it\n";
+    return fmt::format("{}: {}{}\ntrace {}, first step at {}\n\n{}{}{}", thing,
+                       counted_noun(std::ssize(steps), "step"), by, printable(trace),
+                       printable(text_at(steps.front(), "at")), steps_table(rows, columns), legend,
                        story_limits(explanation));
 }
 
@@ -213,8 +268,11 @@ std::string cause_map_text(const Value& map) {
                         edge_label(edge), std::to_string(number_at(edge, "count")),
                         span_at(edge, "median_ms"), span_at(edge, "max_ms")});
     }
-    std::string text =
-        rows.size() == 1 ? "No agent affected another in this period.\n" : table_text(rows);
+    std::string text = "No agent affected another in this period.\n";
+    if (rows.size() > 1) {
+        text = table_text(rows) +
+               "\nA row counts the steps of TO that FROM caused, with the time in between.\n";
+    }
     text += shared_keys_text(map);
     if (flag_at(map, "truncated")) {
         text += fmt::format("Only the newest {} of the period are counted.\n",
@@ -241,10 +299,13 @@ std::string audit_text(const Value& report) {
     };
     CauseRows rows{{"WRITER", "BATCHES", "SINCE", "OLDEST BATCH"}};
     for (const Value& chain : list_at(report, "chains")) {
+        // A version begins with the id of its writer, which the row already names.
+        const std::string oldest = since(chain, "oldest");
         rows.push_back({named_node(chain), std::to_string(number_at(chain, "batches")),
-                        since(chain, "since_at"), since(chain, "oldest")});
+                        since(chain, "since_at"), oldest.substr(oldest.find('.') + 1)});
     }
-    std::string text = rows.size() == 1 ? "" : table_text(rows);
+    std::sort(rows.begin() + 1, rows.end());
+    std::string text = rows.size() == 1 ? "" : table_text(rows) + '\n';
     text += fmt::format("This node stores {}", counted_noun(number_at(report, "steps"), "step"));
     if (!at(report, "steps_since_at").is_null())
         text += " since " + since(report, "steps_since_at");
@@ -252,9 +313,11 @@ std::string audit_text(const Value& report) {
     for (const std::string& problem : strings_at(report, "problems")) {
         text += "problem: " + printable(problem) + "\n";
     }
+    const std::int64_t batches = number_at(report, "batches");
     if (!flag_at(report, "ok")) return text + "The audit failed.\n";
-    return text + fmt::format("The signatures and chains of all stored batches ({}) are intact.\n",
-                              number_at(report, "batches"));
+    return text +
+           fmt::format("The signatures and hash chains of {} batch{} of writes are intact.\n",
+                       batches, batches == 1 ? "" : "es");
 }
 
 }  // namespace starling::cli

@@ -5,11 +5,13 @@
 
 #include <starling/value.hpp>
 
+#include <cstddef>
 #include <string>
 
 namespace starling::cli {
 
-[[nodiscard]] std::string story_text(const Value& explanation);
+// Long steps are wrapped to `columns`. With 0, each step has one line.
+[[nodiscard]] std::string story_text(const Value& explanation, std::size_t columns);
 
 [[nodiscard]] std::string cause_map_text(const Value& map);
 [[nodiscard]] std::string cause_map_mermaid(const Value& map);

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
+import pty
 import subprocess
+import termios
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
 
@@ -171,11 +174,38 @@ def test_commands_and_programs_under_a_lease_continue_a_trace(dev: PrivateMesh) 
     assert [step["main"] for step in steps] == [True] * 3
     assert (steps[0]["reason"], steps[2]["agent"]) == ("nightly job", "job")
     story = output(dev, "why", "why/leased").splitlines()
-    assert cause.split("-")[1] in story[0]
-    assert story[2].startswith("*")
-    assert story[-1].startswith(">")
+    assert story[0] == "why/leased: 3 steps by 2 agents"
+    assert cause.split("-")[1] in story[1]
+    assert [line[0] for line in story[4:7]] == ["*", "*", ">"]
+    assert story[4].count("nightly job") == 1
     assert "No steps are known" in output(dev, "why", "why/never-written")
     assert "are intact" in output(dev, "audit", "verify")
+
+
+def test_a_story_fits_a_terminal_and_cannot_steer_it(dev: PrivateMesh) -> None:
+    reason = "\x1b[2J" + "é" * 70 + " and some more words" * 4
+    output(dev, "set", "why/wide", "1", "--reason", reason)
+    reader, screen = pty.openpty()
+    termios.tcsetwinsize(screen, (24, 80))
+    subprocess.run([dev.program, "why", "why/wide"], env=dev.environment, stdout=screen, check=True)
+    os.close(screen)
+    shown = b""
+    with open(reader, "rb", buffering=0) as file, suppress(OSError):  # EIO is its end
+        while part := file.read(4096):
+            shown += part
+    piped = output(dev, "why", "why/wide")
+    assert max(map(len, shown.decode().splitlines())) <= 80 < max(map(len, piped.splitlines()))
+    assert "".join(shown.decode().split()) == "".join(piped.split())
+    assert "\x1b" not in piped
+
+
+def test_a_task_is_found_by_its_key_and_by_the_digits_that_listings_show(dev: PrivateMesh) -> None:
+    output(dev, "task", "offer", "why-unserved", "--key", "why-keyed")
+    id = json.loads(output(dev, "task", "cancel", "why-keyed", "--json"))["id"]
+    for thing in id, id[:8], "why-keyed":
+        steps = json.loads(output(dev, "why", thing, "--json"))["items"]
+        assert steps[0]["kind"] == "offer", thing
+    assert "No steps are known" in output(dev, "why", "0123456789ab")
 
 
 def test_mcp_follows_meta_and_tells_the_story(dev: PrivateMesh) -> None:

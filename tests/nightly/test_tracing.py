@@ -116,7 +116,8 @@ def test_the_opentelemetry_collector_accepts_every_span(mesh: PrivateMesh, tmp_p
         log.open("w") as file,
         running(collector_program(), "--config", configuration, stderr=file),
     ):
-        wait_for("the collector", lambda: "Everything is ready" in log.read_text())
+        wait_for("the collector", lambda: re.search("Everything is ready|Error:", log.read_text()))
+        assert "Error:" not in log.read_text()
         sent = mesh.run("why", "invoice/o-17", "--otlp", "--collector", f"http://localhost:{port}")
         assert sent.returncode == 0, sent.stderr
         wait_for("the spans", lambda: all(step.id in log.read_text() for step in story))
