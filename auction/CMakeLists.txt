@@ -20,6 +20,7 @@ target_sources(starling_auction PRIVATE
   custodian_upkeep.cpp
   digest_messages.cpp
   digests.cpp
+  finished_tasks.cpp
   late_answers.cpp
   ledger.cpp
   long_results.cpp

@@ -172,6 +172,7 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
     forget_contents(entry, out);
     const TaskId task = entry.record.id;
     BidArchive::erase(task, entry.attempts, out);
+    finished_rows_.remove(entry);
     std::erase(dead_, task);
     std::erase_if(finished_, [&](const Finished& each) { return each.task == task; });
     rehomed_.erase(task);

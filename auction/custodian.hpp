@@ -29,6 +29,7 @@
 #pragma once
 
 #include "auction/counters.hpp"
+#include "auction/finished_tasks.hpp"
 #include "auction/late_answers.hpp"
 #include "auction/long_results.hpp"
 #include "auction/members.hpp"
@@ -81,6 +82,7 @@ struct Custody {
     std::optional<BootTime> taken;  // when this list of custodians got the record, in this life
     bool shared = true;      // others than the runner may count on the record, as far as is known
     bool withdrawn = false;  // by its runner, which never used it: a rival's may take its place
+    std::optional<std::uint32_t> row{};  // in FinishedTasks
 };
 
 class Custodian {
@@ -171,6 +173,10 @@ public:
 
     [[nodiscard]] const std::map<TaskId, Custody>& entries() const { return entries_; }
 
+    [[nodiscard]] const std::set<TaskId>& unfinished() const { return unfinished_; }
+
+    [[nodiscard]] const FinishedTasks& finished() const { return finished_rows_; }
+
     [[nodiscard]] std::size_t unfinished_count() const { return unfinished_.size(); }
 
     [[nodiscard]] std::size_t finished_count() const { return finished_.size() + dead_.size(); }
@@ -247,6 +253,7 @@ private:
     Rng rng_;
     std::map<TaskId, Custody> entries_;
     std::set<TaskId> unfinished_;
+    FinishedTasks finished_rows_;
     std::set<TaskId> orphans_;       // adoption is under way
     std::set<TaskId> rehomed_;       // final ones with a previous list
     std::deque<Finished> finished_;  // done and cancelled, oldest first

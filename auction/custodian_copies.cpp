@@ -203,7 +203,10 @@ std::size_t Custodian::erase_keyed(Effects& out) {
 }
 
 void Custodian::on_seats() {
-    for (auto& [task, entry] : entries_) members_.update_custodians(entry.record);
+    for (auto& [task, entry] : entries_) {
+        members_.update_custodians(entry.record);
+        if (STARLING_MUTANT(393, entry.accepted, false)) finished_rows_.put(entry);
+    }
 }
 
 // Copies arrive in the order of their ids, and retention must drop the oldest first.

@@ -99,6 +99,7 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
         if (outcome.ending == Ending::dead) dead_.push_back(task);
         if (outcome.ending != Ending::dead) finished_.push_back({now.boot_time, task});
     }
+    finished_rows_.put(entry);
     if (!entry.record.before.empty()) {
         rehomed_.insert(task);
         for (const NodeId& node : entry.record.before) {
@@ -139,6 +140,7 @@ void Custodian::erase(const TaskId& task, Effects& out) {
     if (known != entries_.end()) {
         forget_contents(known->second, out);
         BidArchive::erase(task, known->second.attempts, out);
+        finished_rows_.remove(known->second);
         entries_.erase(known);
     }
     unfinished_.erase(task);

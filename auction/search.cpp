@@ -7,8 +7,8 @@
 #include <array>
 #include <map>
 #include <set>
-#include <span>
 #include <utility>
+#include <vector>
 
 namespace starling::auction {
 namespace {
@@ -18,7 +18,7 @@ constexpr std::size_t found_bytes_max = 112 * 1024;
 constexpr std::size_t tallied_groups_max = 4096;
 constexpr std::uint32_t earlier_lives_tallied = 4;
 
-// The parts of a task that a search looks at, without copies.
+// The parts of a task that the filters by names look at, without copies.
 struct TaskFacts {
     const TaskId& id;
     std::string_view skill;
@@ -26,54 +26,50 @@ struct TaskFacts {
     std::string_view agent;
     std::string_view trace;
     const NodeId& announcer;
-    std::uint64_t offered_ms = 0;
-    std::uint32_t life = 0;
-    std::span<const NodeId> keepers{};  // the nodes that should count it
-    TaskState state = TaskState::open;
     std::string_view worker{};
     const NodeId* winner = nullptr;
-    bool dropped = false;
-    bool is_known = true;  // whether this node knows its state (I2)
 };
 
-// The offer of a task with a key may reach only a majority of the voters, but its first two.
-std::span<const NodeId> keepers_of(std::span<const NodeId> custodians, bool has_key) {
-    return has_key ? custodians.first(std::min<std::size_t>(custodians.size(), 2)) : custodians;
+TaskFacts facts_of(const TaskView& view) {
+    return {view.id,    view.skill,     view.key,    view.agent,
+            view.trace, view.announcer, view.worker, &view.winner};
 }
 
-TaskFacts facts_of(const TaskView& view, const NodeId& self) {
-    const auto keepers = is_final(view.state) ? keepers_of(view.custodians, !view.key.empty())
-                                              : std::span<const NodeId>(&self, 1);
-    return {view.id,        view.skill,      view.key,          view.agent, view.trace,
-            view.announcer, view.offered_ms, view.epoch.life(), keepers,    view.state,
-            view.worker,    &view.winner,    view.dropped};
-}
-
-TaskFacts facts_of(const Custody& entry, const Members& members, BootTime now) {
+TaskFacts facts_of(const Custody& entry) {
     const Record& record = entry.record;
     const TaskSpec& spec = record.spec;
-    TaskFacts facts{record.id,  spec.skill,       spec.key,          spec.agent,
-                    spec.trace, record.announcer, record.offered_ms, entry.highest.life()};
-    facts.keepers = keepers_of(record.custodians, !spec.key.empty());
-    if (!entry.accepted || !entry.held) {
-        facts.is_known = members.is_gone(entry.highest.granter, entry.highest.boot, now);
-        return facts;
-    }
+    TaskFacts facts{record.id, spec.skill, spec.key, spec.agent, spec.trace, record.announcer};
+    if (!entry.accepted || !entry.held) return facts;
     const Outcome& outcome = entry.held->outcome;
-    facts.state = state_of(outcome.ending);
     facts.worker = outcome.worker;
-    facts.dropped = outcome.dropped;
     if (outcome.ending == Ending::done) facts.winner = &outcome.executor;
     return facts;
+}
+
+// Only its runner counts an unfinished task.
+TaskBrief brief_at_runner(const TaskView& view, const NodeId& self) {
+    const std::uint32_t group = is_final(view.state)
+                                    ? tally_group_of(view.custodians, !view.key.empty())
+                                    : tally_group_of({&self, 1}, false);
+    return {view.id, view.offered_ms, view.epoch.life(), group, view.state, view.dropped};
+}
+
+TaskBrief brief_at_custodian(const Custody& entry, const Members& members, BootTime now) {
+    TaskBrief brief = brief_of(entry);
+    brief.is_known =
+        entry.accepted || members.is_gone(entry.highest.granter, entry.highest.boot, now);  // I2
+    return brief;
 }
 
 char folded_letter(char letter) {
     return letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
 }
 
-// The trace id of a W3C traceparent; any other text is its own id.
+// The trace id of a traceparent, also of one that a node has stored with letters in the place of
+// its version. Any other text is its own id.
 std::string_view searched_trace(std::string_view trace) {
-    return trace.size() == 55 && trace.starts_with("00-") ? trace.substr(3, 32) : trace;
+    const bool is_traceparent = trace.size() == 55 && trace[2] == '-' && trace[35] == '-';
+    return is_traceparent ? trace.substr(3, 32) : trace;
 }
 
 bool is_at_one_of(const TaskFacts& task, const std::vector<NodeId>& nodes) {
@@ -98,16 +94,25 @@ bool matches_but_for_state(const TaskFacts& task, const TaskFilter& filter) {
            (filter.text.empty() || has_searched_text(task, filter));
 }
 
+bool has_filter_by_names(const TaskFilter& filter) {
+    return !filter.skill.empty() || !filter.agent.empty() || !filter.trace.empty() ||
+           !filter.nodes.empty() || !filter.text.empty();
+}
+
 class TaskScan {
 public:
     explicit TaskScan(const SearchRequest& request)
         : request_(request),
-          limit_(std::clamp<std::size_t>(request.limit, 1, limits::list_entries)) {}
+          limit_(std::clamp<std::size_t>(request.limit, 1, limits::list_entries)),
+          filters_names_(has_filter_by_names(request.filter)) {}
 
-    void add(const TaskFacts& task) {
+    // `whole` is its TaskView or its Custody.
+    template <class Whole>
+    void add(const TaskBrief& task, const Whole& whole) {
         const ListPlace place = ListPlace::of(request_.newest, task.offered_ms, task.id);
         const bool fits = request_.after < place && !is_past(place) && is_listed(task);
-        if ((!fits && !request_.counts) || !matches_but_for_state(task, request_.filter)) return;
+        if (!fits && !request_.counts) return;
+        if (filters_names_ && !matches_but_for_state(facts_of(whole), request_.filter)) return;
         if (request_.counts) count(task);
         if (!fits) return;
         places_.insert(place);
@@ -144,31 +149,45 @@ public:
     }
 
 private:
-    [[nodiscard]] bool is_listed(const TaskFacts& task) const {
+    [[nodiscard]] bool is_listed(const TaskBrief& task) const {
         const TaskFilter& filter = request_.filter;
         const bool outdates = task.life > 0 && filter.selects(TaskState::dead, false);  // I3
         return filter.states == 0 || outdates ||
                (task.is_known && filter.selects(task.state, task.dropped));
     }
 
-    void count(const TaskFacts& task) {
+    void count(const TaskBrief& task) {
         const std::uint64_t first_mark = task.id.prefix();
         const std::uint32_t oldest = task.life - std::min(task.life, earlier_lives_tallied);
         for (std::uint32_t life = oldest; life < task.life; ++life) {
             tallies_[tally_of_earlier_lives].add(first_mark + life, 0);
         }
         if (!task.is_known) return;
-        std::uint32_t group = 0;
-        for (const NodeId& node : task.keepers) group += static_cast<std::uint32_t>(node.prefix());
         const auto tally = task.dropped ? tally_of_dropped : static_cast<std::size_t>(task.state);
-        tallies_[tally].add(first_mark + task.life, group);
+        tallies_[tally].add(first_mark + task.life, task.group);
     }
 
     const SearchRequest& request_;
     std::size_t limit_;
+    bool filters_names_;
     std::set<ListPlace> places_;
     std::array<Tally, tally_count> tallies_;
 };
+
+// Later rows tend to be newer, so going backwards fills a page of the newest tasks early.
+void scan_finished(TaskScan& scan, const Custodian& custodian,
+                   const std::map<TaskId, TaskView>& run_here) {
+    const auto rows = custodian.finished().rows();
+    std::vector<bool> is_run_here(rows.size());
+    for (const auto& [task, view] : run_here) {
+        const Custody* entry = custodian.find(task);
+        if (entry != nullptr && entry->row) is_run_here[*entry->row] = true;
+    }
+    for (std::size_t left = rows.size(); left > 0; --left) {
+        const FinishedTasks::Row& row = rows[left - 1];
+        if (row.entry != nullptr && !is_run_here[left - 1]) scan.add(row.brief, *row.entry);
+    }
+}
 
 }  // namespace
 
@@ -202,14 +221,21 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
     }
     for (auto& [task, view] : run_here) {
         if (auto kept = custodian_.view(task, now)) merge(view, std::move(*kept));
-        scan.add(facts_of(view, members_.self()));
+        scan.add(brief_at_runner(view, members_.self()), view);
     }
+    const auto add_kept = [&](const Custody& entry) {
+        if (run_here.contains(entry.record.id) || custodian_.may_be_over(entry, now)) return;
+        scan.add(brief_at_custodian(entry, members_, now), entry);
+    };
     const auto& entries = custodian_.entries();
-    const bool reads_all = request.newest || request.counts;
-    auto each = reads_all ? entries.begin() : entries.upper_bound(request.after.id);
-    for (; each != entries.end() && (reads_all || !scan.is_past({0, each->first})); ++each) {
-        if (run_here.contains(each->first) || custodian_.may_be_over(each->second, now)) continue;
-        scan.add(facts_of(each->second, members_, now));
+    if (request.newest || request.counts) {
+        for (const TaskId& task : custodian_.unfinished()) add_kept(entries.at(task));
+        scan_finished(scan, custodian_, run_here);
+    } else {
+        auto each = entries.upper_bound(request.after.id);
+        for (; each != entries.end() && !scan.is_past({0, each->first}); ++each) {
+            add_kept(each->second);
+        }
     }
     return scan.result([&](const TaskId& task) {
         const auto own = run_here.find(task);

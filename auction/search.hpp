@@ -1,6 +1,7 @@
 // One node's part of a filtered listing of tasks: its first matches in order, and its counts.
 //
-// A search scans the node's tasks, so offering and finishing a task maintains no index.
+// A search scans a compact row for each finished task (finished_tasks.hpp). It reads the task
+// itself only for a filter by names.
 //
 // Invariants:
 //   I1  A result has all of the node's matches between `after` and `through`.

@@ -1,5 +1,7 @@
 #include "auction/tally.hpp"
 
+#include "base/mutant.hpp"
+
 #include <algorithm>
 
 namespace starling::auction {
@@ -61,7 +63,9 @@ void TallySum::remove(const TallySum& other) {
 std::uint64_t TallySum::count() const {
     if (!lacks_marks_) return marks_.size();
     std::uint64_t sum = 0;
-    for (const auto& [name, group] : groups_) sum += group.count;
+    for (const auto& [name, group] : groups_) {
+        sum += STARLING_MUTANT(398, group.count, group.count * group.replicas);
+    }
     return std::max<std::uint64_t>(sum, marks_.size());
 }
 

@@ -110,6 +110,7 @@ target_sources(starling_node PRIVATE
   services/groups/group_deliveries.cpp
   services/groups/group_outputs.cpp
   services/groups/group_partition.cpp
+  services/groups/group_progress.cpp
   services/groups/group_records.cpp
   services/groups/group_retries.cpp
   services/groups/group_service.cpp
@@ -152,6 +153,7 @@ target_sources(starling_node PRIVATE
   services/members/removal_service.cpp
   services/overview/activity_service.cpp
   services/overview/attention.cpp
+  services/overview/event_lag.cpp
   services/overview/feed_service.cpp
   services/overview/overview_service.cpp
   services/overview/summary.cpp

@@ -449,6 +449,14 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {386, "node/services/causes/audit.cpp", "the audit ignores a wrong signature", "node_test"},
     {387, "node/services/causes/cause_service.cpp", "steps are not copied to another node",
      "node_test"},
+    {393, "auction/custodian_copies.cpp", "a restart does not list the finished tasks for counts",
+     "node_test"},
+    {394, "node/services/overview/summary.cpp", "the gauges show one node only", "node_test"},
+    {395, "node/services/overview/summary.cpp", "a silent member is not named", "node_test"},
+    {396, "node/services/overview/feed_service.cpp", "a lost pulse is not sent again", "node_test"},
+    {397, "node/services/overview/event_lag.cpp", "a group without consumers has no lag",
+     "node_test"},
+    {398, "auction/tally.cpp", "each replica of a task is counted", "node_test"},
 });
 
 }  // namespace starling::sim

@@ -173,7 +173,8 @@ const std::vector<Command> listing_table{
      .options = {{"max", "N", "show at most N matches of each kind, up to 50", "10"}},
      .examples = {"starling find o-4852", "starling find pricing --max 3 -o jsonl"},
      .notes = "It searches keys, tasks, agents, nodes, consumer groups, open questions, limits and "
-              "traces. It does not search values.",
+              "traces. The whole id of an event, message, vote or reservation finds its trace. It "
+              "does not search values.",
      .run = find_named},
     {.name = "task count",
      .group = "work",

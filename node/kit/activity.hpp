@@ -85,7 +85,17 @@ struct AgentPresence {
     std::string session{};  // the calls of one session are one program
     std::uint64_t slots = 0;
     std::uint64_t busy = 0;
-    bool is_consumer = false;  // it has no session, but may belong to a program that has one
+    bool is_consumer =
+        false;  // or elector: it has no session, but may belong to a program with one
+};
+
+// The unfinished events of a consumer group, as a node with its consumers has them in memory.
+struct GroupProgress {
+    std::string group{};
+    std::uint64_t waiting = 0;    // a lower bound under a long backlog
+    std::uint64_t oldest_ms = 0;  // when the oldest of them was published
+
+    STARLING_FIELDS(group, waiting, oldest_ms)
 };
 
 class Activity {
@@ -131,6 +141,7 @@ public:
     [[nodiscard]] std::vector<AgentPresence> presence() const;
 
     LocalChanges changes{};
+    std::function<std::vector<GroupProgress>()> group_progress{};  // set by the group service
 
 private:
     struct Slot {

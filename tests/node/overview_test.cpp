@@ -1,8 +1,11 @@
 // The overview and the feed, in a mesh of NodeCores with a virtual clock.
+#include "node/calls/consults.hpp"
+#include "node/calls/groups.hpp"
 #include "node/calls/state.hpp"
 #include "node/calls/work.hpp"
 #include "node/services/overview/feed_service.hpp"
 #include "node/services/overview/overview_service.hpp"
+#include "tests/node/mutant_check.hpp"
 #include "tests/node/village.hpp"
 
 #include <catch2/catch.hpp>
@@ -27,6 +30,17 @@ struct Watched : Village {
 
     CallId put(std::size_t index, const std::string& key, const std::string& agent) {
         return call(index, WriteAsk{{{.key = key, .value = agent}}, {.agent = agent}});
+    }
+
+    void publish() {
+        REQUIRE(ask<Written>(2, WriteAsk{{WriteStep::publish({.type = "order", .data = 1})}}));
+    }
+
+    // It never reports.
+    CallId consume() {
+        const CallId consumer = call(1, GroupServeAsk{{.group = "ship", .type = "order"}});
+        REQUIRE(answer<GroupWork>(consumer));
+        return consumer;
     }
 
     std::vector<FeedItem> items(CallId feed, std::string_view topic) {
@@ -85,15 +99,13 @@ TEST_CASE("an overview names the members that did not report", "[node][overview]
     CHECK(mesh.ask<Overview>(0, OverviewAsk{25h}).error().name == "invalid");
 }
 
-TEST_CASE("a feed merges changes, and makes up for a lost pulse", "[node][overview]") {
+TEST_CASE("a feed merges changes, and has a beat", "[node][overview]") {
     Watched mesh;
     mesh.put(1, "old", "ann");
     mesh.run(100ms);
     const CallId feed = mesh.call(0, FeedAsk{{"records", "agents"}});
     CHECK(mesh.answer<FeedItem>(feed).value().topic == "beat");
     for (int i = 0; i < 40; ++i) mesh.put(1, "key/" + std::to_string(i), "ann");
-    mesh.lost = {Kind::feed_pulse};
-    mesh.call(2, AgentAttachAsk{"bob", "session"});
     mesh.run(1s);
     const std::vector<FeedItem> records = mesh.items(feed, "records");
     REQUIRE(records.size() == 1);
@@ -101,11 +113,79 @@ TEST_CASE("a feed merges changes, and makes up for a lost pulse", "[node][overvi
     CHECK(records[0].names.size() == FeedService::names_max);
     CHECK(records[0].more);
     CHECK(mesh.items(feed, "agents").empty());
-    mesh.lost.clear();
     mesh.run(FeedService::beat);
-    CHECK(mesh.items(feed, "agents").size() == 1);
     CHECK(mesh.items(feed, "beat").size() == 2);
     CHECK(mesh.ask<FeedItem>(0, FeedAsk{{"task"}}).error().name == "invalid");
+}
+
+TEST_CASE("the gauges count the writes of every node", "[node][overview]") {
+    check_unless_mutant(394, [] {
+        Watched mesh;
+        for (std::size_t i = 0; i < 3; ++i) mesh.put(i, "key/" + std::to_string(i), "ann");
+        mesh.run(100ms);
+        return mesh.overview().gauges.conflict_rate.samples == 3;
+    });
+}
+
+TEST_CASE("an overview is partial if the reports are lost", "[node][overview]") {
+    check_unless_mutant(395, [] {
+        Watched mesh;
+        mesh.lost = {Kind::activity_report};
+        const Overview overview = mesh.overview();
+        return overview.partial && overview.missing.size() >= 2;
+    });
+}
+
+TEST_CASE("the lag of a group that keeps up is known without reading events", "[node][overview]") {
+    Watched mesh;
+    mesh.consume();
+    mesh.run(100ms);
+    CHECK(mesh.overview().gauges.event_lag.value == 0U);
+    mesh.publish();
+    mesh.run(3s);
+    const std::size_t fetched = mesh.fetched;
+    const Overview overview = mesh.overview();
+    CHECK(mesh.fetched == fetched);
+    CHECK(overview.lagging_group == "ship");
+    CHECK(overview.gauges.event_lag.value >= 3'000'000U);
+    CHECK(overview.gauges.event_lag.value < 4'000'000U);
+}
+
+TEST_CASE("the lag of a group without consumers is read from the log", "[node][overview]") {
+    check_unless_mutant(397, [] {
+        Watched mesh;
+        mesh.end_call(1, mesh.consume());
+        mesh.run(1s);
+        mesh.publish();
+        mesh.run(1s);
+        const Overview overview = mesh.overview();
+        return names(overview, "group_unserved") && overview.gauges.event_lag.value >= 1'000'000U;
+    });
+}
+
+TEST_CASE("an elector without a session is listed once with its agent", "[node][overview]") {
+    Watched mesh;
+    mesh.call(1, ConsultServeAsk{{"risk", "vote"}});
+    mesh.call(1, AgentAttachAsk{"risk", "session"});
+    mesh.call(2, ConsultServeAsk{{"risk", "vote"}});
+    mesh.run(100ms);
+    CHECK(mesh.ask<AgentPage>(0, AgentsAsk{}).value().agents.size() == 2);
+    CHECK(mesh.overview().counts.programs == 2);
+}
+
+TEST_CASE("a feed makes up for a lost pulse", "[node][overview]") {
+    check_unless_mutant(396, [] {
+        Watched mesh;
+        const CallId feed = mesh.call(0, FeedAsk{{"agents"}});
+        mesh.run(100ms);
+        mesh.lost = {Kind::feed_pulse};
+        mesh.call(2, AgentAttachAsk{"bob", "session"});
+        mesh.run(1s);
+        mesh.lost.clear();
+        const bool was_lost = mesh.items(feed, "agents").empty();
+        mesh.run(FeedService::beat);
+        return was_lost && mesh.items(feed, "agents").size() == 1;
+    });
 }
 
 TEST_CASE("activity moves through its rings and leaves each window", "[node][overview]") {

@@ -118,6 +118,15 @@ GroupService::GroupService(const Cores& cores)
         {group_prefix,
          [this](const crdt::Change& copy, const Turn& turn) { on_copy(copy, turn); }});
     cores.decisions.activity().list_presence_with([this](auto& all) { list_presence(all); });
+    cores.decisions.activity().group_progress = [this] { return progress(); };
+}
+
+std::vector<GroupProgress> GroupService::progress() const {
+    std::vector<GroupProgress> all;
+    for (const auto& [name, share] : shares_) {
+        if (auto each = share.progress()) all.push_back(std::move(*each));
+    }
+    return all;
 }
 
 void GroupService::list_presence(std::vector<AgentPresence>& all) const {

@@ -94,6 +94,7 @@ private:
 
     void on_copy(const crdt::Change& copy, const Turn& turn);
     void list_presence(std::vector<AgentPresence>& all) const;
+    [[nodiscard]] std::vector<GroupProgress> progress() const;
     // False: it was answered.
     [[nodiscard]] bool look(Seeing& seeing, const Turn& turn);
     void find_event(GroupChange change, const std::string& place, const Turn& turn);

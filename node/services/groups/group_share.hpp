@@ -18,6 +18,7 @@
 // Not thread safe.
 #pragma once
 
+#include "node/kit/activity.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/groups/group_deliveries.hpp"
 #include "node/services/groups/group_partition.hpp"
@@ -58,6 +59,9 @@ public:
 
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+    // Nothing for a mailbox, and while the group or its backlog is still being read.
+    [[nodiscard]] std::optional<GroupProgress> progress() const;
 
     // Adds the other nodes that have consumers of the group.
     void add_peers(std::set<NodeId>& peers) const;

@@ -21,7 +21,12 @@ bool is_there(const GroupMember& member, const gossip::Gossip& gossip) {
 
 }  // namespace
 
-GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out) {
+GroupList groups_without_lags(crdt::Store& store, const gossip::Gossip& gossip, Effects& out) {
+    return GroupSurvey(store, gossip, out, GroupSurvey::Mailboxes::skipped).list({});
+}
+
+void GroupSurvey::read_records(crdt::Store& store, Mailboxes mailboxes, Effects& out) {
+    const std::string mail_keys = std::string(group_prefix) + mail_group(mail_types);
     std::string after;
     while (true) {
         const auto views = store.list(group_prefix, after, records_at_once, out);
@@ -38,7 +43,14 @@ GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effec
         }
         if (views.size() < records_at_once) break;
         after = views.back().key;
+        const bool skips = mailboxes == Mailboxes::skipped && after.starts_with(mail_keys);
+        if (skips) after = mail_keys + '\xff';
     }
+}
+
+GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out,
+                         Mailboxes mailboxes) {
+    read_records(store, mailboxes, out);
     std::erase_if(groups_, [](const auto& each) { return each.second.record.is_removed(); });
     for (auto& [name, group] : groups_) {
         GroupInfo& info = group.info;

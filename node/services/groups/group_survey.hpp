@@ -29,7 +29,10 @@ struct MissedEvents {
 
 class GroupSurvey {
 public:
-    GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out);
+    enum class Mailboxes : std::uint8_t { included, skipped };
+
+    GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out,
+                Mailboxes mailboxes = Mailboxes::included);
 
     [[nodiscard]] bool empty() const { return groups_.empty(); }
 
@@ -77,7 +80,13 @@ private:
     [[nodiscard]] static bool is_done(const Group& group, std::uint64_t subject,
                                       const crdt::StoredEvent& event);
 
+    void read_records(crdt::Store& store, Mailboxes mailboxes, Effects& out);
+
     std::map<std::string, Group> groups_;
 };
+
+// The groups without their lags. It reads neither events nor mailboxes.
+[[nodiscard]] GroupList groups_without_lags(crdt::Store& store, const gossip::Gossip& gossip,
+                                            Effects& out);
 
 }  // namespace starling::node

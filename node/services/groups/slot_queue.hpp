@@ -115,6 +115,10 @@ public:
 
     [[nodiscard]] std::size_t size() const { return events_.size(); }
 
+    [[nodiscard]] std::optional<HybridTime> oldest() const {
+        return empty() ? std::nullopt : std::optional(events_.begin()->first.time);
+    }
+
     [[nodiscard]] std::size_t in_hand() const { return in_hand_; }
 
     [[nodiscard]] const QueuedEvent* find(const QueueKey& key) const;

@@ -2,14 +2,16 @@
 
 #include "auction/search.hpp"
 #include "crdt/store.hpp"
-#include "node/calls/groups.hpp"
+#include "node/calls/causes.hpp"
 #include "node/calls/questions.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/groups/group_survey.hpp"
 #include "node/services/limits/limit_record.hpp"
 #include "node/services/state/key_walk.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace starling::node {
@@ -111,6 +113,20 @@ void take_found_questions(MatchCollector& found, const QuestionPage& page) {
     }
 }
 
+// The text may be the id of a trace or a step, or of something that no other kind of match covers.
+void take_found_story(MatchCollector& found, const Explanation& story) {
+    constexpr std::array without_own_kind{StepKind::publish,  StepKind::handle,  StepKind::send,
+                                          StepKind::receive,  StepKind::vote,    StepKind::ballot,
+                                          StepKind::decision, StepKind::reserve, StepKind::settle,
+                                          StepKind::release};
+    if (story.steps.empty()) return;
+    const CauseStep& step = story.steps.front();
+    const bool is_subject =
+        step.subject == found.text || std::ranges::count(step.others, found.text) > 0;
+    if (is_subject && std::ranges::count(without_own_kind, step.kind) == 0) return;
+    found.add({MatchKind::trace, found.text, found.text, step.what});
+}
+
 std::optional<Error> fault_in_find(const FindAsk& ask) {
     if (ask.text.empty() || ask.text.size() > limits::name_bytes) {
         return Error{ErrorCode::invalid, "invalid",
@@ -172,10 +188,11 @@ void FindService::on(CallId call, const FindAsk& ask, const Turn& turn) {
     find.found.list.partial = store_.is_joining();
     find_keys(find.found, store_.values(), rules_.policy());
     find_limits(find.found, store_.values(), rules_.policy());
+    take_found_groups(find.found, groups_without_lags(store_, gossip_, turn.out));
     consult(call, MembersAsk{}, take_found_nodes);
     consult(call, TaskSearchAsk{{.max = ask.max, .newest = true, .text = ask.text}},
             take_found_tasks);
-    consult(call, GroupsAsk{}, take_found_groups);
+    consult(call, WhyAsk{{.thing = ask.text, .limit = 1}}, take_found_story);
     find_agents(call, {}, find_pages_max);
     find_questions(call, {}, find_pages_max);
 }

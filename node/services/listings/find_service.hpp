@@ -1,6 +1,7 @@
 // Finds keys, tasks, agents, nodes, groups, questions, limits and traces by a part of their name.
 //
-// Keys and limits come from this node's replica. The other kinds come from their services.
+// Keys, limits and groups come from this node's replica. The other kinds come from their services.
+// The stored steps have no index of partial names, so they are searched for the whole text.
 //
 // Invariants:
 //   I1  A search is answered once, after answer_within at the latest.
@@ -43,7 +44,7 @@ public:
     static constexpr Duration answer_within = std::chrono::seconds{3};
 
     explicit FindService(const Cores& cores)
-        : store_(cores.store), rules_(cores.rules), calls_(cores.calls) {}
+        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), calls_(cores.calls) {}
 
     void on(CallId call, const FindAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
@@ -67,6 +68,7 @@ private:
     void answer(CallId call, const Turn& turn);
 
     crdt::Store& store_;
+    const gossip::Gossip& gossip_;
     StandingRules& rules_;
     ServiceCalls& calls_;
     std::map<CallId, Find> finds_;

@@ -63,7 +63,7 @@ AgentService::AgentService(const Cores& cores)
 // The skills of one call share its slots.
 void AgentService::list_presence(std::vector<AgentPresence>& all) const {
     for (const auto& [call, attached] : attached_) {
-        all.push_back({attached.agent, attached.session});
+        all.push_back({attached.agent, attached.session, 0, 0, attached.is_handler});
         if (attached.skills.empty()) continue;
         const auto* worker =
             auctions_.roster().find(attached.skills.front(), auction::AgentId{call.value});
@@ -78,7 +78,8 @@ void AgentService::on(CallId call, const AgentAttachAsk& ask, const Turn& turn) 
         turn.out.answer(call, too_long());
         return;
     }
-    attached_[call] = {ask.agent, ask.session, {}};
+    const bool is_handler = (call.value & internal_calls) != 0 && ask.session.empty();
+    attached_[call] = {ask.agent, ask.session, {}, {}, is_handler};
 }
 
 void AgentService::on_serving(CallId call, const WorkerOptions& options) {
@@ -111,11 +112,19 @@ void AgentService::add_workers(AttachedAgent& agent, CallId call, const Attached
     }
 }
 
+// A handler without a session is taken for a part of another program of its agent, if there is one.
+bool AgentService::has_other_entry(CallId call, const Attached& handler) const {
+    return std::ranges::any_of(attached_, [&](const auto& each) {
+        return each.second.agent == handler.agent && (!each.second.is_handler || each.first < call);
+    });
+}
+
 // The calls of one session are one agent.
 AgentsTold AgentService::told_here(BootTime now) const {
     std::vector<std::pair<std::string, AttachedAgent>> agents;
     for (const auto& entry : attached_) {
         const Attached& attached = entry.second;
+        if (attached.is_handler && has_other_entry(entry.first, attached)) continue;
         auto known = std::ranges::find_if(agents, [&](const auto& each) {
             return !attached.session.empty() && each.first == attached.session;
         });

@@ -91,6 +91,7 @@ private:
         std::string session;
         std::vector<std::string> skills;
         std::string description{};
+        bool is_handler = false;  // of votes or conflicts, without a session
     };
 
     struct Survey {
@@ -102,6 +103,7 @@ private:
         bool more = false;
     };
 
+    [[nodiscard]] bool has_other_entry(CallId call, const Attached& handler) const;
     [[nodiscard]] AgentsTold told_here(BootTime now) const;
     void add_workers(AttachedAgent& agent, CallId call, const Attached& attached,
                      BootTime now) const;

@@ -16,7 +16,9 @@
 namespace starling::node {
 namespace {
 
-constexpr std::size_t reported_agents_max = 200;  // keeps a report within one frame
+// These keep a report within one frame.
+constexpr std::size_t reported_agents_max = 200;
+constexpr std::size_t reported_groups_max = 300;
 
 std::vector<AgentActivity> agent_activities(const AgentTallies& tallies,
                                             const std::vector<AgentPresence>& presence) {
@@ -103,6 +105,8 @@ ActivityReport ActivityService::report_of(const ActivityWanted& wanted, const Tu
         .tasks_running = work.tasks_running};
     if (gossip_.known_count() <= linked_max)
         report.links.assign(turn.links.begin(), turn.links.end());
+    if (activity_.group_progress) report.groups = activity_.group_progress();
+    if (report.groups.size() > reported_groups_max) report.groups.resize(reported_groups_max);
     return report;
 }
 

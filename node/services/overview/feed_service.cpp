@@ -2,6 +2,7 @@
 
 #include "auction/auctions.hpp"
 #include "base/hash.hpp"
+#include "base/mutant.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/token_grant.hpp"
@@ -122,8 +123,8 @@ void FeedService::on(const NodeId& from, const FeedPulse& pulse, const Turn& tur
     if (from == gossip_.id()) return;
     if (pulse.is_wanted) {
         const Subscriber subscriber{turn.now.boot_time + pulses_last, own_pulse()};
-        subscribers_[from] = subscriber;
-        turn.out.send(from, subscriber.sent);
+        [[maybe_unused]] const bool is_new = subscribers_.insert_or_assign(from, subscriber).second;
+        if (STARLING_MUTANT(396, true, is_new)) turn.out.send(from, subscriber.sent);
     } else if (renew_at_) {
         note_pulse(from, pulse);
     }

@@ -63,9 +63,10 @@ struct ActivityReport {
     std::uint64_t tasks_running = 0;
     bool is_disk_full = false;
     std::vector<NodeId> links{};  // empty in a large mesh
+    std::vector<GroupProgress> groups{};
 
     STARLING_FIELDS(round, uptime_ms, covered_ms, history, agents, tasks_waiting, tasks_running,
-                    is_disk_full, links)
+                    is_disk_full, links, groups)
 };
 
 // The changes that only the sender knows of. The figures are totals, so a later pulse makes up for

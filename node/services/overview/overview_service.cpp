@@ -4,6 +4,8 @@
 #include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/groups/group_survey.hpp"
+#include "node/services/overview/event_lag.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -14,6 +16,7 @@ namespace {
 
 constexpr Duration overview_window_min = std::chrono::minutes{1};
 constexpr Duration overview_window_max = std::chrono::hours{24};
+constexpr Duration measured_lag_kept = std::chrono::minutes{1};  // after its successor was due
 constexpr std::uint32_t overview_questions = 10;
 constexpr std::size_t remembered_workers_max = 100;
 
@@ -64,12 +67,12 @@ void OverviewService::on(CallId call, const OverviewAsk& ask, const Turn& turn) 
 template <class Ask>
 void OverviewService::read_into(std::uint64_t number, Ask ask,
                                 typename Ask::Answer MeshSurvey::*field) {
-    ++rounds_.at(number).local_reads;
+    ++rounds_.at(number).survey.local_reads;
     calls_.ask(std::move(ask), [this, number, field](const auto& answer, const Turn& /*turn*/) {
         const auto round = rounds_.find(number);
         if (round == rounds_.end()) return;
         if (answer) round->second.survey.*field = *answer;
-        --round->second.local_reads;
+        --round->second.survey.local_reads;
     });
 }
 
@@ -78,15 +81,16 @@ void OverviewService::begin(CallId call, const ActivityWindow& window, const Tur
     std::vector<NodeId> members = surveyed_members(gossip_);
     members.push_back(gossip_.id());
     turn.out.send_all(members, ActivityWanted{number, window});
-    rounds_[number] = {{call}, turn.now.boot_time, {members.begin(), members.end()}, 0, {window}};
+    const BootTime now = turn.now.boot_time;
+    rounds_[number] = {{call}, now, {members.begin(), members.end()}, {window}, now + patience};
     read_into(number, StatusAsk{}, &MeshSurvey::status);
     read_into(number, QuestionListAsk{{.max = overview_questions}}, &MeshSurvey::questions);
     read_into(number, ContestsAsk{}, &MeshSurvey::conflicts);
-    measure_groups(turn.now.boot_time);
 }
 
 void OverviewService::measure_groups(BootTime now) {
     if (is_measuring_groups_ || now < groups_due_) return;
+    if (now - groups_due_ > measured_lag_kept) groups_.reset();
     is_measuring_groups_ = true;
     calls_.ask(GroupsAsk{}, [this, now](const Result<GroupList>& list, const Turn& later) {
         is_measuring_groups_ = false;
@@ -136,7 +140,7 @@ void OverviewService::conclude(Round& round, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     MeshSurvey& survey = round.survey;
     survey.now_ms = wall_ms(turn.now.wall);
-    survey.groups = groups_;
+    if (!survey.groups) survey.groups = groups_;
     add_members(survey, now);
     for (const auto& [agent, seen] : workers_seen_) {
         if (now - seen < survey.length()) survey.former_workers.push_back(agent);
@@ -151,20 +155,38 @@ void OverviewService::conclude(Round& round, const Turn& turn) {
     cache_.push_back({survey.window, now + fresh_for, std::move(overview)});
 }
 
+// Also takes the step from the reports to the lag of the groups.
+bool OverviewService::is_complete(Round& round, const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    MeshSurvey& survey = round.survey;
+    if (round.awaits_groups) return !is_measuring_groups_ || now >= round.ends;
+    if (now < round.ends && (!round.awaited.empty() || survey.local_reads > 0)) return false;
+    survey.now_ms = wall_ms(turn.now.wall);
+    survey.groups =
+        with_reported_lags(groups_without_lags(store_, gossip_, turn.out), survey, rules_.policy());
+    if (survey.groups) {
+        groups_.reset();
+        groups_due_ = now;
+        return true;
+    }
+    measure_groups(now);
+    round.awaits_groups = true;
+    round.ends = now + patience;
+    return !is_measuring_groups_;
+}
+
 void OverviewService::on_tick(const Turn& turn) {
     for (auto each = rounds_.begin(); each != rounds_.end();) {
-        Round& round = each->second;
-        const bool is_complete = round.awaited.empty() && !is_measuring_groups_;
-        const bool is_late = turn.now.boot_time >= round.began + patience;
-        const bool ends = round.local_reads == 0 && (is_complete || is_late);
-        if (ends) conclude(round, turn);
+        const bool ends = is_complete(each->second, turn);
+        if (ends) conclude(each->second, turn);
         each = ends ? rounds_.erase(each) : std::next(each);
     }
 }
 
 std::optional<BootTime> OverviewService::next_deadline() const {
-    if (rounds_.empty()) return std::nullopt;
-    return rounds_.begin()->second.began + patience;
+    std::optional<BootTime> next;
+    for (const auto& [number, round] : rounds_) next = earlier(next, round.ends);
+    return next;
 }
 
 }  // namespace starling::node

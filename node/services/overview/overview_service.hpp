@@ -4,9 +4,11 @@
 //
 // Invariants:
 //   I1  A call is answered once: from the cache, when all have reported, or after `patience`.
+//       It waits as long again if it has to measure the lag of groups in the event log.
 //   I2  All callers of one window share one round, and its result for `fresh_for`.
 //   I3  The service sends nothing and has no timer while no round runs.
-//   I4  Measuring the lag of groups reads their backlog, so a long one is measured less often.
+//   I4  The log is read only if the reports do not give the lags (event_lag.hpp), and less often
+//       under a long backlog.
 //
 // Not thread safe.
 #pragma once
@@ -36,6 +38,7 @@ public:
 
     explicit OverviewService(const Cores& cores)
         : gossip_(cores.gossip),
+          store_(cores.store),
           quorum_(cores.quorum),
           rules_(cores.rules),
           calls_(cores.calls),
@@ -53,8 +56,9 @@ private:
         std::set<CallId> callers{};
         BootTime began{};
         std::set<NodeId> awaited{};
-        std::size_t local_reads = 0;  // that are not answered yet
         MeshSurvey survey{};
+        BootTime ends{};
+        bool awaits_groups = false;
     };
 
     struct Cached {
@@ -69,9 +73,11 @@ private:
     void measure_groups(BootTime now);
     void add_members(MeshSurvey& survey, BootTime now) const;
     void remember_workers(const Overview& overview, BootTime now);
+    [[nodiscard]] bool is_complete(Round& round, const Turn& turn);
     void conclude(Round& round, const Turn& turn);
 
     const gossip::Gossip& gossip_;
+    crdt::Store& store_;
     const quorum::Quorum& quorum_;
     const StandingRules& rules_;
     ServiceCalls& calls_;

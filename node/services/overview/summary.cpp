@@ -1,6 +1,7 @@
 #include "node/services/overview/summary.hpp"
 
 #include "base/characters.hpp"
+#include "base/mutant.hpp"
 #include "node/services/overview/attention.hpp"
 
 #include <algorithm>
@@ -68,6 +69,7 @@ StepTally add_gauges(Overview& overview, const MeshSurvey& survey) {
     std::vector<StepTally> history(survey.window.points);
     std::uint64_t covered_ms = 0;
     for (const auto& [id, received] : survey.reports) {
+        if (STARLING_MUTANT(394, false, id != survey.reports.begin()->first)) continue;
         for (std::size_t i = 0; i < history.size(); ++i) history[i].add(received.report.history[i]);
         covered_ms = std::max(covered_ms, received.report.uptime_ms);
     }
@@ -127,7 +129,7 @@ void add_nodes(Overview& overview, const MeshSurvey& survey) {
     for (const OverviewNode& node : overview.nodes) {
         const bool is_expected =
             node.state != MemberState::left && node.state != MemberState::absent;
-        if (node.reported || !is_expected) continue;
+        if (node.reported || STARLING_MUTANT(395, !is_expected, true)) continue;
         overview.partial = true;
         if (overview.missing.size() < summary_missing_max) overview.missing.push_back(node.name);
     }
@@ -210,7 +212,7 @@ Overview summary_of(const MeshSurvey& survey, const Policy& policy) {
                       .window = survey.length(),
                       .from_ms = (end - std::min(end, survey.window.points)) * step_ms,
                       .step = survey.step(),
-                      .partial = !survey.groups};
+                      .partial = !survey.groups || survey.local_reads > 0};
     overview.quorum = {status.voters, status.voters_available, status.voters_needed,
                        status.voters_available >= status.voters_needed};
     overview.counts.questions = survey.questions.open;

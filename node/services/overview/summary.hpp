@@ -39,6 +39,7 @@ struct MeshSurvey {
     ContestPage conflicts{};
     std::optional<GroupList> groups{};  // nothing: the first measurement is still running
     std::vector<std::string> former_workers{};
+    std::size_t local_reads = 0;  // of status, questions and conflicts, that are not answered yet
 
     [[nodiscard]] Duration step() const { return Activity::steps.at(window.ring); }
 
