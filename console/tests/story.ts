@@ -31,14 +31,23 @@ async function runTasks(mesh: Mesh, named: Named, trace: string): Promise<string
   const offer = (fields: object) =>
     mesh.ask<Api.Task>("POST /v1/tasks", {
       agent: named("fulfillment"),
-      key: named("o-17"),
       payload: { order: named("o-17") },
       trace,
       ...fields,
     });
-  const done = await offer({ skill, bid_within_ms: 30_000 });
-  const dead = await offer({ skill: broken, attempts: 1 });
-  await offer({ skill: named("clear-customs") });
+  const done = await offer({ skill, key: named("o-17"), bid_within_ms: 30_000 });
+  const dead = await offer({ skill: broken, key: named("label-17"), attempts: 1 });
+  await offer({ skill: named("clear-customs"), key: named("customs-17") });
+  const ends = (id: string, as: (task: Api.Task) => Promise<boolean>) =>
+    until(`the end of task ${id}`, async () => as(await mesh.ask(`GET /v1/tasks/${id}`)));
+  await ends(done.id, async (task) => task.state === "done");
+  await ends(dead.id, async (task) => {
+    if (task.state !== "dead") return false;
+    if (task.why.includes(named("out of paper"))) return true;
+    // On a busy machine, the only attempt can lose its lease instead.
+    await mesh.ask(`POST /v1/dead-letters/${task.id}/requeue`);
+    return false;
+  });
   return [done.id, dead.id];
 }
 
