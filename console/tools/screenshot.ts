@@ -6,13 +6,10 @@ async function main(link: string, path: string) {
   const executablePath = process.env.CHROMIUM ?? "/usr/bin/chromium";
   const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });
   try {
-    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+    const page = await browser.newPage({ viewport: { width: 1440, height: 984 } });
     await page.goto(link);
     await page.locator(".gauge").first().waitFor();
-    await page.evaluate(() => {
-      location.hash = "#/overview?window=5m";
-    });
-    await page.waitForTimeout(2000);
+    await page.waitForTimeout(1000); // The page chooses the window of a young mesh.
     await page.locator('main[aria-busy="false"]').waitFor();
     await page.screenshot({ path });
   } finally {

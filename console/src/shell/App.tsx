@@ -1,13 +1,11 @@
 // The page: the side bar, the top bar and the screen that the address names.
 
-import { useEffect, useMemo, useRef } from "react";
-import { withQuery } from "../api/client";
+import { useEffect, useMemo } from "react";
 import { followFeed } from "../api/feed";
 import { login } from "../api/login";
-import { loading, useResource } from "../api/resource";
+import { loading } from "../api/resource";
 import { session } from "../api/session";
 import { useStore } from "../api/store";
-import type * as Api from "../openapi";
 import { ActionDialog } from "../ui/ActionDialog";
 import { Empty } from "../ui/Empty";
 import { Notice } from "../ui/Notice";
@@ -18,7 +16,7 @@ import { LostBanner } from "./Connection";
 import { Side } from "./Side";
 import { SignedOut } from "./SignedOut";
 import { SCREENS, type Screen } from "./screens";
-import { Summary, windowNamed } from "./summary";
+import { Summary, useLoadedSummary } from "./summary";
 
 const UNKNOWN: Screen = {
   path: "",
@@ -54,13 +52,7 @@ function Content({ screen }: { screen: Screen }) {
 function Console() {
   const address = useAddress();
   useEffect(followFeed, []);
-  const path = withQuery("/v1/overview", { window: windowNamed(address.get("window")).name });
-  const loaded = useResource<Api.Overview>(path, "beat nodes questions", { restMs: 2100 });
-  // Node names and counts stay in view while another window of time loads.
-  const latest = useRef<Api.Overview>();
-  latest.current = loaded.data ?? latest.current;
-  const data = latest.current;
-  const summary = useMemo(() => ({ data, failure: loaded.failure }), [data, loaded.failure]);
+  const summary = useLoadedSummary();
   return (
     <Summary.Provider value={summary}>
       <div className="app">

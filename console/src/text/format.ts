@@ -3,15 +3,15 @@
 export const DASH = "–";
 
 const counts = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
-const figures = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
+const figures = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 2 });
 
 export function count(value: number | null | undefined): string {
   return value == null ? DASH : counts.format(value);
 }
 
-/** A measurement with three significant digits, or as a whole number from 100. */
+/** A measurement with two significant digits, or as a whole number from 10. */
 export function figure(value: number | null | undefined): string {
-  return value == null || Math.abs(value) >= 100 ? count(value) : figures.format(value);
+  return value == null || Math.abs(value) >= 10 ? count(value) : figures.format(value);
 }
 
 export function plural(value: number, one: string, many = `${one}s`): string {

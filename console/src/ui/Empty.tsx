@@ -1,5 +1,6 @@
 import type { ReactNode } from "react";
 import { Icon, type IconName } from "./Icon";
+import { Command } from "./Shell";
 
 type Props = {
   icon: IconName;
@@ -15,7 +16,7 @@ export function Empty({ icon, title, command, action, children }: Props) {
       <Icon name={icon} tone="faint" />
       <b>{title}</b>
       {children && <p className="soft">{children}</p>}
-      {command && <pre className="code">{command}</pre>}
+      {command && <Command text={command} />}
       {action}
     </div>
   );

@@ -1,3 +1,4 @@
+import { Fragment } from "react";
 import { Icon } from "./Icon";
 import { notify } from "./Notice";
 
@@ -15,6 +16,20 @@ export function Copy({ text, label, quiet }: { text: string; label: string; quie
   );
 }
 
+/** Lines break between the words of a command, and not at their hyphens. */
+export function Command({ text }: { text: string }) {
+  return (
+    <pre className="code command">
+      {[...text.matchAll(/(\S+)(\s*)/g)].map(({ 1: word, 2: blanks, index }) => (
+        <Fragment key={index}>
+          <span>{word}</span>
+          {blanks}
+        </Fragment>
+      ))}
+    </pre>
+  );
+}
+
 /** The command that does the same as the screen. */
 export function Shell({ command }: { command: string }) {
   return (
@@ -23,7 +38,7 @@ export function Shell({ command }: { command: string }) {
         <h2>In a shell</h2>
         <Copy text={command} label="Copy" quiet />
       </div>
-      <pre className="code">{command}</pre>
+      <Command text={command} />
     </div>
   );
 }

@@ -5,6 +5,8 @@ type Props = {
   target?: number | null;
   label: string;
   columns?: boolean;
+  /** The tooltip of a sample. */
+  describe: (value: number, index: number) => string;
 };
 type Point = [number, number];
 
@@ -20,8 +22,9 @@ function unbrokenRuns(points: (Point | null)[]): Point[][] {
   return runs.filter((run) => run.length > 0);
 }
 
-export function Sparkline({ values, target, label, columns }: Props) {
-  const top = Math.max((target ?? 0) * 1.25, ...values.map((value) => value ?? 0)) || 1;
+export function Sparkline({ values, target, label, columns, describe }: Props) {
+  const top =
+    Math.max((target ?? 0) * 1.25, columns ? 4 : 0, ...values.map((value) => value ?? 0)) || 1;
   const y = (value: number) => HEIGHT - (value / top) * (HEIGHT - 1);
   const step = WIDTH / Math.max(values.length, 1);
   const points = values.map((value, index): Point | null =>
@@ -49,6 +52,14 @@ export function Sparkline({ values, target, label, columns }: Props) {
       {!columns && <path className="area" d={curves.map((curve) => curve.area).join("")} />}
       {target != null && <path className="target" d={`M0 ${y(target)}H${WIDTH}`} />}
       {!columns && <path className="curve" d={curves.map((curve) => curve.line).join("")} />}
+      {points.map(
+        (point, index) =>
+          point && (
+            <rect key={point[0]} className="sample" x={index * step} width={step} height={HEIGHT}>
+              <title>{describe(Number(values[index]), index)}</title>
+            </rect>
+          ),
+      )}
     </svg>
   );
 }

@@ -9,6 +9,7 @@ import { Shell } from "../../ui/Shell";
 import { Tag } from "../../ui/Tag";
 import { RecentTasks } from "../tasks/RecentTasks";
 import { type AgentSummary, agentKey, HEALTH, slotsOf } from "./looks";
+import { Neighbours } from "./Neighbours";
 import { Programs } from "./Programs";
 
 /** `agent` is absent if the overview does not list this name. */
@@ -44,6 +45,7 @@ export function AgentDetails({ name, agent }: { name: string; agent?: AgentSumma
         />
       )}
       <Programs belongs={(program) => agentKey(program) === name} />
+      {agent && <Neighbours agent={agent.agent} />}
       {agent?.agent !== "" && <RecentTasks filter={{ agent: name }} />}
       <Shell command={command("agents")} />
     </div>

@@ -11,7 +11,10 @@ import { List, Row } from "../../ui/List";
 import { Loaded } from "../../ui/Loaded";
 import { Panes, useSelection } from "../../ui/Panes";
 import { AgentDetails } from "./AgentDetails";
-import { type AgentSummary, agentKey, HEALTH, NoAgents } from "./looks";
+import { type AgentSummary, agentKey, HEALTH, NoAgents, troubledFirst } from "./looks";
+
+// The overview has at most so many agents.
+const LISTED_MAX = 100;
 
 function AgentPanes({ agents }: { agents: AgentSummary[] }) {
   const address = useAddress();
@@ -46,7 +49,10 @@ function AgentPanes({ agents }: { agents: AgentSummary[] }) {
           </Row>
         )}
       </List>
-      <p className="more">At most 100, by name, with their decision latency.</p>
+      <p className="more">
+        Troubled agents first, with their decision latency.
+        {agents.length >= LISTED_MAX && ` Only ${LISTED_MAX} are listed.`}
+      </p>
     </>
   );
   return (
@@ -58,6 +64,8 @@ function AgentPanes({ agents }: { agents: AgentSummary[] }) {
 
 export function Agents() {
   return (
-    <Loaded from={useContext(Summary)}>{({ agents }) => <AgentPanes agents={agents} />}</Loaded>
+    <Loaded from={useContext(Summary)}>
+      {({ agents }) => <AgentPanes agents={troubledFirst(agents)} />}
+    </Loaded>
   );
 }

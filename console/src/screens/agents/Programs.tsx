@@ -50,6 +50,26 @@ function WorkerRow({ program, worker }: { program: Api.Agent; worker?: Api.Worke
   );
 }
 
+/** One row for each skill, and one for an agent that has no skill on its node. */
+function rowsOf(programs: Api.Agent[]) {
+  const placeOf = (program: Api.Agent) => `${program.node} ${program.agent}`;
+  const shown = new Set(programs.filter(({ workers }) => workers.length > 0).map(placeOf));
+  return programs.flatMap((program) => {
+    const place = placeOf(program);
+    if (!shown.has(place)) {
+      shown.add(place);
+      return [<WorkerRow key={place} program={program} />];
+    }
+    return program.workers.map((worker) => (
+      <WorkerRow
+        key={[place, program.session, worker.skill].join()}
+        program={program}
+        worker={worker}
+      />
+    ));
+  });
+}
+
 export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean }) {
   const after = useAddress().get("programs");
   const agents = useResource<Api.AgentPage>(withQuery("/v1/agents", { after }), "agents beat", {
@@ -62,17 +82,7 @@ export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean
     >
       <Loaded from={agents}>
         {(page) => {
-          const rows = page.items
-            .filter(belongs)
-            .flatMap((program) =>
-              (program.workers.length > 0 ? program.workers : [undefined]).map((worker) => (
-                <WorkerRow
-                  key={[program.node, program.agent, program.session, worker?.skill].join()}
-                  program={program}
-                  worker={worker}
-                />
-              )),
-            );
+          const rows = rowsOf(page.items.filter(belongs));
           return (
             <>
               {rows.length > 0 ? (

@@ -14,6 +14,12 @@ export const HEALTH: Record<AgentSummary["health"], Look> = {
   detached: { name: "wait", tone: "faint", label: "Detached" },
 };
 
+export function troubledFirst(agents: AgentSummary[]): AgentSummary[] {
+  const rank = ({ health }: AgentSummary) =>
+    ["gone", "slow", "healthy", "detached"].indexOf(health);
+  return [...agents].sort((a, b) => rank(a) - rank(b));
+}
+
 /** Names an agent in the address, where an empty name would select nothing. */
 export function agentKey(agent: { agent: string }): string {
   return agentName(agent.agent);

@@ -20,9 +20,7 @@ function Requeue({ group }: { group: Api.Group }) {
     <ActionButton
       label="Requeue"
       title={`Requeue the dead letters of ${group.group}?`}
-      effect={
-        `The group handles ${plural(group.dead, "event")} again, ` + "with a full set of attempts."
-      }
+      effect={`The group handles ${plural(group.dead, "event")} again, with all their attempts.`}
       confirm="Requeue"
       send={async () => {
         const { events } = await request<Api.GroupChanged>(

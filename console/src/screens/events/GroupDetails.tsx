@@ -48,10 +48,33 @@ function trend(samples: Sample[]): string {
   return `${rate > 0 ? "growing" : "shrinking"} by about ${count(Math.abs(rate))} a minute`;
 }
 
+const STEPS_MIN = 12;
+
+/** The chart fills from the left. */
+function Backlog({ samples }: { samples: Sample[] }) {
+  const lags = samples.map((sample) => sample.lag);
+  const most = Math.max(0, ...lags);
+  const since = clock(samples[0]?.at);
+  if (most === 0) return <p className="faint">No event has been seen waiting since {since}.</p>;
+  return (
+    <Card title="Waiting events" hint={trend(samples)}>
+      <div className="body plot faint small">
+        <span className="num">{count(most)}</span>
+        <Sparkline
+          values={[...lags, ...Array(Math.max(STEPS_MIN - lags.length, 0)).fill(null)]}
+          label={`Waiting events: ${trend(samples)}`}
+          describe={(lag, index) => `${clock(samples[index]?.at)}: ${plural(lag, "event")}`}
+        />
+        <span className="num">0</span>
+        <p>Sampled since {since}, while this screen is open</p>
+      </div>
+    </Card>
+  );
+}
+
 export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sample[] }) {
   useWhere(group.group);
   const look = groupLook(group);
-  const lags = samples.map((sample) => sample.lag);
   return (
     <div className="pad stack">
       <Title
@@ -80,21 +103,7 @@ export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sa
           ["Dropped", group.dropped > 0 && count(group.dropped)],
         ]}
       />
-      <Card
-        title="Waiting events"
-        hint={trend(samples)}
-        note={
-          `At most ${count(Math.max(0, ...lags))} since ${clock(samples[0]?.at)}. ` +
-          "Sampled while this screen is open."
-        }
-      >
-        <div className="body">
-          <Sparkline
-            values={[...Array(Math.max(12 - lags.length, 0)).fill(null), ...lags]}
-            label={`Waiting events: ${trend(samples)}`}
-          />
-        </div>
-      </Card>
+      <Backlog samples={samples} />
       {group.dead > 0 && <DeadEvents group={group} />}
       <Tail type={group.type} />
       <Shell command={command("group ls")} />

@@ -1,10 +1,11 @@
 // The votes, records, concurrent values and details on which a question is based.
 
-import { member } from "../../api/json";
+import { isMap, member } from "../../api/json";
 import type * as Api from "../../openapi";
 import { quoted, words } from "../../text/format";
-import { differingFields } from "../../text/values";
-import { Card, Part } from "../../ui/Card";
+import { brief, differingFields } from "../../text/values";
+import { Card } from "../../ui/Card";
+import { Strip } from "../../ui/Facts";
 import { KeyLink } from "../../ui/Links";
 import { Meter } from "../../ui/Meter";
 import { num, Table } from "../../ui/Table";
@@ -33,6 +34,27 @@ function Votes({ votes, why }: { votes: Api.CitedVote[]; why: string }) {
           </tr>
         ))}
       </Table>
+    </Card>
+  );
+}
+
+const FIELDS_MAX = 12;
+const FIELD_LENGTH_MAX = 80;
+
+/** A few short fields are shown side by side, and any other value as JSON. */
+function Details({ value }: { value: unknown }) {
+  const fields = isMap(value) ? Object.entries(value) : [];
+  const rows = fields.map(([name, item]): [string, string] => [
+    name,
+    brief(item, FIELD_LENGTH_MAX + 2),
+  ]);
+  const short =
+    rows.length <= FIELDS_MAX && rows.every(([, text]) => [...text].length <= FIELD_LENGTH_MAX);
+  return (
+    <Card title="Details">
+      <div className="body stack tight">
+        {rows.length > 0 && short ? <Strip rows={rows} /> : <Value value={value} />}
+      </div>
     </Card>
   );
 }
@@ -71,11 +93,7 @@ export function Evidence({ question }: { question: Api.HumanQuestion }) {
           ))}
         </div>
       )}
-      {rest != null && (
-        <Part title="Details">
-          <Value value={rest} />
-        </Part>
-      )}
+      {rest != null && <Details value={rest} />}
     </>
   );
 }

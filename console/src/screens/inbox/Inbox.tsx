@@ -9,7 +9,7 @@ import { Empty, NoMatch } from "../../ui/Empty";
 import { Pager, Tabs } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
 import { Loaded } from "../../ui/Loaded";
-import { Panes } from "../../ui/Panes";
+import { Panes, useSelection } from "../../ui/Panes";
 import { Steady } from "../../ui/Steady";
 import { Age } from "../../ui/Time";
 import { QuestionDetails } from "./QuestionDetails";
@@ -18,7 +18,9 @@ import { lookOf, summaryOf } from "./questions";
 const PAGE = 50;
 const EXAMPLE = "starling inbox ask 'Refund o-17?' --options yes,no";
 
-function QuestionRow({ question, heading }: { question: Api.HumanQuestion; heading?: string }) {
+type RowProps = { question: Api.HumanQuestion; current: boolean; heading?: string };
+
+function QuestionRow({ question, current, heading }: RowProps) {
   const address = useAddress();
   const open = question.state === "open";
   const left = question.until ? (
@@ -35,7 +37,7 @@ function QuestionRow({ question, heading }: { question: Api.HumanQuestion; headi
         <a
           className="item"
           href={address.with({ id: question.id })}
-          aria-current={question.id === address.get("id") || undefined}
+          aria-current={current || undefined}
         >
           <Icon {...lookOf(question)} />
           <span className="clamp">
@@ -54,7 +56,9 @@ function QuestionRow({ question, heading }: { question: Api.HumanQuestion; headi
 function QuestionList({
   open,
   closed,
+  selected,
 }: {
+  selected?: string;
   open: Api.HumanQuestion[];
   closed: Api.HumanQuestion[];
 }) {
@@ -77,6 +81,7 @@ function QuestionList({
             <QuestionRow
               key={question.id}
               question={question}
+              current={question.id === selected}
               heading={section === shown[index - 1]?.section ? undefined : section}
             />
           ))}
@@ -88,7 +93,7 @@ function QuestionList({
 
 export function Inbox() {
   const address = useAddress();
-  const [state, id, after] = [address.get("state"), address.get("id"), address.get("after")];
+  const [state, after] = [address.get("state"), address.get("after")];
   const ended = state !== "" && state !== "open";
   const open = useResource<Api.HumanQuestionPage>(
     withQuery("/v1/questions", { max: PAGE, after: ended ? null : after }),
@@ -104,6 +109,7 @@ export function Inbox() {
   const waiting = [...(open.data?.items ?? [])].sort((a, b) =>
     (a.until ?? "z").localeCompare(b.until ?? "z"),
   );
+  const id = useSelection(address.get("id"), ended ? undefined : waiting[0]?.id);
   const tabs = [
     { value: "", label: "All" },
     { value: "open", label: "Open", count: open.data?.open },
@@ -121,6 +127,7 @@ export function Inbox() {
         {(page) => (
           <>
             <QuestionList
+              selected={id}
               open={ended ? [] : waiting}
               closed={
                 closed.data?.items.filter(

@@ -19,7 +19,8 @@ function Details({ question, next }: { question: Api.HumanQuestion; next?: strin
         <div>
           <Title actions={<WhyButton thing={question.id} />}>{question.question}</Title>
           <p className="soft">
-            {question.agent || "The mesh"} asked {question.to} at {clock(question.asked_at)}.
+            Asked by {question.agent || "the mesh"} at {clock(question.asked_at)}
+            {question.to && `, for ${question.to}`}.
           </p>
         </div>
         {question.behind && (

@@ -25,7 +25,7 @@ function Use({ limit }: { limit: Api.Limit }) {
   const period = limit.per_ms ? ` every ${duration(limit.per_ms)}` : "";
   return (
     <Card
-      title="Use"
+      title="Usage"
       hint={`of ${amount(limit.amount, limit.unit)}${period}`}
       note={limit.resets_at && `The next period begins at ${clock(limit.resets_at)}.`}
     >
@@ -97,10 +97,13 @@ function Holders({ limit }: { limit: Api.Limit }) {
 
 function Shares({ limit }: { limit: Api.Limit }) {
   const names = useNames();
+  const unit = limit.unit && `, ${limit.unit}`;
+  const byName = (a: { node: string }, b: { node: string }) =>
+    names.node(a.node).localeCompare(names.node(b.node), "en", { numeric: true });
   return (
     <Card title="Shares" hint="what each node may grant without asking the others">
-      <Table label="Shares" head={["Node", "State", num("Used"), num("Share")]}>
-        {limit.shares.map((share) => (
+      <Table label="Shares" head={["Node", "State", num(`Used${unit}`), num(`Share${unit}`)]}>
+        {[...limit.shares].sort(byName).map((share) => (
           <tr key={share.node}>
             <th scope="row">{names.node(share.node)}</th>
             <td className="soft">
@@ -113,7 +116,7 @@ function Shares({ limit }: { limit: Api.Limit }) {
             <td className="num">
               <Meter share={Number(share.used) / Number(share.size)}>{amount(share.used)}</Meter>
             </td>
-            <td className="num">{amount(share.size, limit.unit)}</td>
+            <td className="num">{amount(share.size)}</td>
           </tr>
         ))}
       </Table>

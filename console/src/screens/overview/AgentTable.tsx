@@ -6,7 +6,16 @@ import { State } from "../../ui/Icon";
 import { Meter } from "../../ui/Meter";
 import { Steady } from "../../ui/Steady";
 import { num, Table } from "../../ui/Table";
-import { type AgentSummary, agentKey, HEALTH, NoAgents, slotsOf } from "../agents/looks";
+import {
+  type AgentSummary,
+  agentKey,
+  HEALTH,
+  NoAgents,
+  slotsOf,
+  troubledFirst,
+} from "../agents/looks";
+
+const SHOWN = 10;
 
 const HEAD = [
   "Agent",
@@ -25,8 +34,8 @@ function AgentRow({ agent, target }: { agent: AgentSummary; target: number }) {
   return (
     <tr>
       <th scope="row">
-        <a href={link("agents", { name: agentKey(agent) })}>
-          {shorten(agentName(agent.agent), 24)}
+        <a className="brief cut" href={link("agents", { name: agentKey(agent) })}>
+          {agentName(agent.agent)}
         </a>
       </th>
       <td>
@@ -51,12 +60,21 @@ function AgentRow({ agent, target }: { agent: AgentSummary; target: number }) {
 
 export function AgentTable({ overview }: { overview: Api.Overview }) {
   const target = overview.gauges.decision_latency.target ?? Number.POSITIVE_INFINITY;
+  const more = overview.agents.length > SHOWN && (
+    <a className="link small" href={link("agents")}>
+      Show {count(overview.agents.length - SHOWN)} more
+    </a>
+  );
   return (
-    <Card title="Agents" hint={`${plural(overview.counts.programs, "program")} attached`}>
+    <Card
+      title="Agents"
+      hint={`${plural(overview.counts.programs, "program")} attached`}
+      actions={more}
+    >
       {overview.agents.length === 0 ? (
         <NoAgents />
       ) : (
-        <Steady items={overview.agents} keyOf={agentKey}>
+        <Steady items={troubledFirst(overview.agents).slice(0, SHOWN)} keyOf={agentKey}>
           {(rows) => (
             <Table label="Agents" head={HEAD}>
               {rows.map((agent) => (

@@ -2,7 +2,8 @@
 
 import { Fragment } from "react";
 import type * as Api from "../../openapi";
-import { DASH, duration, durationParts, figure, plural } from "../../text/format";
+import { link } from "../../shell/address";
+import { clock, DASH, duration, durationParts, figure, plural } from "../../text/format";
 import { Icon } from "../../ui/Icon";
 import { Sparkline } from "../../ui/Sparkline";
 
@@ -10,6 +11,7 @@ type Reading = Api.Overview["gauges"]["staleness"];
 type Props = {
   title: string;
   gauge: Reading;
+  overview: Api.Overview;
   /** Follows the figure, unless that is a duration. */
   unit?: string;
   /** Replaces the verdict if there are no samples. */
@@ -17,6 +19,8 @@ type Props = {
   /** Replaces the verdict if there is no target. */
   remark?: string;
 };
+
+const DAY_MS = 86_400_000;
 
 function withUnit(gauge: Reading, value: number): string {
   return gauge.unit === "ms"
@@ -39,7 +43,9 @@ function Verdict({ gauge, idle, remark }: Props) {
 }
 
 function Gauge(props: Props) {
-  const { title, gauge, unit } = props;
+  const { title, gauge, unit, overview } = props;
+  const timeOf = (index: number) =>
+    clock(Date.parse(overview.from_at ?? "") + index * overview.step_ms);
   const value = Number(gauge.value);
   const parts = unit ? [[figure(value), unit]] : durationParts(value);
   const samples = gauge.history.filter((each) => each !== null);
@@ -65,11 +71,40 @@ function Gauge(props: Props) {
         target={gauge.target}
         columns={gauge.unit === "count"}
         label={`History: ${peak}`}
+        describe={(sample, index) => `${timeOf(index)}: ${withUnit(gauge, sample)}`}
       />
       <p className="small line">
         <Verdict {...props} />
       </p>
     </div>
+  );
+}
+
+/** Labels the charts, and says what the figures lack. */
+function Coverage({ overview }: { overview: Api.Overview }) {
+  const { gauges, missing, since_at, window_ms } = overview;
+  const silent = missing.slice(0, 5).join(", ") + (missing.length > 5 ? " and others" : "");
+  const idle = gauges.decision_latency.value === null || gauges.staleness.value === null;
+  return (
+    <p className="note line wrap">
+      <span>
+        {clock(overview.from_at)} to {clock(overview.at)} in steps of {duration(overview.step_ms)}.
+        Dashed lines are targets.
+      </span>
+      {idle && window_ms < DAY_MS && (
+        <a className="link" href={link("overview", { window: "24h" })}>
+          Show the last 24 h
+        </a>
+      )}
+      <span className="push" />
+      {overview.partial ? (
+        <span className="warn">
+          <Icon name="alert" /> {silent || "Some nodes"} did not respond. Counts are lower bounds.
+        </span>
+      ) : (
+        since_at && <span>Complete since {clock(since_at)}, when a node started.</span>
+      )}
+    </p>
   );
 }
 
@@ -81,36 +116,44 @@ export function Gauges({ overview }: { overview: Api.Overview }) {
     plural(rollbacks.acts, "act"),
   ];
   return (
-    <div className="card gauges">
-      <Gauge
-        title="Decision latency, p95"
-        gauge={gauges.decision_latency}
-        idle="No agent decided anything"
-      />
-      <Gauge
-        title="Context staleness, p95"
-        gauge={gauges.staleness}
-        idle="No write was replicated"
-      />
-      <Gauge
-        title="Conflict rate"
-        gauge={gauges.conflict_rate}
-        unit="% of writes"
-        idle="No record was written"
-      />
-      <Gauge
-        title="Rollbacks"
-        gauge={gauges.rollbacks}
-        unit={`in ${duration(overview.window_ms)}`}
-        idle="No work was done"
-        remark={kinds.join(", ")}
-      />
-      <Gauge
-        title="Event lag, worst group"
-        gauge={gauges.event_lag}
-        idle="No consumer group"
-        remark="The policy sets no max_lag"
-      />
+    <div className="card">
+      <div className="gauges">
+        <Gauge
+          overview={overview}
+          title="Decision latency, p95"
+          gauge={gauges.decision_latency}
+          idle="No agent decided anything"
+        />
+        <Gauge
+          overview={overview}
+          title="Context staleness, p95"
+          gauge={gauges.staleness}
+          idle="No write was replicated"
+        />
+        <Gauge
+          overview={overview}
+          title="Conflict rate"
+          gauge={gauges.conflict_rate}
+          unit="% of writes"
+          idle="No record was written"
+        />
+        <Gauge
+          overview={overview}
+          title="Rollbacks"
+          gauge={gauges.rollbacks}
+          unit={`in ${duration(overview.window_ms)}`}
+          idle="No work was done"
+          remark={kinds.join(", ")}
+        />
+        <Gauge
+          overview={overview}
+          title="Event lag, worst group"
+          gauge={gauges.event_lag}
+          idle="No consumer group"
+          remark="The policy sets no max_lag"
+        />
+      </div>
+      <Coverage overview={overview} />
     </div>
   );
 }

@@ -2,7 +2,7 @@
 
 import type { Resource } from "../../api/resource";
 import type * as Api from "../../openapi";
-import { agentName, count, plural } from "../../text/format";
+import { agentName, count, plural, shorten } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Empty } from "../../ui/Empty";
 import { Loaded } from "../../ui/Loaded";
@@ -10,10 +10,12 @@ import { variables } from "../../ui/Meter";
 import { Scroll } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 
-const AGENTS_MAX = 6;
+// The card has room for about so many characters of column headings.
+const CHARACTERS_MAX = 56;
+const HEADING_MAX = 11;
 const TITLE = "Who affects whom";
 
-/** The agents that affect others or are affected, the most involved first. */
+/** The agents that affect others or are affected. Those without a rule come first. */
 function involved(map: Api.CauseMap): string[] {
   const weights = new Map<string, number>();
   const add = (agent: string, weight: number) =>
@@ -22,12 +24,20 @@ function involved(map: Api.CauseMap): string[] {
     add(edge.from, edge.count);
     add(edge.to, edge.count);
   }
-  for (const agent of map.shared.flatMap((pair) => pair.agents)) add(agent, 1);
+  for (const agent of map.shared.flatMap((pair) => pair.agents)) add(agent, 1e12);
   return [...weights].sort((a, b) => b[1] - a[1]).map(([agent]) => agent);
 }
 
+function fitting(agents: string[]): string[] {
+  let used = 0;
+  return agents.filter((agent) => {
+    used += Math.max(Math.min(agentName(agent).length, HEADING_MAX), 5);
+    return used <= CHARACTERS_MAX;
+  });
+}
+
 function Matrix({ map }: { map: Api.CauseMap }) {
-  const agents = involved(map).slice(0, AGENTS_MAX).sort();
+  const agents = fitting(involved(map)).sort();
   if (agents.length === 0) {
     return (
       <Empty icon="why" title="No agent has affected another">
@@ -74,7 +84,7 @@ function Matrix({ map }: { map: Api.CauseMap }) {
             <td />
             {agents.map((agent) => (
               <th key={agent} title={agent}>
-                {agentName(agent)}
+                {shorten(agentName(agent), HEADING_MAX)}
               </th>
             ))}
           </tr>
@@ -83,7 +93,7 @@ function Matrix({ map }: { map: Api.CauseMap }) {
           {agents.map((from) => (
             <tr key={from}>
               <th scope="row" title={from}>
-                {agentName(from)}
+                {shorten(agentName(from), HEADING_MAX)}
               </th>
               {agents.map((to) => cell(from, to))}
             </tr>
@@ -95,11 +105,11 @@ function Matrix({ map }: { map: Api.CauseMap }) {
 }
 
 function omissions(map: Api.CauseMap): string {
-  const hidden = involved(map).length - AGENTS_MAX;
+  const hidden = involved(map).length - fitting(involved(map)).length;
   return [
     map.truncated && `From the newest ${plural(map.steps, "step")}.`,
     map.unanswered.length > 0 && `${plural(map.unanswered.length, "node")} did not respond.`,
-    hidden > 0 && `starling map shows ${plural(hidden, "more agent")}.`,
+    hidden > 0 && `${plural(hidden, "less active agent")} not shown.`,
   ]
     .filter(Boolean)
     .join(" ");
@@ -109,7 +119,7 @@ export function Influence({ map }: { map: Resource<Api.CauseMap> }) {
   return (
     <Card
       title={TITLE}
-      hint="steps that row caused in column"
+      hint="row causes column, in steps"
       actions={!!map.data?.shared.length && <Tag tone="warn">no rule</Tag>}
       note={map.data && omissions(map.data)}
     >

@@ -1,20 +1,24 @@
 import { go, useAddress } from "../../shell/address";
-import { WINDOWS, windowNamed } from "../../shell/summary";
+import { useWindow, WINDOWS } from "../../shell/summary";
+import { Icon } from "../../ui/Icon";
 
 export function WindowChoice() {
   const address = useAddress();
   return (
-    <select
-      className="button"
-      aria-label="Time window"
-      value={windowNamed(address.get("window")).name}
-      onChange={(event) => go(address.with({ window: event.target.value }))}
-    >
-      {WINDOWS.map(({ name, label }) => (
-        <option key={name} value={name}>
-          Last {label}
-        </option>
-      ))}
-    </select>
+    <span className="select">
+      <select
+        className="button"
+        aria-label="Time window"
+        value={useWindow().name}
+        onChange={(event) => go(address.with({ window: event.target.value }))}
+      >
+        {WINDOWS.map(({ name, label }) => (
+          <option key={name} value={name}>
+            Last {label}
+          </option>
+        ))}
+      </select>
+      <Icon name="down" />
+    </span>
   );
 }

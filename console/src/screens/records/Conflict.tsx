@@ -31,7 +31,7 @@ export function Conflict({ conflict }: { conflict: Api.Conflict }) {
           {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"} at the
           same time.
         </b>{" "}
-        {conflict.type === "mv" ? "Readers get all values." : "Readers get the first value."}{" "}
+        {conflict.type === "mv" ? "Readers get all values." : "Readers get only one value."}{" "}
         {conflict.state === "open" && RUNGS[conflict.rung]}
       </Banner>
       <div className="two">

@@ -56,7 +56,7 @@ export function Freshness({ page }: { page: Api.EntryPage }) {
       <Facts
         rows={[
           ["Age", <Age key="age" at={page.items[0]?.written_at} />],
-          ["In sync", page.as_of_ms === null ? DASH : `${duration(page.as_of_ms)} before the read`],
+          ["As of", page.as_of_ms === null ? DASH : `${duration(page.as_of_ms)} ago`],
         ]}
       />
     </Part>

@@ -1,8 +1,8 @@
-import { memo } from "react";
+import { type ComponentType, memo } from "react";
+import { count } from "../../text/format";
 import { Banner } from "../../ui/Banner";
 import { Card } from "../../ui/Card";
 import { Icon } from "../../ui/Icon";
-import { num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { Chart } from "./Chart";
 import type { Report } from "./report";
@@ -26,28 +26,35 @@ function Figure({ name, value, unit, note, tone }: Report["figures"][number]) {
 
 function Invariants({ report }: { report: Report }) {
   return (
-    <Card title="Invariants" note={report.idle}>
-      <Table label="Invariants" head={["Invariant", num("Checks"), num("Violations")]}>
+    <Card title="Invariants" hint="How often each was checked." note={report.idle}>
+      <ul className="body sim-invariants">
         {report.invariants.map(({ id, name, checks, violations }) => (
-          <tr key={id}>
-            <td>{name}</td>
-            <td className="num">{checks}</td>
-            <td className={violations > 0 ? "num bad" : "num"}>{violations}</td>
-          </tr>
+          <li key={id} className="line">
+            <Icon name={violations > 0 ? "alert" : "done"} tone={violations > 0 ? "bad" : "ok"} />
+            <code>{name}</code>
+            <span className={`push small num ${violations > 0 ? "bad" : "faint"}`}>
+              {violations > 0 && `${count(violations)} violated of `}
+              {count(checks)}
+            </span>
+          </li>
         ))}
-      </Table>
+      </ul>
     </Card>
   );
 }
 
+type Props = { report: Report; action: ComponentType };
+
 /** A report has thousands of shapes, so it is drawn only when the file changes. */
-export const Run = memo(function Run({ report }: { report: Report }) {
+export const Run = memo(function Run({ report, action: Action }: Props) {
   return (
-    <div className="sim-report stack">
+    <div className="sim-report pad stack">
       <div className="stack tight">
         <div className="line wrap">
           <h2 className="title">{report.title}</h2>
           <Tag tone={report.ok ? "ok" : "bad"}>{report.verdict}</Tag>
+          <span className="push" />
+          <Action />
         </div>
         <p className="soft">{report.summary}</p>
         <pre className="code">{report.command}</pre>
@@ -79,14 +86,12 @@ export const Run = memo(function Run({ report }: { report: Report }) {
           </div>
         ))}
       </div>
-      <div className="two">
-        <Invariants report={report} />
-        <Card title="Scenario" hint="Save it as a file to run, change or shrink it.">
-          <div className="body">
-            <pre className="code">{report.scenario}</pre>
-          </div>
-        </Card>
-      </div>
+      <Invariants report={report} />
+      <Card title="Scenario" hint="Save it as a file to run, change or shrink it.">
+        <div className="body">
+          <pre className="code">{report.scenario}</pre>
+        </div>
+      </Card>
     </div>
   );
 });

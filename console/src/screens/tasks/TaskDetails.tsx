@@ -16,7 +16,7 @@ import { Tag } from "../../ui/Tag";
 import { Value } from "../../ui/Value";
 import { Attempts } from "./Attempts";
 import { Auction } from "./Auction";
-import { isWaiting, TASK_LOOKS, tookMs, waitReason } from "./looks";
+import { hasEnded, isWaiting, TASK_LOOKS, tookMs, waitReason } from "./looks";
 import { TaskAction } from "./TaskAction";
 
 function Standing({ task }: { task: Api.Task }) {
@@ -81,7 +81,7 @@ function Details({ task }: { task: Api.Task }) {
       <Standing task={task} />
       {task.partial && <Partly>A replica of the task may know a newer state.</Partly>}
       {task.attempts.length > 0 && <Attempts task={task} />}
-      <Auction task={task} />
+      {(task.bids.length > 0 || task.attempts.length > 0) && <Auction task={task} />}
       <div className="two">
         <Part title="Payload">
           {offer && !task.payload_gone ? (
@@ -94,7 +94,7 @@ function Details({ task }: { task: Api.Task }) {
           {task.state === "done" ? (
             <Value value={task.result} />
           ) : (
-            <p className="faint">The task has no result.</p>
+            <p className="faint">{hasEnded(task) ? "The task has no result." : "No result yet."}</p>
           )}
         </Part>
       </div>

@@ -29,9 +29,11 @@ function TaskList({ page, selected }: { page: Api.TaskPage; selected?: string })
   }
   if (page.items.length === 0) {
     return (
-      <Empty icon="tasks" title="No task was offered yet" command="starling task offer upper hello">
-        Tasks appear here with their bids and attempts.
-      </Empty>
+      <Empty
+        icon="tasks"
+        title="No task was offered yet"
+        command="starling task offer upper hello"
+      />
     );
   }
   const partial = page.partial ? " Some nodes did not respond." : "";
@@ -83,7 +85,15 @@ export function Tasks() {
   );
   return (
     <Panes look="tasks" selection={["id"]} list={list}>
-      {id && <TaskDetails key={id} id={id} />}
+      {id ? (
+        <TaskDetails key={id} id={id} />
+      ) : (
+        tasks.data && (
+          <Empty icon="tasks" title="No task is selected">
+            A task appears here with its attempts, its bids and its result.
+          </Empty>
+        )
+      )}
     </Panes>
   );
 }

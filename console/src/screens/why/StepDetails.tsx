@@ -2,32 +2,46 @@
 
 import { parseJson } from "../../api/json";
 import { useAddress } from "../../shell/address";
-import { clock, dotted, quoted, shortId } from "../../text/format";
+import { clock, dotted, plural, quoted, shortId } from "../../text/format";
 import { Part } from "../../ui/Card";
 import { Facts } from "../../ui/Facts";
+import { Icon } from "../../ui/Icon";
 import { KeyLink } from "../../ui/Links";
+import { Row } from "../../ui/List";
 import { Value } from "../../ui/Value";
-import { Did, familyOf, nodeOf, type Step } from "./steps";
+import { Did, familyOf, Headline, nodeOf, type Step } from "./steps";
 
-function Related({ ids, steps }: { ids: string[]; steps: Step[] }) {
+const RELATED_MAX = 6;
+
+function Related({ title, ids, steps }: { title: string; ids: string[]; steps: Step[] }) {
   const address = useAddress();
+  if (ids.length === 0) return null;
   return (
-    <>
-      {ids.map((id) => {
-        const step = steps.find((each) => each.id === id);
-        return step ? (
-          <p key={id}>
-            <a className="link" href={address.with({ step: id })}>
-              {step.agent} <Did step={step} />
-            </a>
-          </p>
-        ) : (
-          <p key={id} className="faint">
-            A step that is not available
-          </p>
-        );
-      })}
-    </>
+    <Part title={title}>
+      <ul className="card list related">
+        {ids.slice(0, RELATED_MAX).map((id) => {
+          const step = steps.find((each) => each.id === id);
+          return step ? (
+            <Row
+              key={id}
+              href={address.with({ step: id })}
+              icon={<Icon name={familyOf(step).icon} tone="faint" />}
+            >
+              <span className="clamp">
+                <Headline step={step} />
+              </span>
+            </Row>
+          ) : (
+            <li key={id} className="inset faint">
+              A step that is not available
+            </li>
+          );
+        })}
+      </ul>
+      {ids.length > RELATED_MAX && (
+        <p className="faint small">And {plural(ids.length - RELATED_MAX, "more step")}.</p>
+      )}
+    </Part>
   );
 }
 
@@ -66,10 +80,7 @@ function Written({ text }: { text: string }) {
 }
 
 export function StepDetails({ step, steps }: { step: Step; steps: Step[] }) {
-  const effects = steps
-    .filter((each) => each.causes.includes(step.id))
-    .slice(0, 5)
-    .map((each) => each.id);
+  const effects = steps.filter((each) => each.causes.includes(step.id)).map((each) => each.id);
   const write = step.kind === "write";
   return (
     <>
@@ -81,15 +92,7 @@ export function StepDetails({ step, steps }: { step: Step; steps: Step[] }) {
             ["Did", <Did key="did" step={step} href={familyOf(step).open?.(step)} />],
             ["Reason", quoted(step.reason)],
             ["Detail", !write && step.detail],
-            [
-              "Caused by",
-              step.causes.length > 0 ? (
-                <Related ids={step.causes} steps={steps} />
-              ) : (
-                "Nothing recorded"
-              ),
-            ],
-            ["Led to", effects.length > 0 && <Related ids={effects} steps={steps} />],
+            ["Caused by", step.causes.length === 0 && "Nothing recorded"],
             [
               "Trace",
               <code key="trace" title={step.trace}>
@@ -105,6 +108,8 @@ export function StepDetails({ step, steps }: { step: Step; steps: Step[] }) {
           <Written text={step.detail} />
         </Part>
       )}
+      <Related title="Caused by" ids={step.causes} steps={steps} />
+      <Related title="Led to" ids={effects} steps={steps} />
     </>
   );
 }

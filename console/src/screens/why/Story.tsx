@@ -1,21 +1,27 @@
 // The steps as rows, with arrows from causes to effects.
 
-import { Fragment } from "react";
+import { Fragment, useEffect, useRef } from "react";
 import { useAddress } from "../../shell/address";
 import { clock, duration } from "../../text/format";
 import { variables } from "../../ui/Meter";
 import { Scroll } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
-import { arrow, LANE_WIDTH, layOut, type Placed } from "./layout";
+import { arrow, directCauses, LANE_WIDTH, layOut, type Placed } from "./layout";
 import { Headline, type Step, subline } from "./steps";
 
 function Arrows({ lanes, rows, height }: ReturnType<typeof layOut>) {
   const byId = new Map(rows.map((row) => [row.step.id, row]));
   const arrows = rows.flatMap((to) =>
-    to.step.causes.flatMap((id) => {
+    directCauses(to.step, byId).flatMap((id) => {
       const from = byId.get(id);
       return from
-        ? [{ key: id + to.step.id, main: to.step.main, path: arrow(from, to, rows) }]
+        ? [
+            {
+              key: id + to.step.id,
+              main: from.step.main && to.step.main,
+              path: arrow(from, to, rows),
+            },
+          ]
         : [];
     }),
   );
@@ -40,11 +46,17 @@ function Arrows({ lanes, rows, height }: ReturnType<typeof layOut>) {
 function StepRow({ row: { step, offsetMs }, current }: { row: Placed; current: boolean }) {
   // The clocks of nodes differ, so an effect can seem to precede its cause.
   const offset = offsetMs !== null && `${offsetMs < 0 ? "−" : "+"} ${duration(Math.abs(offsetMs))}`;
+  const address = useAddress();
+  const item = useRef<HTMLLIElement>(null);
+  const named = address.get("step") === step.id;
+  useEffect(() => {
+    if (named) item.current?.scrollIntoView({ block: "nearest" });
+  }, [named]);
   return (
-    <li className="step" aria-current={current || undefined}>
+    <li className="step" ref={item} aria-current={current || undefined}>
       <time title={clock(step.at, true)}>{offset || clock(step.at).slice(-8)}</time>
       <div className="cut">
-        <a href={useAddress().with({ step: step.id })}>
+        <a href={address.with({ step: step.id })}>
           <Headline step={step} />
         </a>
         <p className="sub cut">{subline(step)}</p>

@@ -46,6 +46,15 @@ export function layOut(steps: Step[]) {
   return { lanes, rows, height };
 }
 
+/** The causes of a step, without those that already lead to another of its causes. */
+export function directCauses(step: Step, byId: Map<string, Placed>): string[] {
+  const causesOf = (id: string) => byId.get(id)?.step.causes ?? [];
+  if (step.causes.length < 2) return step.causes;
+  const indirect = new Set(step.causes.flatMap(causesOf));
+  for (const id of indirect) for (const cause of causesOf(id)) indirect.add(cause);
+  return step.causes.filter((id) => !indirect.has(id));
+}
+
 /** The path from a cause to its effect. It avoids the dots of the steps between them if it can. */
 export function arrow(from: Placed, to: Placed, rows: Placed[]): string {
   const blocked = (x: number) => rows.some((row) => row.x === x && row.y > from.y && row.y < to.y);

@@ -62,6 +62,8 @@ export function Did({ step, href }: { step: Step; href?: string }) {
   const name =
     step.kind === "question" || step.kind === "answer" ? (
       quoted(object)
+    ) : object.includes(" ") ? (
+      object
     ) : (
       <code>{shortId(object)}</code>
     );
@@ -90,5 +92,9 @@ export function Headline({ step }: { step: Step }) {
 }
 
 export function subline(step: Step): string {
-  return dotted(quoted(step.reason), step.kind !== "write" && step.detail, nodeOf(step));
+  return dotted(
+    step.reason !== step.what && quoted(step.reason),
+    step.kind !== "write" && step.detail,
+    nodeOf(step),
+  );
 }
