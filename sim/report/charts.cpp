@@ -15,6 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::int64_t page_width = 1120;
+constexpr std::int64_t half_page_width = page_width / 2 - 24;
 constexpr std::int64_t left_margin = 64;
 constexpr std::int64_t plot_width = page_width - left_margin - 24;
 constexpr std::int64_t lane = 20;
@@ -88,6 +89,11 @@ public:
 
     void box(std::string_view style, std::string_view name) {
         svg_.box({x_, y_ - 5, 18, 10}, style);
+        label(name);
+    }
+
+    void tick(std::string_view style, std::string_view name) {
+        svg_.line({x_ + 14, y_ - 4}, {x_ + 14, y_ + 4}, style);
         label(name);
     }
 
@@ -182,6 +188,12 @@ std::string brief(Duration duration) {
     return scaled(1000, "us");
 }
 
+std::string with_commas(std::uint64_t number) {
+    std::string text = std::to_string(number);
+    for (std::size_t end = text.size(); end > 3; end -= 3) text.insert(end - 3, 1, ',');
+    return text;
+}
+
 std::optional<Duration> percentile(std::span<const Duration> samples, std::uint32_t percent) {
     if (samples.empty()) return std::nullopt;
     const std::size_t rank = (samples.size() * percent + 99) / 100;
@@ -209,7 +221,7 @@ Picture ribbon_chart(const Story& story) {
     legend.box("crash", "process killed");
     legend.box("network", "network fault");
     legend.box("fault", "other fault");
-    legend.line("death", "the node declares another dead");
+    legend.tick("death", "the node declares another dead");
     legend.line("healed", "all faults have ended");
     return svg.finish();
 }
@@ -220,7 +232,7 @@ Picture distribution_chart(std::string_view x_axis, std::string_view y_axis,
     constexpr std::int64_t top = 24;
     constexpr std::int64_t height = 160;
     constexpr std::int64_t bottom = top + height;
-    Svg svg(page_width / 2 - 24, bottom + Legend::height, fmt::format("{}: {}", x_axis, y_axis));
+    Svg svg(half_page_width, bottom + Legend::height, fmt::format("{}: {}", x_axis, y_axis));
     const LogAxis axis(width);
     for (const Duration tick : {Duration{10us}, Duration{100us}, Duration{1ms}, Duration{10ms},
                                 Duration{100ms}, Duration{1s}, Duration{10s}, Duration{100s}}) {
@@ -244,9 +256,10 @@ Picture distribution_chart(std::string_view x_axis, std::string_view y_axis,
         legend.line(style, curves[i].name);
     }
     if (goal > Duration{0}) {
-        svg.line({axis.at(goal), top}, {axis.at(goal), bottom}, "target");
+        const std::int64_t p95 = bottom - height * 95 / 100;
+        svg.polyline({{left_margin, p95}, {axis.at(goal), p95}, {axis.at(goal), bottom}}, "target");
         svg.text(axis.at(goal) + 5, bottom - 6, "target " + brief(goal), "label");
-        legend.line("target", "target for 95 %");
+        legend.line("target", "target: 95 % within " + brief(goal));
     }
     return svg.finish();
 }
@@ -337,30 +350,37 @@ Picture message_chart(const Story& story) {
                  fmt::format("message{}", std::min(message.kind / 10, 4)), title);
     }
     svg.text(left_margin, bottom + 14, brief(begin), "tick");
+    for (const std::int64_t quarter : {1, 2, 3}) {
+        const Duration offset = width * quarter / 4;
+        svg.text(x_at(begin + offset), bottom + 14, "+ " + brief(offset), "tick", Anchor::middle);
+    }
     svg.text(left_margin + plot_width, bottom + 14, "+ " + brief(width), "tick", Anchor::end);
     svg.text(left_margin + plot_width / 2, bottom + 30, "Simulated time", "axis", Anchor::middle);
     Legend legend(svg, bottom);
     constexpr std::array<std::string_view, 5> groups = {"links", "membership", "state", "agreement",
-                                                        "work"};
+                                                        "tasks, events and other services"};
     for (std::size_t i = 0; i < groups.size(); ++i) {
         legend.line(fmt::format("message{}", i), groups[i]);
     }
     return svg.finish();
 }
 
-Picture traffic_chart(const Story& story) {
+Picture traffic_chart(const Story& story, bool wide) {
+    const std::int64_t page = wide ? page_width : half_page_width;
+    const auto longest = static_cast<std::uint64_t>(page - left_margin - 170);
     const std::size_t lanes = std::min<std::size_t>(story.nodes, lanes_max);
     const std::uint64_t most = std::max<std::uint64_t>(1, std::ranges::max(story.bytes_sent));
-    Svg svg(page_width, static_cast<std::int64_t>(lanes) * lane + 4, "bytes sent by each node");
+    Svg svg(page, static_cast<std::int64_t>(lanes) * lane + 4, "bytes sent by each node");
     for (std::uint32_t host = 0; host < lanes; ++host) {
         const std::uint64_t bytes = story.bytes_sent[host];
-        const auto width =
-            static_cast<std::int64_t>(bytes * static_cast<std::uint64_t>(plot_width - 130) / most);
+        const auto width = static_cast<std::int64_t>(bytes * longest / most);
         svg.text(left_margin - 6, host * lane + 14, node_name(host), "tick", Anchor::end);
         svg.box({left_margin, host * lane + 6, std::max<std::int64_t>(1, width), lane - 12}, "bar");
         const auto seconds = static_cast<std::uint64_t>(std::max<std::int64_t>(1, story.ends / 1s));
         svg.text(left_margin + width + 6, host * lane + 14,
-                 fmt::format("{} KiB, {} B/s", bytes / 1024, bytes / seconds), "tick");
+                 fmt::format("{} KiB at {} B/s", with_commas(bytes / 1024),
+                             with_commas(bytes / seconds)),
+                 "tick");
     }
     return svg.finish();
 }

@@ -34,13 +34,16 @@ struct Curve {
 [[nodiscard]] Picture accuracy_chart(const Story& story);
 [[nodiscard]] Picture task_chart(const Story& story);
 [[nodiscard]] Picture message_chart(const Story& story);
-[[nodiscard]] Picture traffic_chart(const Story& story);
+[[nodiscard]] Picture traffic_chart(const Story& story, bool wide);
 
 // More lanes than these would show nothing.
 inline constexpr std::uint32_t message_lanes_max = 30;
 
 // "12.3 ms", "4 s": three digits at most.
 [[nodiscard]] std::string brief(Duration duration);
+
+// A count with thousands separators: "12,345".
+[[nodiscard]] std::string with_commas(std::uint64_t number);
 
 // The smallest sample that so many percent of all are not above; nothing: there are none.
 [[nodiscard]] std::optional<Duration> percentile(std::span<const Duration> samples,

@@ -1,5 +1,6 @@
 #include "sim/report/page.hpp"
 
+#include "sim/report/charts.hpp"
 #include "sim/report/sheet.hpp"
 #include "sim/report/svg.hpp"
 
@@ -62,9 +63,12 @@ std::string chart_html(const SheetChart& chart) {
 }
 
 std::string invariant_html(const SheetInvariant& row) {
-    return fmt::format(R"(<tr><td>{}</td><td class="num">{}</td><td class="num{}">{}</td></tr>)",
-                       escaped(row.name), row.checks, row.violations > 0 ? " bad" : "",
-                       row.violations);
+    const bool held = row.violations == 0;
+    const std::string violated = held ? "" : with_commas(row.violations) + " violated of ";
+    return fmt::format(R"(<li class="line">{}<code>{}</code><span class="push small num {}">)"
+                       "{}{}</span></li>",
+                       icon_html(held ? "ok" : "bad"), escaped(row.name), held ? "faint" : "bad",
+                       violated, with_commas(row.checks));
 }
 
 std::string sheet_html(const Sheet& sheet) {
@@ -77,21 +81,17 @@ std::string sheet_html(const Sheet& sheet) {
         escaped(sheet.summary), escaped(sheet.command),
         each_printed(sheet.violations, "", violation_html),
         each_printed(sheet.figures, "", figure_html), each_printed(sheet.counts, "", count_html));
-    html += R"(<div class="two">)" + each_printed(sheet.charts, "", chart_html) +
-            R"(</div><div class="two">)";
+    html += R"(<div class="two">)" + each_printed(sheet.charts, "", chart_html) + "</div>";
     html += card_html(
-        "Invariants", "",
-        fmt::format(R"(<div class="scroll" tabindex="0"><table><thead><tr><th>Invariant</th>)"
-                    R"(<th class="num">Checks</th><th class="num">Violations</th></tr></thead>)"
-                    R"(<tbody>{}</tbody></table></div>{})",
-                    each_printed(sheet.invariants, "", invariant_html),
-                    sheet.idle.empty() ? "" : R"(<p class="note">)" + escaped(sheet.idle) + "</p>"),
-        false);
+        "Invariants", "How often each was checked.",
+        fmt::format(
+            R"(<ul class="body sim-invariants">{}</ul>{})",
+            each_printed(sheet.invariants, "", invariant_html),
+            sheet.idle.empty() ? "" : R"(<p class="note">)" + escaped(sheet.idle) + "</p>"));
     html += card_html(
         "Scenario", "Save it as a file to run, change or shrink it.",
-        R"(<div class="body"><pre class="code">)" + escaped(sheet.scenario) + "</pre></div>",
-        false);
-    return html + "</div>";
+        R"(<div class="body"><pre class="code">)" + escaped(sheet.scenario) + "</pre></div>");
+    return html;
 }
 
 // ---- JSON

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <array>
 
 namespace starling::sim {
@@ -30,14 +31,14 @@ SheetFigure p95_figure(const std::string& name, std::span<const Duration> sample
 
 std::vector<SheetFigure> sheet_figures(const ToldRun& run) {
     const std::uint64_t violations = run.report.violations();
-    return {{"Violations", std::to_string(violations), "",
+    return {{"Violations", with_commas(violations), "",
              violations == 0 ? "Meets target of 0" : "Over target of 0",
              violations == 0 ? "ok" : "bad"},
             p95_figure("Decision latency, p95", run.report.register_times, decision_goal),
             p95_figure("Time to award, p95", run.story.awards, decision_goal),
             p95_figure("Context staleness, p95", run.story.staleness, staleness_goal),
             {"Faults injected", std::to_string(run.story.strikes.size()), "",
-             "The times include them", ""}};
+             "The latencies include their effects", ""}};
 }
 
 std::vector<std::string> sheet_violations(const Report& report) {
@@ -64,7 +65,7 @@ SheetChart spread_chart(const Story& story) {
         curves.push_back({names[i], story.spread.times[i], updates});
     }
     return {"Convergence",
-            fmt::format("How soon updates reached the nodes. {} were still spreading at the end.",
+            fmt::format("How soon updates reached the nodes; {} had not by the end.",
                         story.spread.unfinished),
             false, distribution_chart("Time since the commit", "Share of updates", curves, 0s)};
 }
@@ -94,6 +95,10 @@ std::vector<SheetChart> sheet_charts(const ToldRun& run) {
                       "How many members each node wrongly considered alive or dead.", true,
                       accuracy_chart(story)});
     add_distributions(charts, run);
+    // The traffic fills the row that an odd number of narrow charts leaves half empty.
+    const bool is_wide = std::ranges::count(charts, false, &SheetChart::wide) % 2 == 0;
+    charts.push_back(
+        {"Traffic", "The bytes that each node sent.", is_wide, traffic_chart(story, is_wide)});
     if (!story.tasks.empty()) {
         charts.push_back({"Tasks", "A sample of the tasks, from the offer to the accepted result.",
                           true, task_chart(story)});
@@ -103,7 +108,6 @@ std::vector<SheetChart> sheet_charts(const ToldRun& run) {
                           "From shortly before the first fault. Hover over a line to read it.",
                           true, message_chart(story)});
     }
-    charts.push_back({"Traffic", "The bytes that each node sent.", true, traffic_chart(story)});
     return charts;
 }
 
@@ -120,6 +124,8 @@ Sheet sheet_of(const ToldRun& run, const std::string& again) {
         else
             sheet.invariants.push_back({name, result.checks, result.violations});
     }
+    std::stable_partition(sheet.invariants.begin(), sheet.invariants.end(),
+                          [](const SheetInvariant& row) { return row.violations > 0; });
     if (!idle.empty()) {
         sheet.idle = fmt::format("Nothing to check in this run: {}.", fmt::join(idle, ", "));
     }
@@ -129,18 +135,18 @@ Sheet sheet_of(const ToldRun& run, const std::string& again) {
     sheet.scenario = text_of(plan);
     sheet.summary = fmt::format(
         "{} checks of {} invariants, {} violated; {} had nothing to check. Scenario {}, trace {}.",
-        report.checks(), sheet.invariants.size(), report.violations(), idle.size(),
+        with_commas(report.checks()), sheet.invariants.size(), report.violations(), idle.size(),
         to_hex(Hasher("starling/sim/plan").add(view_of(sheet.scenario)).finish().view().first(8)),
         report.trace_hash);
     sheet.command = again;
     sheet.violations = sheet_violations(report);
     sheet.figures = sheet_figures(run);
     const auto p99 = percentile(run.story.staleness, 99);
-    sheet.counts = {{"Values written", std::to_string(report.load.puts)},
-                    {"Tasks offered", std::to_string(report.load.tasks)},
+    sheet.counts = {{"Values written", with_commas(report.load.puts)},
+                    {"Tasks offered", with_commas(report.load.tasks)},
                     {"Staleness, p99", p99 ? brief(*p99) : "–"},
-                    {"Frames sent", std::to_string(report.network.frames)},
-                    {"Bytes sent", fmt::format("{} KiB", report.network.bytes / 1024)}};
+                    {"Frames sent", with_commas(report.network.frames)},
+                    {"Bytes sent", with_commas(report.network.bytes / 1024) + " KiB"}};
     sheet.charts = sheet_charts(run);
     return sheet;
 }

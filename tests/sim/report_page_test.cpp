@@ -56,6 +56,7 @@ TEST_CASE("what broke stands on the page", "[sim][report]") {
     const std::string page = page_of(told, "again");
     CHECK(contains(page, "an invariant was violated"));
     CHECK(contains(page, "planted &lt;here&gt;"));
+    CHECK(contains(page, R"("invariants":[{"name":"members_agree")"));
 }
 
 TEST_CASE("what had nothing to check is named apart from what held", "[sim][report]") {
@@ -63,7 +64,7 @@ TEST_CASE("what had nothing to check is named apart from what held", "[sim][repo
     told.report.invariants = {{"members_agree", {3, 0, {}}}, {"replicas_agree", {}}};
     const std::string page = page_of(told, "again");
     CHECK(contains(page, "3 checks of 1 invariants, 0 violated; 1 had nothing to check."));
-    CHECK(contains(page, "<td>members_agree</td>"));
+    CHECK(contains(page, "<code>members_agree</code>"));
     CHECK(contains(page, "Nothing to check in this run: replicas_agree."));
 }
 
@@ -86,6 +87,13 @@ TEST_CASE("a time is told in three digits", "[sim][report]") {
     CHECK(brief(1500us) == "1.5 ms");
     CHECK(brief(40s) == "40 s");
     CHECK(brief(250us) == "250 us");
+}
+
+TEST_CASE("a count has thousands separators", "[sim][report]") {
+    CHECK(with_commas(0) == "0");
+    CHECK(with_commas(999) == "999");
+    CHECK(with_commas(1000) == "1,000");
+    CHECK(with_commas(123456789) == "123,456,789");
 }
 
 TEST_CASE("a percentile is the smallest sample that so many are not above", "[sim][report]") {
