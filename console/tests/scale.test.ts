@@ -1,9 +1,10 @@
-// The console beside a large mesh, and under a busy feed. CONSOLE_SCALE=0.01 shrinks the mesh.
+// The console beside a large mesh, and under a busy feed. CONSOLE_SCALE=0.01 shrinks the mesh, and
+// CONSOLE_SCALE=0 runs only the tests of the feed.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import type { Page } from "playwright-core";
 import type * as Api from "../src/openapi";
-import { group, Tab } from "./browser";
+import { group, type Tab } from "./browser";
 import { type Mesh, until } from "./mesh";
 
 const SCALE = Number(process.env.CONSOLE_SCALE ?? 1);
@@ -15,13 +16,31 @@ const HEAP_GROWTH_BYTES = 1_000_000;
 
 type Work = { id: string; epoch: string };
 type Recording = { beat: object; changes: object[] };
+type Screen = [title: string, address: string, text: string];
+
+const SCREENS: Screen[] = [
+  ["Overview", "overview", "packer"],
+  ["Inbox", "inbox", "Nothing waits"],
+  ["Why", "why", ""],
+  ["Why", "why?thing=order/1", "order/1"],
+  ["Tasks", "tasks", "pack"],
+  ["Tasks", "tasks?state=done&q=o-9", "o-99"],
+  ["Events", "events", ""],
+  ["Records", "records", "stock/"],
+  ["Records", "records?prefix=order/&key=order/1", "count"],
+  ["Records", "records?prefix=stock/", "10/"],
+  ["Limits", "limits", ""],
+  ["Agents", "agents?name=packer", "packer"],
+  ["Nodes", "nodes?name=dev-2", "dev-5"],
+  ["Search", "find?q=o", "order/"],
+];
 
 async function fill(mesh: Mesh): Promise<void> {
   const lines = Array.from({ length: KEYS }, (_, n) =>
     JSON.stringify({ key: `${n % 2 ? "order" : `stock/${n % 100}`}/${n}`, value: { count: n } }),
   );
   writeFileSync(`${mesh.directory}/keys.jsonl`, lines.join("\n"));
-  await mesh.run("import", "keys.jsonl", "-q", "--timeout", "5m");
+  if (KEYS > 0) await mesh.run("import", "keys.jsonl", "-q", "--timeout", "5m");
   await mesh.serve({ skill: "pack", agent: "packer", slots: 64 }, 2, {
     task: ({ id, epoch }: Work) => mesh.ask(`POST /v1/tasks/${id}/finish`, { epoch }, 2),
   });
@@ -34,17 +53,23 @@ async function fill(mesh: Mesh): Promise<void> {
   await Promise.all(Array.from({ length: 64 }, offerInTurn));
 }
 
-/** The bytes of all responses that a screen needs to appear in a new tab. */
-async function bytesOf(first: Tab, address: string, title: string): Promise<number> {
-  const tab = await Tab.in(first.page.context(), `${first.origin}/console/#/${address}`);
-  await tab.shows(title);
-  const bytes = await tab.page.evaluate(() =>
-    (performance.getEntriesByType("resource") as PerformanceResourceTiming[])
-      .filter((entry) => entry.name.includes("/v1/"))
-      .reduce((sum, entry) => sum + entry.decodedBodySize, 0),
-  );
+/** The bytes of all responses, the feed included, that a screen needs after a load of the page. */
+async function bytesOf(tab: Tab, [title, address, text]: Screen): Promise<number> {
+  await tab.page.goto("about:blank");
+  const session = await tab.page.context().newCDPSession(tab.page);
+  const requests = new Set<string>();
+  let bytes = 0;
+  session.on("Network.requestWillBeSent", ({ request, requestId }) => {
+    if (request.url.includes("/v1/")) requests.add(requestId);
+  });
+  session.on("Network.dataReceived", ({ requestId, dataLength }) => {
+    if (requests.has(requestId)) bytes += dataLength;
+  });
+  await session.send("Network.enable");
+  await tab.page.goto(`${tab.origin}/console/#/${address}`);
+  await tab.showsWith(title, text);
+  await session.detach();
   tab.assertNoFault();
-  await tab.page.close();
   return bytes;
 }
 
@@ -80,6 +105,7 @@ function replayFeed({ beat, changes }: Recording): void {
       const [name, item] = sent % 500 ? ["change", changes[sent % changes.length]] : ["beat", beat];
       stream.enqueue(new TextEncoder().encode(`event: ${name}\ndata: ${JSON.stringify(item)}\n\n`));
       sent++;
+      document.documentElement.dataset.replayed = String(sent);
     };
     return new Response(new ReadableStream({ pull }));
   };
@@ -132,36 +158,25 @@ group("scale", async ({ mesh, check, open }) => {
   const tab = await open(mesh.link);
   await tab.shows("Overview");
 
-  const addresses = {
-    Overview: ["overview"],
-    Inbox: ["inbox"],
-    Why: ["why", "why?thing=order/1"],
-    Tasks: ["tasks", "tasks?state=done&q=o-9"],
-    Events: ["events"],
-    Records: ["records", "records?prefix=order/&key=order/1", "records?prefix=stock/"],
-    Limits: ["limits"],
-    Agents: ["agents?name=packer"],
-    Nodes: ["nodes?name=dev-2"],
-    Search: ["find?q=o"],
-  };
-  for (const [title, each] of Object.entries(addresses)) {
-    for (const address of each) {
-      await check(`${address} loads at most 200 KB of data`, async () => {
-        const bytes = await bytesOf(tab, address, title);
-        console.log(`${address}: ${bytes} bytes`);
-        assert.ok(bytes > 0 && bytes <= SCREEN_BYTES);
-      });
-    }
+  for (const screen of SCALE > 0 ? SCREENS : []) {
+    await check(`${screen[1]} loads at most 200 KB of data`, async () => {
+      const bytes = await bytesOf(tab, screen);
+      console.log(`${screen[1]}: ${bytes} bytes`);
+      assert.ok(bytes > 0 && bytes <= SCREEN_BYTES);
+    });
   }
 
   const { page } = tab;
   await page.addInitScript(replayFeed, await record(mesh));
   await multiplyNodes(page);
   await page.reload();
-  for (const title of ["Overview", "Nodes", "Tasks"]) {
+  const replayed = async () => Number(await page.locator("html").getAttribute("data-replayed"));
+  const busy = { Overview: "1,000", Nodes: "node-50", Tasks: "pack" };
+  for (const [title, text] of Object.entries(busy)) {
     await check(`${title} stays fluid with 1,000 nodes and 100 events a second`, async () => {
       await tab.go(title.toLowerCase());
-      await tab.shows(title);
+      await tab.showsWith(title, text);
+      const earlier = await replayed();
       const times = await frameTimes(page);
       const before = await heapBytes(page);
       times.push(...(await frameTimes(page)));
@@ -170,6 +185,8 @@ group("scale", async ({ mesh, check, open }) => {
       console.log(
         `${title}: ${(100 * fluid).toFixed(1)} % of frames; the heap grew ${growth} bytes`,
       );
+      const perSecond = (1000 * ((await replayed()) - earlier)) / (2 * ROUND_MS);
+      assert.ok(perSecond >= 95, `the page read only ${perSecond} events a second`);
       assert.ok(fluid >= 0.95);
       assert.ok(growth < HEAP_GROWTH_BYTES);
       tab.assertNoFault();

@@ -7,6 +7,8 @@ import type { Page } from "playwright-core";
 import { group, Tab } from "./browser";
 import { runStory } from "./story";
 
+const FOREIGN_ELEMENTS = "#planted, img, iframe, a[href]:not([href^='#'])";
+
 const marked = (text: string) => `${text}<img id=planted src=x onerror=alert(1)>`;
 
 /** The status of a request that the page's script sends. The default token is its own. */
@@ -37,10 +39,28 @@ group("security", async ({ mesh, check, open }) => {
     await check(`markup stays text on the screen ${title}`, async () => {
       await tab.go(screen, query);
       await tab.showsWith(title, text);
-      assert.equal(await page.locator("#planted, img, a[href]:not([href^='#'])").count(), 0);
+      assert.equal(await page.locator(FOREIGN_ELEMENTS).count(), 0);
       tab.assertNoFault();
     });
   }
+
+  await check("a report of the simulator opens as data", async () => {
+    const names = ["title", "verdict", "summary", "command", "idle", "scenario"];
+    const report = {
+      ...Object.fromEntries(names.map((name) => [name, marked(`the ${name}`)])),
+      ...{ format: 1, violations: [marked("broken")], figures: [], charts: [], invariants: [] },
+      counts: [{ name: marked("tasks"), value: marked("7") }],
+    };
+    const data = `<script type="application/json" id="starling-report">${JSON.stringify(report)}`;
+    const buffer = Buffer.from(`${marked("")}<script>alert(2)</script>${data}</script>`);
+    await tab.go("simulations");
+    await page
+      .getByLabel("Open a report file")
+      .setInputFiles({ name: marked("run"), mimeType: "text/html", buffer });
+    await tab.showsWith("Simulations", marked("broken"));
+    assert.equal(await page.locator(FOREIGN_ELEMENTS).count(), 0);
+    tab.assertNoFault();
+  });
 
   await check("the browser refuses markup from a script", async () => {
     const assign = page.evaluate(() => {
