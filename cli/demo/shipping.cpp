@@ -89,13 +89,24 @@ private:
                                   .term = 30s + quote.days * role().pace};
         c.progress(task.award, "on the way to " + order.customer);
         c.ask(calls::reserve(freight_budget, LimitAmount::whole(quote.euros), hold),
-              [this, &c, order, quote, done](const Result<Reservation>& held) {
+              [this, &c, order, award = task.award, done](const Result<Reservation>& held) {
                   if (!held) return done(tl::unexpected(held.error()));
-                  c.after(quote.days * role().pace, [this, &c, order, held = *held, done] {
-                      c.ask(calls::settle(held.id, held.amount));
-                      arrive(c, order, done);
-                  });
+                  travel(c, order, *held, award, done);
               });
+    }
+
+    void travel(Ctx& c, const Order& order, const Reservation& held, const Award& award,
+                const Done& done) {
+        const auto trip = freight_quote(role().name, order).days * role().pace;
+        const TimerId timer = c.after(trip, [this, &c, order, held, award, done] {
+            end_waiting(award);
+            c.ask(calls::settle(held.id, held.amount));
+            arrive(c, order, done);
+        });
+        begin_waiting(award, [&c, timer, id = held.id] {
+            c.cancel_timer(timer);
+            c.ask(calls::settle(id, LimitAmount::whole(0)));
+        });
     }
 
     void arrive(Ctx& c, const Order& order, const Done& done) {

@@ -32,6 +32,21 @@ void StoryAgent::on_error(Ctx& c, const Error& /*error*/) {
     c.stop();
 }
 
+void StoryAgent::on_stop(Ctx& c, const Award& award, TaskStop /*why*/) {
+    const auto waiting = waiting_.extract({award.task, award.epoch});
+    if (!waiting) return;
+    waiting.mapped()();
+    c.fail(award, "the attempt was stopped");
+}
+
+void StoryAgent::begin_waiting(const Award& award, std::function<void()> abandon) {
+    waiting_[{award.task, award.epoch}] = std::move(abandon);
+}
+
+void StoryAgent::end_waiting(const Award& award) {
+    waiting_.erase({award.task, award.epoch});
+}
+
 void StoryAgent::consume(Ctx& c, const std::string& group, const std::string& type,
                          const Handler& handler) {
     const GroupOptions options{.group = group, .type = type, .agent = role_.name, .since_ms = 1};

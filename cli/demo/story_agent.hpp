@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -39,6 +40,7 @@ public:
 
     void on_start(Ctx& c) final;
     void on_error(Ctx& c, const Error& error) final;
+    void on_stop(Ctx& c, const Award& award, TaskStop why) final;
 
 protected:
     // Ends a delivery or a task. After an error, the mesh retries it.
@@ -65,6 +67,11 @@ protected:
     void spend_goodwill(Ctx& c, const std::string& id, std::int64_t euros,
                         const Then<bool>& then) const;
 
+    // If the mesh stops the attempt between these two calls, `abandon` runs and the attempt ends.
+    // That happens when the task is cancelled, or awarded again after its coordinator has died.
+    void begin_waiting(const Award& award, std::function<void()> abandon);
+    void end_waiting(const Award& award);
+
     // Finishes the task with `result`, or fails the attempt.
     [[nodiscard]] static Done ending(Ctx& c, const Award& award, const Value& result);
     [[nodiscard]] static WriteStep announce(const std::string& type, const Order& order);
@@ -78,6 +85,7 @@ protected:
 
 private:
     Role role_;
+    std::map<std::pair<std::string, std::string>, std::function<void()>> waiting_;  // by award
 };
 
 // The shop continues with the order number in `next`, which must outlive it.

@@ -85,10 +85,12 @@ private:
         *stream = c.follow(
             calls::decide(refund_motion(order)),
             [this, &c, order, stream, award = task.award](const Result<Decision>& decision) {
+                end_waiting(award);
                 if (decision) carry_out(c, order, *decision, award);
                 if (!decision) c.fail(award, decision.error().message);
                 c.end(*stream);
             });
+        begin_waiting(task.award, [&c, stream] { c.end(*stream); });
     }
 
     void carry_out(Ctx& c, const Order& order, const Decision& decision, const Award& award) {

@@ -85,7 +85,8 @@ std::unique_ptr<ConsoleGateway> dev_console(const Invocation& call, const std::s
     if (call.has("no-console") || console_missing()) return nullptr;
     auto gateway = ConsoleGateway::open({.agent = viewer, .nodes = dev_sockets});
     if (gateway) return std::move(*gateway);
-    terminal.note("the console is not available: " + gateway.error().message);
+    terminal.note(fmt::format("the console is not available: {}; try starling console --port N",
+                              gateway.error().message));
     return nullptr;
 }
 

@@ -104,18 +104,24 @@ std::uint16_t port_of(const SocketAddress& where) {
     return ntohs(where.storage.ss_family == AF_INET ? v4->sin_port : v6->sin6_port);
 }
 
+Error no_free_port(const std::string& host) {
+    return {ErrorCode::failed, "address_in_use", host + " has no free port",
+            "close some connections, or widen the range net.ipv4.ip_local_port_range", Changed::no};
+}
+
 Result<TcpListener> listen_at(SocketAddress where, const std::string& address) {
     Descriptor fd(::socket(where.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd.is_open()) return tl::unexpected(system_error("socket", address, errno));
+    const std::string host = address.substr(0, address.rfind(':'));
     const int yes = 1;
     ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
     if (::bind(fd.get(), where.get(), where.size) != 0 || ::listen(fd.get(), SOMAXCONN) != 0) {
         if (errno != EADDRINUSE) return tl::unexpected(system_error("bind", address, errno));
+        if (port_of(where) == 0) return tl::unexpected(no_free_port(host));
         return failure(ErrorCode::failed, "address_in_use", "another process listens on " + address,
                        "choose another port, or 0");
     }
     ::getsockname(fd.get(), reinterpret_cast<sockaddr*>(&where.storage), &where.size);
-    const std::string host = address.substr(0, address.rfind(':'));
     return TcpListener{std::move(fd), fmt::format("{}:{}", host, port_of(where))};
 }
 
