@@ -118,7 +118,9 @@ Result<void> Backup::connect() {
     run(Journal::schema_sql);
     for (const auto& [statement, sql] :
          {std::pair{&put_, "INSERT OR REPLACE INTO records VALUES (?1, ?2, ?3)"},
-          std::pair{&erase_, "DELETE FROM records WHERE place = ?1 AND key BETWEEN ?2 AND ?3"}}) {
+          std::pair{&erase_, "DELETE FROM records WHERE place = ?1 AND key BETWEEN ?2 AND ?3"},
+          std::pair{&put_bulk_, "INSERT OR REPLACE INTO bulk VALUES (?1, ?2, ?3)"},
+          std::pair{&erase_bulk_, "DELETE FROM bulk WHERE place = ?1 AND key BETWEEN ?2 AND ?3"}}) {
         if (sqlite3_prepare_v2(copy_, sql, -1, statement, nullptr) != SQLITE_OK) note_failure();
     }
     run("BEGIN");
@@ -140,9 +142,11 @@ void Backup::follow(std::span<const Effects* const> turns) {
             const ByteView value = turn->view(stored.value);
             committed_bytes_ += key.size() + value.size() + bytes_per_record;
             if (!is_copied(stored.table, key)) continue;
-            const bool is_single = stored.erase && !stored.trim;
-            change(stored.erase || stored.trim ? erase_ : put_, stored.table, key,
-                   is_single ? key : value);
+            if (stored.erase || stored.trim) {
+                erase(stored.table, key, stored.trim ? value : key);
+            } else {
+                put(stored.table, key, value);
+            }
         }
     }
 }
@@ -168,7 +172,7 @@ Result<std::size_t> Backup::copy_page(std::size_t bytes) {
     if (!entries) return tl::unexpected<Error>(entries.error());
     std::size_t copied = 0;
     for (const Entry& entry : *entries) {
-        change(put_, table, entry.key, entry.value);
+        put(table, entry.key, entry.value);
         copied += entry.key.size() + entry.value.size() + bytes_per_record;
     }
     if (entries->empty()) {
@@ -182,7 +186,7 @@ Result<std::size_t> Backup::copy_page(std::size_t bytes) {
 }
 
 Result<bool> Backup::finish() {
-    if (mark_) change(put_, Table::meta, mark_->first, mark_->second);
+    if (mark_) put(Table::meta, mark_->first, mark_->second);
     run("COMMIT");
     close();
     if (failure_) return tl::unexpected<Error>(*failure_);
@@ -194,6 +198,14 @@ Result<bool> Backup::finish() {
     ::unlink(part_.c_str());
     sync_directory_of(path_);
     return true;
+}
+
+void Backup::put(Table table, ByteView key, ByteView value) {
+    change(is_bulk(table) ? put_bulk_ : put_, table, key, value);
+}
+
+void Backup::erase(Table table, ByteView first, ByteView last) {
+    change(is_bulk(table) ? erase_bulk_ : erase_, table, first, last);
 }
 
 void Backup::change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other) {
@@ -218,8 +230,9 @@ void Backup::note_failure() {
 
 void Backup::close() {
     if (source_.copy_ == this) source_.copy_ = nullptr;
-    sqlite3_finalize(std::exchange(put_, nullptr));
-    sqlite3_finalize(std::exchange(erase_, nullptr));
+    for (sqlite3_stmt** statement : {&put_, &erase_, &put_bulk_, &erase_bulk_}) {
+        sqlite3_finalize(std::exchange(*statement, nullptr));
+    }
     sqlite3_close_v2(std::exchange(copy_, nullptr));
 }
 

@@ -58,6 +58,8 @@ private:
     [[nodiscard]] Result<std::size_t> copy_page(std::size_t bytes);
     [[nodiscard]] Result<bool> finish();
     [[nodiscard]] bool is_copied(Table table, ByteView key) const;
+    void put(Table table, ByteView key, ByteView value);
+    void erase(Table table, ByteView first, ByteView last);
     void change(sqlite3_stmt* statement, Table table, ByteView key, ByteView other);
     void run(const char* sql);
     void note_failure();
@@ -70,7 +72,9 @@ private:
     sqlite3* copy_ = nullptr;
     sqlite3_stmt* put_ = nullptr;
     sqlite3_stmt* erase_ = nullptr;  // a range
-    unsigned table_ = 1;             // all records before this table and `next_` are copied
+    sqlite3_stmt* put_bulk_ = nullptr;
+    sqlite3_stmt* erase_bulk_ = nullptr;
+    unsigned table_ = 1;  // all records before this table and `next_` are copied
     Bytes next_;
     std::size_t committed_bytes_ = 0;  // by the journal, since the last step
     std::optional<std::pair<Bytes, Bytes>> mark_;

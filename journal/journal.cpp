@@ -18,7 +18,7 @@ namespace {
 // "STRL": tells our files from other SQLite files.
 constexpr int application_id = 0x5354524C;
 constexpr int format_version = 6;
-// Formats 2 to 5 have the same tables: what their records lack has a default, and the first open
+// Formats 2 to 5 lack the table `bulk`, and what their records lack has a default. The first open
 // makes them 6.
 // Format 1 had no sums.
 constexpr int oldest_format = 2;
@@ -76,6 +76,9 @@ const char* const Journal::schema_sql =
     " PRIMARY KEY (place, key)) STRICT, WITHOUT ROWID;"
     // With numbers for keys, whoever passes a row does not read all of it.
     "CREATE TABLE IF NOT EXISTS recent (number INTEGER PRIMARY KEY, records BLOB NOT NULL) STRICT;"
+    "CREATE TABLE IF NOT EXISTS bulk ("
+    " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
+    " PRIMARY KEY (place, key)) STRICT;"
     "PRAGMA application_id = 1398035020;"
     "PRAGMA user_version = 6;"
     "COMMIT;";
@@ -162,25 +165,37 @@ Result<void> Journal::prepare() {
     const std::pair<Statement*, const char*> statements[] = {
         {&begin_, "BEGIN IMMEDIATE"},
         {&commit_, "COMMIT"},
-        {&put_, "INSERT OR REPLACE INTO records (place, key, value) VALUES (?1, ?2, ?3)"},
-        {&erase_, "DELETE FROM records WHERE place = ?1 AND key = ?2"},
-        {&scan_, "SELECT key, value FROM records WHERE place = ?1 ORDER BY key"},
-        {&read_, "SELECT value FROM records WHERE place = ?1 AND key = ?2"},
-        {&range_,
-         "SELECT key, value FROM records WHERE place = ?1 AND key >= ?2 AND key <= ?3"
-         " ORDER BY key"},
         {&keep_, "INSERT INTO recent (number, records) VALUES (?1, ?2)"},
         {&drop_, "DELETE FROM recent WHERE number <= ?1"},
         {&recall_, "SELECT number, records FROM recent ORDER BY number"},
-        {&first_size_,
-         "SELECT length(value) FROM records WHERE place = ?1 AND key >= ?2 AND key <= ?3"
-         " ORDER BY key LIMIT 1"},
-        {&trim_,
-         "DELETE FROM records WHERE place = ?1 AND key IN (SELECT key FROM records"
-         " WHERE place = ?1 AND key >= ?2 AND key <= ?3 ORDER BY key LIMIT ?4)"},
     };
     for (const auto& [slot, sql] : statements) {
         auto statement = compile(sql);
+        if (!statement) return tl::unexpected<Error>(std::move(statement.error()));
+        *slot = std::move(*statement);
+    }
+    // Damage to the roots of `bulk` and its index shows at the start, even while both are empty.
+    constexpr const char* roots_sql = "SELECT max(rowid) FROM bulk; SELECT max(place) FROM bulk;";
+    return prepare(records_, "records")
+        .and_then([&] { return prepare(bulk_, "bulk"); })
+        .and_then([&] { return run(roots_sql); });
+}
+
+Result<void> Journal::prepare(Access& access, const std::string& table) {
+    const std::string of_place = " FROM " + table + " WHERE place = ?1";
+    const std::string of_range = of_place + " AND key >= ?2 AND key <= ?3 ORDER BY key";
+    const std::pair<Statement*, std::string> statements[] = {
+        {&access.put,
+         "INSERT OR REPLACE INTO " + table + " (place, key, value) VALUES (?1, ?2, ?3)"},
+        {&access.erase, "DELETE" + of_place + " AND key = ?2"},
+        {&access.scan, "SELECT key, value" + of_place + " ORDER BY key"},
+        {&access.read, "SELECT value" + of_place + " AND key = ?2"},
+        {&access.range, "SELECT key, value" + of_range},
+        {&access.first_size, "SELECT length(value)" + of_range + " LIMIT 1"},
+        {&access.trim, "DELETE" + of_place + " AND key IN (SELECT key" + of_range + " LIMIT ?4)"},
+    };
+    for (const auto& [slot, sql] : statements) {
+        auto statement = compile(sql.c_str());
         if (!statement) return tl::unexpected<Error>(std::move(statement.error()));
         *slot = std::move(*statement);
     }

@@ -27,6 +27,7 @@
 #include <starling/error.hpp>
 
 #include "journal/backup.hpp"
+#include "journal/bulk.hpp"
 #include "journal/checked_vfs.hpp"
 #include "journal/recent.hpp"
 
@@ -164,6 +165,21 @@ private:
 
     using Statement = std::unique_ptr<sqlite3_stmt, Closer>;
 
+    // The statements for one SQL table of records.
+    struct Access {
+        Statement put;
+        Statement erase;
+        Statement scan;
+        Statement read;
+        Statement range;
+        Statement first_size;
+        Statement trim;
+    };
+
+    [[nodiscard]] const Access& access(Table table) const {
+        return is_bulk(table) ? bulk_ : records_;
+    }
+
     explicit Journal(Options options) : options_(std::move(options)), vfs_(options_.vfs) {}
 
     [[nodiscard]] Result<void> connect();
@@ -171,6 +187,7 @@ private:
     [[nodiscard]] tl::unexpected<Error> other_format(int version) const;
     [[nodiscard]] Result<void> checkpoint(int mode);
     [[nodiscard]] Result<void> prepare();
+    [[nodiscard]] Result<void> prepare(Access& access, const std::string& table);
     [[nodiscard]] Result<void> run(const char* sql);
     [[nodiscard]] Result<Statement> compile(const char* sql);
     [[nodiscard]] Result<void> step(sqlite3_stmt* statement, const char* doing);
@@ -178,6 +195,7 @@ private:
     [[nodiscard]] Result<void> erase(Table table, ByteView key);
     [[nodiscard]] Result<void> read_notes();
     [[nodiscard]] Result<void> note_trims(const Effects& turn);
+    [[nodiscard]] Result<void> write_bulk(const Effects& turn);
     [[nodiscard]] Result<void> do_chores(std::size_t work);
     [[nodiscard]] Result<void> keep(std::uint64_t number, ByteView row);
     [[nodiscard]] Result<void> pass_some(std::size_t work);
@@ -197,16 +215,11 @@ private:
     std::unique_ptr<sqlite3, Closer> database_;
     Statement begin_;
     Statement commit_;
-    Statement put_;
-    Statement erase_;
-    Statement scan_;
-    Statement read_;
-    Statement range_;
     Statement keep_;
     Statement drop_;
     Statement recall_;
-    Statement first_size_;
-    Statement trim_;
+    Access records_;
+    Access bulk_;
     std::deque<Trim> trims_;  // oldest first
     Recent recent_;
     bool has_erased_ = false;  // since the last pass began

@@ -43,6 +43,7 @@ Result<void> Journal::commit(std::span<const Effects* const> turns) {
     if (!row.empty()) done = keep(number, row);
     std::size_t records = 0;
     for (const Effects* turn : turns) {
+        if (done) done = write_bulk(*turn);
         if (done) done = note_trims(*turn);
         records += turn->stored().size();
         has_erased_ = has_erased_ || std::ranges::any_of(turn->stored(), &Stored::erase);
@@ -54,6 +55,17 @@ Result<void> Journal::commit(std::span<const Effects* const> turns) {
     if (done && !row.empty()) recent_.add(number, std::move(row));
     if (done && copy_ != nullptr) copy_->follow(turns);
     return done;
+}
+
+Result<void> Journal::write_bulk(const Effects& turn) {
+    for (const Stored& stored : turn.stored()) {
+        if (!is_bulk(stored.table) || stored.trim) continue;
+        const ByteView key = turn.view(stored.key);
+        auto done = stored.erase ? erase(stored.table, key)
+                                 : put(stored.table, key, turn.view(stored.value));
+        if (!done) return done;
+    }
+    return {};
 }
 
 Result<void> Journal::do_chores() {
@@ -102,14 +114,14 @@ Result<void> Journal::keep(std::uint64_t number, ByteView row) {
 }
 
 Result<void> Journal::put(Table table, ByteView key, ByteView value) {
-    Cursor cursor(put_.get(), table);
+    Cursor cursor(access(table).put.get(), table);
     cursor.with(2, key).with(3, value).next();
     if (!cursor.done()) return broken("write");
     return {};
 }
 
 Result<void> Journal::erase(Table table, ByteView key) {
-    Cursor cursor(erase_.get(), table);
+    Cursor cursor(access(table).erase.get(), table);
     cursor.with(2, key).next();
     if (!cursor.done()) return broken("write");
     return {};
@@ -144,7 +156,7 @@ Result<void> Journal::note_trims(const Effects& turn) {
 
 // As many of the range's first records as make up about trimmed_bytes, or fewer; 0: it has none.
 std::size_t Journal::first_records(const Trim& trim, std::size_t most) const {
-    Cursor cursor(first_size_.get(), trim.table);
+    Cursor cursor(access(trim.table).first_size.get(), trim.table);
     cursor.with(2, trim.first).with(3, trim.last);
     if (!cursor.next()) return 0;
     return std::clamp<std::size_t>(trimmed_bytes / (cursor.number(0) + 1), 1, most);
@@ -156,7 +168,7 @@ Result<void> Journal::trim_some(std::size_t work) {
         const Trim& trim = trims_.front();
         const std::size_t count = first_records(trim, work);
         if (count > 0) {
-            Cursor cursor(trim_.get(), trim.table);
+            Cursor cursor(access(trim.table).trim.get(), trim.table);
             cursor.with(2, trim.first).with(3, trim.last).with(4, count).next();
             if (!cursor.done()) return broken("write");
             are_large = count < work;
@@ -219,7 +231,7 @@ bool Journal::merge(Cursor& stored, Table table, ByteView first, std::optional<B
 }
 
 void Journal::scan(Table table, const Visit& visit) const {
-    Cursor cursor(scan_.get(), table);
+    Cursor cursor(access(table).scan.get(), table);
     const auto each = [&](ByteView key, ByteView value) {
         visit(key, value);
         return true;
@@ -232,7 +244,7 @@ std::optional<Bytes> Journal::read(Table table, ByteView key) const {
         return record->value ? std::optional(copy_of(*record->value)) : std::nullopt;
     }
     if (!trimmed(table, key, key).empty()) return std::nullopt;
-    Cursor cursor(read_.get(), table);
+    Cursor cursor(access(table).read.get(), table);
     cursor.with(2, key);
     if (cursor.next()) return copy_of(cursor.field(0));
     if (!cursor.done()) remember("read");
@@ -241,7 +253,7 @@ std::optional<Bytes> Journal::read(Table table, ByteView key) const {
 
 Result<std::vector<Entry>> Journal::range(Table table, ByteView first, ByteView last,
                                           std::size_t bytes_max) const {
-    Cursor cursor(range_.get(), table);
+    Cursor cursor(access(table).range.get(), table);
     cursor.with(2, first).with(3, last);
     std::vector<Entry> entries;
     std::size_t total = 0;

@@ -2,6 +2,8 @@
 
 #include "base/assert.hpp"
 
+#include "journal/bulk.hpp"
+
 #include <array>
 #include <utility>
 
@@ -37,6 +39,7 @@ Bytes Recent::row_of(std::span<const Effects* const> turns) {
     Bytes row;
     for (const Effects* turn : turns) {
         for (const Stored& stored : turn->stored()) {
+            if (is_bulk(stored.table)) continue;
             row.push_back(static_cast<std::uint8_t>(stored.table));
             row.push_back(static_cast<std::uint8_t>(kind_of(stored)));
             append_length(row, stored.key.size);

@@ -120,6 +120,59 @@ TEST_CASE("a backup has its mark, and follows erasures in its copied part", "[jo
     CHECK(records_in(copy) == 10);
 }
 
+TEST_CASE("bulk records are read, trimmed and copied like the others", "[journal][backup]") {
+    const Scratch scratch;
+    auto journal = opened(scratch.file("journal.db"));
+    const std::string chunk(30'000, 'c');
+    const auto key_of = [](int number) { return copy_of(view_of(std::to_string(number))); };
+    const auto keep = [&](const Effects& effects) {
+        const Effects* turns[] = {&effects};
+        REQUIRE(journal->commit(turns));
+    };
+    Effects first;
+    for (int i = 100; i < 160; ++i) first.persist(Table::cause_chunks, key_of(i), view_of(chunk));
+    keep(first);
+    auto backup = journal->begin_backup(scratch.file("copy.db"));
+    REQUIRE(backup);
+    REQUIRE_FALSE((*backup)->step().value());
+    Effects second;
+    second.trim(Table::cause_chunks, key_of(100), key_of(109));
+    second.erase(Table::cause_chunks, key_of(110));
+    second.persist(Table::cause_chunks, key_of(111), view_of("changed"));
+    keep(second);
+    REQUIRE((*backup)->step().value());
+    backup->reset();
+    journal.reset();
+    for (const char* name : {"journal.db", "copy.db"}) {
+        journal = opened(scratch.file(name));
+        settle_and_measure(*journal);
+        const auto rows = journal->range(Table::cause_chunks, key_of(100), key_of(999), 1U << 22U);
+        REQUIRE(rows.value().size() == 49);
+        CHECK(text_of(rows->front().value) == "changed");
+        CHECK(journal->read(Table::cause_chunks, key_of(159)) == copy_of(view_of(chunk)));
+        CHECK(journal->space().used < 55 * chunk.size());
+    }
+}
+
+TEST_CASE("a journal without the bulk table gains it", "[journal][backup]") {
+    const int format = GENERATE(2, 5, 6);
+    const Scratch scratch;
+    const std::string path = scratch.file("journal.db");
+    REQUIRE(commit(*opened(path), 1));
+    sqlite3* database = nullptr;
+    REQUIRE(sqlite3_open(path.c_str(), &database) == SQLITE_OK);
+    const std::string sql = "DROP TABLE bulk; PRAGMA user_version = " + std::to_string(format);
+    CHECK(sqlite3_exec(database, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK);
+    REQUIRE(sqlite3_close(database) == SQLITE_OK);
+    REQUIRE(check_file(path, Mend::yes));
+    Effects effects;
+    effects.persist(Table::cause_filters, view_of("key"), view_of("filter"));
+    const Effects* turns[] = {&effects};
+    REQUIRE(opened(path)->commit(turns));
+    CHECK(opened(path)->read(Table::cause_filters, view_of("key")) == copy_of(view_of("filter")));
+    CHECK(records_in(path) == 1);
+}
+
 TEST_CASE("a mostly unused journal shrinks, and keeps its records", "[journal][backup]") {
     const Scratch scratch;
     const std::string path = scratch.file("journal.db");
