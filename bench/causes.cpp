@@ -1,14 +1,18 @@
-// Throughput of tasks and events with the recording of causes on and off, in one run.
+// The cost of recording causes, and their byte budget. A run takes about 90 s.
 //
-//     causes DIRECTORY [ROUNDS=7] [TASKS=30000] [EVENTS=150000]
+//     causes DIRECTORY [ROUNDS=15] [SLICE_MS=500]
 //
-// Each measurement starts a fresh mesh of three embedded nodes under DIRECTORY. Node 1 offers or
-// publishes with 64 calls in flight, and node 2 runs the worker or the consumer. The time ends with
-// the last result or the last handled event. "Off" is Options::causes_bytes = 0.
+// For each workload, two meshes of three embedded nodes run under DIRECTORY, one of them with
+// Options::causes_bytes = 0. Node 1 offers or publishes with 64 calls in flight, and node 2 runs
+// the worker or the consumer. A round loads each mesh for one slice, in alternating order. A slice
+// ends with the last result or the last handled event.
 //
-// A round measures off and on, in alternating order. For each workload, with and without a trace
-// that the client has begun, the program prints the median rates and the median of the rounds'
-// costs, with their range. A round also takes the CPU time of all three nodes.
+// The program prints the medians of the rounds: the rates, the CPU time of all nodes per operation,
+// and the cost of recording in both. `total_cost_percent` compares the sums of all rounds, so it
+// includes rare work such as checkpoints. Each workload runs with and without a client's trace.
+//
+// Then it publishes ten times the events that fill a small budget, and prints the most bytes of
+// steps that an audit found at any node. It exits with 1 if they exceed the budget.
 #include <starling/starling.hpp>
 #include <starling/text_file.hpp>
 
@@ -20,6 +24,7 @@
 #include <ctime>
 #include <filesystem>
 #include <iostream>
+#include <limits>
 #include <string>
 #include <thread>
 #include <tuple>
@@ -31,6 +36,7 @@ namespace {
 using namespace std::chrono_literals;
 using starling::Node;
 namespace fs = std::filesystem;
+using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t in_flight = 64;
 const std::string padding(100, 'x');
@@ -42,7 +48,7 @@ T checked(starling::Result<T> result) {
     std::_Exit(1);
 }
 
-std::vector<Node> open_mesh(const fs::path& root, bool records) {
+std::vector<Node> open_mesh(const fs::path& root, std::uint64_t causes_bytes) {
     fs::create_directories(root);
     starling::NewMesh mesh{.name = "bench", .root_key_file = root / "root.key"};
     std::vector<starling::Options> options(3);
@@ -57,18 +63,29 @@ std::vector<Node> open_mesh(const fs::path& root, bool records) {
         each.mesh_file = mesh_file;
         each.bind = "127.0.0.1:0";
         if (!nodes.empty()) each.join = {nodes.front().bound()};
-        if (!records) each.causes_bytes = 0;
+        each.causes_bytes = causes_bytes;
         nodes.push_back(checked(Node::open(each)));
     }
     for (Node& node : nodes) checked(node.when_ready().wait(1min));
     return nodes;
 }
 
+struct Workload {
+    bool offers = false;
+    bool is_traced = false;
+};
+
+// A slice ends after so many calls or at that time.
+struct Slice {
+    std::uint64_t calls = std::numeric_limits<std::uint64_t>::max();
+    Clock::time_point until = Clock::time_point::max();
+};
+
 // Begins a call whenever one has ended.
 struct Client {
     Node& node;
     bool offers = false;
-    std::uint64_t wanted = 0;
+    Slice slice;
     std::uint64_t begun = 0;
     std::uint64_t ended = 0;
 
@@ -76,8 +93,8 @@ struct Client {
         const std::string subject = "subject-" + std::to_string(begun++ % 256);
         const auto next = [this](auto result) {
             checked(std::move(result));
-            if (++ended == wanted) return node.stop();
-            if (begun < wanted) begin();
+            if (begun < slice.calls && Clock::now() < slice.until) begin();
+            if (++ended == begun) node.stop();
         };
         if (offers) {
             node.offer_and_wait({.skill = "work", .payload = padding, .agent = "client"})
@@ -88,15 +105,14 @@ struct Client {
     }
 };
 
-struct Workload {
-    bool offers = false;
-    bool is_traced = false;
-    std::uint64_t count = 0;
-};
-
 struct Measured {
-    double per_second = 0;
+    double calls = 0;
+    double seconds = 0;
     double cpu_seconds = 0;
+
+    [[nodiscard]] double per_second() const { return calls / seconds; }
+
+    [[nodiscard]] double cpu_us() const { return 1e6 * cpu_seconds / calls; }
 };
 
 starling::Watch serve(Node& node, bool offers, std::atomic<std::uint64_t>& handled) {
@@ -115,64 +131,129 @@ starling::Watch serve(Node& node, bool offers, std::atomic<std::uint64_t>& handl
     }));
 }
 
-void run_calls(Node& node, const Workload& load, const std::atomic<std::uint64_t>& handled) {
-    const std::uint64_t before = handled;
-    Client client{node, load.offers, load.count};
-    while (client.begun < std::min(in_flight, load.count)) client.begin();
-    node.run();
-    while (handled < before + load.count) std::this_thread::sleep_for(1ms);
-}
+class LoadedMesh {
+public:
+    LoadedMesh(const fs::path& root, const Workload& load, std::uint64_t causes_bytes)
+        : load_(load),
+          nodes_(open_mesh(root, causes_bytes)),
+          watch_(serve(nodes_[1], load.offers, handled_)),
+          worker_([this] { nodes_[1].run(); }) {}
 
-Measured measure(const fs::path& root, const Workload& load, bool records) {
-    std::vector<Node> nodes = open_mesh(root, records);
-    std::atomic<std::uint64_t> handled = 0;
-    const starling::Watch watch = serve(nodes[1], load.offers, handled);
-    std::thread worker([&] { nodes[1].run(); });
-    starling::CallContext context;
-    if (load.is_traced) {
-        const auto begin = starling::calls::begin_trace({.agent = "client", .reason = "a bench"});
-        context.traceparent = checked(nodes[0].ask(begin).wait()).traceparent;
+    LoadedMesh(const LoadedMesh&) = delete;
+    LoadedMesh(LoadedMesh&&) = delete;
+    LoadedMesh& operator=(const LoadedMesh&) = delete;
+    LoadedMesh& operator=(LoadedMesh&&) = delete;
+
+    ~LoadedMesh() {
+        nodes_[1].stop();
+        worker_.join();
     }
-    const starling::TraceScope scope(context);
-    run_calls(nodes[0], {load.offers, load.is_traced, 500}, handled);  // the warm-up
-    const std::clock_t cpu = std::clock();
-    const auto start = std::chrono::steady_clock::now();
-    run_calls(nodes[0], load, handled);
-    const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
-    const double used = static_cast<double>(std::clock() - cpu) / CLOCKS_PER_SEC;
-    nodes[1].stop();
-    worker.join();
-    return {static_cast<double>(load.count) / took.count(), used};
-}
 
-double median(std::vector<double> numbers) {
-    std::ranges::sort(numbers);
-    return (numbers[numbers.size() / 2] + numbers[(numbers.size() - 1) / 2]) / 2;
-}
+    Measured run(const Slice& slice) {
+        const starling::TraceScope scope(context());
+        const std::uint64_t before = handled_;
+        const std::clock_t cpu = std::clock();
+        const auto start = Clock::now();
+        Client client{nodes_[0], load_.offers, slice};
+        while (client.begun < std::min(in_flight, slice.calls)) client.begin();
+        nodes_[0].run();
+        while (handled_ < before + client.ended) std::this_thread::sleep_for(1ms);
+        const std::chrono::duration<double> took = Clock::now() - start;
+        std::this_thread::sleep_for(100ms);  // so that its last work counts for this mesh
+        return {static_cast<double>(client.ended), took.count(),
+                static_cast<double>(std::clock() - cpu) / CLOCKS_PER_SEC};
+    }
 
-void compare(const fs::path& root, const Workload& load, std::uint64_t rounds) {
-    std::vector<double> off_rates;
-    std::vector<double> on_rates;
-    std::vector<double> costs;
-    std::vector<double> cpu_costs;
-    for (std::uint64_t round = 0; round < rounds; ++round) {
-        Measured off;
-        Measured on;
-        for (const bool records : {round % 2 == 0, round % 2 != 0}) {
-            (records ? on : off) = measure(root, load, records);
-            fs::remove_all(root);
+    // The bytes of steps at each node.
+    std::vector<std::uint64_t> steps_bytes() {
+        std::vector<std::uint64_t> bytes;
+        bytes.reserve(nodes_.size());
+        for (Node& node : nodes_) {
+            bytes.push_back(checked(node.ask(starling::calls::verify_audit()).wait()).steps_bytes);
         }
-        off_rates.push_back(off.per_second);
-        on_rates.push_back(on.per_second);
-        costs.push_back(100 * (1 - on.per_second / off.per_second));
-        cpu_costs.push_back(100 * (on.cpu_seconds / off.cpu_seconds - 1));
+        return bytes;
     }
+
+private:
+    starling::CallContext context() {
+        if (!load_.is_traced) return {};
+        const auto begin = starling::calls::begin_trace({.agent = "client", .reason = "a bench"});
+        return {.traceparent = checked(nodes_[0].ask(begin).wait()).traceparent};
+    }
+
+    Workload load_;
+    std::atomic<std::uint64_t> handled_ = 0;
+    std::vector<Node> nodes_;
+    starling::Watch watch_;
+    std::thread worker_;
+};
+
+struct Round {
+    Measured off;
+    Measured on;
+
+    [[nodiscard]] double cost() const { return 100 * (1 - on.per_second() / off.per_second()); }
+};
+
+void print_rounds(const Workload& load, const std::vector<Round>& rounds) {
+    const auto print_median = [&](const char* name, double (*figure)(const Round&)) {
+        std::vector<double> all(rounds.size());
+        std::ranges::transform(rounds, all.begin(), figure);
+        std::ranges::sort(all);
+        const double median = (all[all.size() / 2] + all[(all.size() - 1) / 2]) / 2;
+        std::cout << R"(, ")" << name << R"(": )" << median;
+    };
     std::cout << R"({"workload": ")" << (load.offers ? "tasks" : "events") << R"(", "traced": )"
-              << (load.is_traced ? "true" : "false") << R"(, "off_per_second": )"
-              << median(off_rates) << R"(, "on_per_second": )" << median(on_rates)
-              << R"(, "cost_percent": )" << median(costs) << R"(, "cost_range": [)"
-              << std::ranges::min(costs) << ", " << std::ranges::max(costs)
-              << R"(], "cpu_cost_percent": )" << median(cpu_costs) << "}" << std::endl;
+              << (load.is_traced ? "true" : "false");
+    print_median("off_per_second", [](const Round& each) { return each.off.per_second(); });
+    print_median("on_per_second", [](const Round& each) { return each.on.per_second(); });
+    print_median("cost_percent", [](const Round& each) { return each.cost(); });
+    print_median("off_cpu_us", [](const Round& each) { return each.off.cpu_us(); });
+    print_median("on_cpu_us", [](const Round& each) { return each.on.cpu_us(); });
+    print_median("cpu_cost_percent", [](const Round& each) {
+        return 100 * (each.on.cpu_us() / each.off.cpu_us() - 1);
+    });
+    Round total;
+    for (const Round& each : rounds) {
+        total.off = {total.off.calls + each.off.calls, total.off.seconds + each.off.seconds};
+        total.on = {total.on.calls + each.on.calls, total.on.seconds + each.on.seconds};
+    }
+    const auto [least, most] = std::ranges::minmax(rounds, {}, &Round::cost);
+    std::cout << R"(, "cost_range": [)" << least.cost() << ", " << most.cost()
+              << R"(], "total_cost_percent": )" << total.cost() << "}" << std::endl;
+}
+
+void compare(const fs::path& root, const Workload& load, std::uint64_t count,
+             std::chrono::milliseconds slice) {
+    LoadedMesh off(root / "off", load, 0);
+    LoadedMesh on(root / "on", load, starling::Options().causes_bytes);
+    for (LoadedMesh* mesh : {&off, &on}) mesh->run({.calls = 500});  // the warm-up
+    std::vector<Round> rounds(count);
+    bool is_on_first = false;
+    for (Round& round : rounds) {
+        if (is_on_first) round.on = on.run({.until = Clock::now() + slice});
+        round.off = off.run({.until = Clock::now() + slice});
+        if (!is_on_first) round.on = on.run({.until = Clock::now() + slice});
+        is_on_first = !is_on_first;
+    }
+    print_rounds(load, rounds);
+}
+
+bool stays_within_budget(const fs::path& root) {
+    constexpr std::uint64_t budget = 1U << 20U;
+    constexpr std::uint64_t sample = 1000;
+    LoadedMesh mesh(root, {}, budget);
+    mesh.run({.calls = sample});
+    const std::uint64_t filling = sample * budget / std::ranges::max(mesh.steps_bytes());
+    std::uint64_t most = 0;
+    for (int times = 0; times < 10; ++times) {
+        mesh.run({.calls = filling});
+        if (times % 3 == 0) most = std::max(most, std::ranges::max(mesh.steps_bytes()));
+    }
+    std::cout << R"({"budget_bytes": )" << budget << R"(, "events_that_fill_it": )" << filling
+              << R"(, "events": )" << sample + 10 * filling << R"(, "most_steps_bytes": )" << most
+              << "}" << std::endl;
+    return most <= budget;
 }
 
 }  // namespace
@@ -181,11 +262,10 @@ int main(int count, char** words) {
     const auto number = [&](int place, std::uint64_t otherwise) -> std::uint64_t {
         return place < count ? std::strtoull(words[place], nullptr, 10) : otherwise;
     };
-    const std::uint64_t rounds = number(2, 7);
-    const std::uint64_t tasks = number(3, 30'000);
-    const std::uint64_t events = number(4, 150'000);
-    if (count < 2 || rounds == 0 || tasks == 0 || events == 0) {
-        std::cerr << "usage: causes DIRECTORY [ROUNDS] [TASKS] [EVENTS]\n";
+    const std::uint64_t rounds = number(2, 15);
+    const std::chrono::milliseconds slice(number(3, 500));
+    if (count < 2 || rounds == 0 || slice <= 0ms) {
+        std::cerr << "usage: causes DIRECTORY [ROUNDS] [SLICE_MS]\n";
         return 2;
     }
     const fs::path root = fs::path(words[1]) / "causes-mesh";
@@ -193,9 +273,12 @@ int main(int count, char** words) {
         std::cerr << root.string() << " exists: remove it, or name another directory\n";
         return 2;
     }
-    for (const bool is_traced : {false, true}) {
-        compare(root, {true, is_traced, tasks}, rounds);
-        compare(root, {false, is_traced, events}, rounds);
+    for (const Workload load :
+         {Workload{true, false}, {false, false}, {true, true}, {false, true}}) {
+        compare(root, load, rounds, slice);
+        fs::remove_all(root);
     }
-    return 0;
+    const bool is_within = stays_within_budget(root);
+    fs::remove_all(root);
+    return is_within ? 0 : 1;
 }
