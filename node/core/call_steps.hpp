@@ -1,8 +1,9 @@
 // The cause of a client's call, and the steps that are known only from a call's response.
 //
 // Calls with a `trace` field take their cause along in it, and their services record the steps. A
-// reservation, a settlement, a cancellation, a proposal and a ballot have no such field, and may be
-// answered in many places. Their step is recorded here, when the first response is a success.
+// call about a reservation, register, claim or proposal has no such field, and may be answered in
+// many places. So is a cancellation, and the reading of a message. Their step is recorded here,
+// when the first response is a success.
 //
 // Invariants:
 //   I1  A call whose client has left before the response has no step.
@@ -56,6 +57,11 @@ public:
     void expect(CallId call, const TaskCancelAsk& ask, const Turn& turn);
     void expect(CallId call, const DecideProposeAsk& ask, const Turn& turn);
     void expect(CallId call, const DecideVoteAsk& ask, const Turn& turn);
+    void expect(CallId call, const RegisterCasAsk& ask, const Turn& turn);
+    void expect(CallId call, const ClaimAsk& ask, const Turn& turn);
+    void expect(CallId call, const ClaimAddAsk& ask, const Turn& turn);
+    void expect(CallId call, const ClaimEndAsk& ask, const Turn& turn);
+    void expect(CallId call, const MailReadAsk& ask, const Turn& turn);
 
     // Returns whether it has seen a response that it expected.
     bool on_answers(const Effects& out, Moment now);

@@ -2,6 +2,8 @@
 
 #include "base/json_numbers.hpp"
 #include "node/kit/key_records.hpp"
+#include "node/kit/reserved.hpp"
+#include "quorum/record.hpp"
 
 #include <algorithm>
 
@@ -119,6 +121,11 @@ Cause step_of_conflict(const crdt::View& view) {
         *std::ranges::min_element(view.siblings, {}, &crdt::Sibling::version);
     const Cause write = step_of_write(shown_trace(first.author.trace, 0).carried, first.version);
     return {write.trace, step_id(StepKind::conflict, std::string_view(view.key), sum)};
+}
+
+bool has_steps(std::string_view key) {
+    return !key.starts_with(reserved_prefix) || key == quorum::rules_key ||
+           key.starts_with(contract_prefix);
 }
 
 std::string value_in_brief(const Value& value) {

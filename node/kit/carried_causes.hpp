@@ -51,6 +51,9 @@ void adopt_cause_of_call(std::string& trace, const Turn& turn);
 // REQUIRES: the view has siblings, and no rule has merged them.
 [[nodiscard]] Cause step_of_conflict(const crdt::View& view);
 
+// Whether the writes of this key have steps. Most reserved keys need an admin token to be read.
+[[nodiscard]] bool has_steps(std::string_view key);
+
 // A short text like JSON, for the detail of a step.
 [[nodiscard]] std::string value_in_brief(const Value& value);
 

@@ -57,6 +57,10 @@ struct Cause {
 [[nodiscard]] StepId write_step_id(const crdt::Dot& batch);
 [[nodiscard]] std::string step_hex(StepId step);
 
+// The names that tell a claim from an act, and a register from a key.
+inline constexpr std::string_view claim_step_name = "a claim";
+inline constexpr std::string_view register_step_name = "register";
+
 // A step, as views of the caller's data.
 struct StepNote {
     static constexpr std::size_t text_bytes = 256;
@@ -77,6 +81,7 @@ struct StepNote {
     std::span<const std::string_view> others{};  // further subjects
     bool behind = false;
     std::span<const crdt::Dot> lacked{};  // the sender had seen these batches, and this node not
+    const NodeId* agent_node = nullptr;   // where the agent runs, if that is not this node
 };
 
 class CauseLog {

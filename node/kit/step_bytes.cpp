@@ -11,6 +11,8 @@ constexpr std::size_t step_head_bytes = 44;
 constexpr std::size_t step_id_offset = 4;
 constexpr std::size_t step_cause_bytes = TraceId::size + 8;
 constexpr std::size_t step_dot_bytes = NodeId::size + 16;
+constexpr std::size_t step_flag_behind = 1;
+constexpr std::size_t step_flag_agent_node = 2;
 
 // It does not cut inside a UTF-8 character.
 std::string_view cut_step_text(std::string_view text, std::size_t limit) {
@@ -97,6 +99,7 @@ std::size_t room_for_step(const StepNote& step) {
     for (const auto other : first_of_step_list(step.others, StepNote::others_max)) {
         size += room(other);
     }
+    if (step.agent_node != nullptr) size += NodeId::size;
     return size + std::min(step.also.size(), StepNote::also_max) * step_cause_bytes +
            std::min(step.lacked.size(), StepNote::lacked_max) * step_dot_bytes;
 }
@@ -136,7 +139,8 @@ void append_step(Bytes& out, const StepNote& step, std::uint64_t at_us) {
     std::uint8_t* const begin = out.data() + start;
     StepWriter writer{begin + 2};
     writer.byte(static_cast<std::size_t>(step.kind));
-    writer.byte(step.behind ? 1 : 0);
+    writer.byte((step.behind ? step_flag_behind : 0) |
+                (step.agent_node != nullptr ? step_flag_agent_node : 0));
     writer.number(step.id);
     writer.bytes(cause_after(step.cause, step.id).trace.view());
     writer.number(at_us);
@@ -147,6 +151,7 @@ void append_step(Bytes& out, const StepNote& step, std::uint64_t at_us) {
     for (const std::string_view other : others) writer.text(other);
     for (const auto text : {step.agent, step.name, step.reason, step.detail}) writer.text(text);
     write_step_links(writer, step);
+    if (step.agent_node != nullptr) writer.bytes(step.agent_node->view());
     const auto size = static_cast<std::size_t>(writer.at - begin);
     StepWriter{begin}.length(size);
     out.resize(start + size);
@@ -163,6 +168,8 @@ bool take_step(ByteView& rest, StepHead& head) {
     (void)in.number();
     head.subjects.assign(1, in.text());
     for (std::size_t left = in.byte(); left > 0; --left) head.subjects.push_back(in.text());
+    for (int skipped = 0; skipped < 4; ++skipped) (void)in.text();
+    head.continued = in.byte() > 0 && in.id<TraceId>().is_zero() ? in.number() : 0;
     if (in.ok) rest = rest.subspan(size);
     return in.ok;
 }
@@ -173,17 +180,21 @@ std::optional<RecordedStep> decoded_step(ByteView bytes) {
     const std::size_t kind = in.byte();
     if (!is_whole || kind > static_cast<std::size_t>(last_of(StepKind{}))) return std::nullopt;
     RecordedStep step{.kind = static_cast<StepKind>(kind)};
-    step.behind = in.byte() != 0;
+    const std::size_t flags = in.byte();
+    step.behind = (flags & step_flag_behind) != 0;
     step.id = in.number();
     step.trace = in.id<TraceId>();
     step.at_us = in.number();
     step.causes.push_back({step.trace, in.number()});
-    step.subjects.emplace_back(in.text());
-    for (std::size_t left = in.byte(); left > 0; --left) step.subjects.emplace_back(in.text());
+    step.subjects.emplace_back(cut_step_text(in.text(), StepNote::subject_bytes));
+    for (std::size_t left = in.byte(); left > 0; --left) {
+        step.subjects.emplace_back(cut_step_text(in.text(), StepNote::text_bytes));
+    }
     for (std::string* text : {&step.agent, &step.name, &step.reason, &step.detail}) {
-        *text = in.text();
+        *text = cut_step_text(in.text(), StepNote::text_bytes);
     }
     read_step_links(in, step);
+    if ((flags & step_flag_agent_node) != 0) step.agent_node = in.id<NodeId>();
     if (!in.ok) return std::nullopt;
     return step;
 }

@@ -50,7 +50,7 @@ async def test_a_settlement_at_another_node_leads_to_its_reservation(dev: Privat
         steps = await story(ann, "steps-17", "trace", "reserve", "settle")
         assert steps["reserve"].causes == [steps["trace"].id]
         assert steps["settle"].causes == [steps["reserve"].id]
-        assert steps["settle"].detail == "40 of 60 counts"
+        assert steps["settle"].detail == "40 of 60 used"
 
 
 async def test_a_decision_has_its_ballots_and_an_answer_its_question(dev: PrivateMesh) -> None:

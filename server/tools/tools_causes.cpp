@@ -14,7 +14,7 @@ constexpr std::size_t story_steps_shown = 40;
 Value::Map shown_step(const CauseStep& step) {
     Value::Map shown{{"at", time_text(step.at_us / 1000)}, {"what", step.what}};
     if (!step.agent.empty()) shown["agent"] = step.agent;
-    if (!step.reason.empty()) shown["reason"] = step.reason;
+    if (!step.reason.empty() && step.reason != step.what) shown["reason"] = step.reason;
     if (!step.detail.empty()) shown["detail"] = step.detail;
     if (step.behind) shown["on_stale_state"] = true;
     return shown;

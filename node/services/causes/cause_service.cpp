@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 namespace starling::node {
 namespace {
@@ -95,8 +96,10 @@ void CauseService::flush(const Turn& turn) {
     const auto keeper =
         STARLING_MUTANT(387, keeper_of_copies(gossip_, turn), std::optional<NodeId>());
     ByteView rest = log_.buffered();
-    for (ByteView steps = take_chunk_of_steps(rest); !steps.empty();
-         steps = take_chunk_of_steps(rest)) {
+    while (!rest.empty()) {
+        const bool fits = rest.size() <= StepStore::chunk_bytes;
+        const ByteView steps = fits ? std::exchange(rest, ByteView()) : take_chunk_of_steps(rest);
+        if (steps.empty()) break;
         if (!log_.is_disk_low()) store_.append(gossip_.id(), steps, turn.now.wall, turn.out);
         if (keeper) turn.out.send(*keeper, StepsCopied{copy_of(steps)});
     }
@@ -128,7 +131,8 @@ void CauseService::on(CallId call, const WhyAsk& ask, const Turn& turn) {
         return refuse_cause_call(
             call,
             "'" + printable(query.version.substr(0, 128)) + "' is not the version of a shared key",
-            "give a version that `starling history` shows, or the id of a step as the thing", turn);
+            "give a version from `starling history --json`, or the id of a step as the thing",
+            turn);
     }
     const StepId write =
         version ? write_step_id({{version->node, version->boot}, version->counter}) : 0;
@@ -152,8 +156,9 @@ void CauseService::on(CallId call, const CauseMapAsk& ask, const Turn& turn) {
 }
 
 // In a large mesh the members that have a connection to this node are asked first.
-void CauseService::begin_query(CallId call, Inquiry inquiry, const Turn& turn) {
-    Query query{.inquiry = std::move(inquiry), .members = {gossip_.id()}};
+void CauseService::begin_query(CallId call, Inquiry&& inquiry, const Turn& turn) {
+    Query& query = queries_.try_emplace(call, std::move(inquiry)).first->second;
+    query.members.insert(gossip_.id());
     std::vector<gossip::MemberView> members = gossip_.members();
     std::stable_partition(members.begin(), members.end(), [&](const gossip::MemberView& member) {
         return std::ranges::binary_search(turn.links, member.id);
@@ -167,7 +172,6 @@ void CauseService::begin_query(CallId call, Inquiry inquiry, const Turn& turn) {
             is_reachable_for_steps(member) && query.members.size() < members_asked_max;
         (is_asked ? query.members : query.silent).insert(member.id);
     }
-    queries_.emplace(call, std::move(query));
 }
 
 // Returns true when it has answered the call.

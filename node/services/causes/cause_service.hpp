@@ -68,6 +68,8 @@ private:
     using Inquiry = std::variant<WhyInquiry, MapInquiry>;
 
     struct Query {
+        explicit Query(Inquiry&& begun) : inquiry(std::move(begun)) {}
+
         Inquiry inquiry;
         GatheredSteps gathered{};
         std::set<NodeId> members{};  // that are asked, this node among them
@@ -84,7 +86,7 @@ private:
         StepSearch search;
     };
 
-    void begin_query(CallId call, Inquiry inquiry, const Turn& turn);
+    void begin_query(CallId call, Inquiry&& inquiry, const Turn& turn);
     [[nodiscard]] bool advance(CallId call, Query& query, const Turn& turn);
     void answer(CallId call, const Query& query, const Turn& turn) const;
     void advance_search(std::uint64_t tag, std::span<const FetchedRecord> records,

@@ -45,6 +45,7 @@ static_assert(step_phrases.size() == static_cast<std::size_t>(last_of(StepKind{}
 std::string phrase_of_step(const CauseStep& step) {
     if (step.kind == StepKind::trace && !step.reason.empty()) return step.reason;
     const bool is_act = step.kind == StepKind::act || step.kind == StepKind::act_end;
+    if (is_act && step.name == claim_step_name && step.subject.empty()) return "ended a claim";
     std::string name = step.name;
     if (name.empty()) name = is_act ? "an act" : step.subject;
     std::string what;
@@ -72,6 +73,21 @@ LackedWrite lacked_write_of(const crdt::Dot& dot, const GatheredSteps& all,
         lacked.at_us = write->at_us;
     }
     return lacked;
+}
+
+// The coordinator of a vote records its ballots, and an elector's node the handling of its request.
+NodeId node_of_agent(const GatheredStep& step, const GatheredSteps& all) {
+    if (step.kind != StepKind::ballot || step.causes.empty()) {
+        return step.agent_node.value_or(step.node);
+    }
+    const GatheredStep* latest = nullptr;
+    for (const auto& [id, other] : all.steps) {
+        const bool is_request = other.kind == StepKind::handle && other.agent == step.agent &&
+                                !other.causes.empty() &&
+                                other.causes.front().step == step.causes.front().step;
+        if (is_request && (latest == nullptr || other.at_us > latest->at_us)) latest = &other;
+    }
+    return latest == nullptr ? step.node : latest->node;
 }
 
 void keep_gathered(GatheredSteps& all, GatheredStep step) {
@@ -123,8 +139,9 @@ CauseStep shown_step(const GatheredStep& step, const GatheredSteps& all,
     shown.trace = step.trace.hex();
     shown.at_us = step.at_us;
     shown.agent = shown_step_text(step.agent);
-    shown.node = step.node.hex();
-    shown.node_name = member_name_of(members, step.node);
+    const NodeId node = node_of_agent(step, all);
+    shown.node = node.hex();
+    shown.node_name = member_name_of(members, node);
     shown.kind = step.kind;
     shown.subject = shown_step_text(step.subjects.front());
     shown.name = shown_step_text(step.name);

@@ -67,6 +67,7 @@ struct MapTally {
             delays[{cause->agent, step.agent, step.kind, step.name}].push_back(delay);
         }
         if (step.kind != StepKind::write && step.kind != StepKind::erase) return;
+        if (step.name == register_step_name) return;  // compare-and-set is its rule
         for (const std::string& key : step.subjects) {
             std::set<std::string>& of_key = writers[key];
             if (of_key.size() < writers_of_key_max) of_key.insert(step.agent);

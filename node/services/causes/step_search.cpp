@@ -137,7 +137,8 @@ void StepSearch::match(const NodeId& node, const StepHead& head) {
     const bool is_in_window =
         query_.since_us != 0 && head.at_us >= query_.since_us &&
         (node == self_ || std::ranges::find(query_.absent, node) != query_.absent.end());
-    if (is_in_window || traces_.contains(head.trace)) by_trace_.add(node, head.bytes);
+    const bool is_sequel = head.continued != 0 && traces_.contains(sequels_of(head.continued));
+    if (is_in_window || is_sequel || traces_.contains(head.trace)) by_trace_.add(node, head.bytes);
 }
 
 StepsGiven StepSearch::result(std::uint64_t round) const {

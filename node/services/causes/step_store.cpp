@@ -138,6 +138,7 @@ void StepStore::index(const StepChunk& chunk, std::size_t stored_bytes) {
     for (ByteView rest = chunk.steps; take_step(rest, head);) {
         add_to_filter(filter_, head.id);
         add_to_filter(filter_, filter_key_of(head.trace));
+        if (head.continued != 0) add_to_filter(filter_, filter_key_of(sequels_of(head.continued)));
         for (const auto subject : head.subjects) add_to_filter(filter_, filter_key_of(subject));
     }
 }

@@ -34,6 +34,42 @@ bool is_step_on_key(StepKind kind) {
            kind == StepKind::resolve;
 }
 
+// The earlier step that this one names without its trace, or 0.
+StepId continued_by(const GatheredStep& step) {
+    const auto link = std::ranges::find(step.causes, TraceId{}, &Cause::trace);
+    return link == step.causes.end() ? 0 : link->step;
+}
+
+// The steps that another call may continue: with an answer, a settlement, a ballot, the end of a
+// claim, or the cancellation of a task that has no result.
+std::vector<StepId> open_ended_steps(std::span<const GatheredStep* const> steps) {
+    std::set<std::string_view> finished;
+    for (const GatheredStep* step : steps) {
+        if (step->kind == StepKind::result) finished.insert(step->subjects.front());
+    }
+    std::vector<StepId> open;
+    for (const GatheredStep* step : steps) {
+        const StepKind kind = step->kind;
+        const bool is_open =
+            kind == StepKind::question || kind == StepKind::reserve || kind == StepKind::vote ||
+            (kind == StepKind::act && step->name == claim_step_name) ||
+            (kind == StepKind::offer && !finished.contains(step->subjects.front()));
+        if (is_open) open.push_back(step->id);
+    }
+    return open;
+}
+
+// A step that continues an earlier one and has no other cause is shown in the trace of that one.
+TraceId shown_trace_of(const GatheredStep& step, const GatheredSteps& all) {
+    const GatheredStep* first = &step;
+    if (step.kind == StepKind::decision && !step.causes.empty()) {
+        first = all.find(step.causes.front().step);  // the last ballot
+    }
+    const bool is_alone = first != nullptr && first->causes.size() == 1;
+    const GatheredStep* earlier = is_alone ? all.find(continued_by(*first)) : nullptr;
+    return earlier == nullptr ? step.trace : earlier->trace;
+}
+
 // The live value of a key keeps the agent, reason and cause of its write.
 template <class Live>
 GatheredStep rebuilt_write(const std::string& key, const Live& live) {
@@ -152,6 +188,9 @@ void WhyInquiry::choose_targets(GatheredSteps& all) {
         if (step.trace == named_.trace) of_trace.push_back(&step);
     }
     std::ranges::sort(about, is_newer_step);
+    // The copy of a strict deletion may lack its author, whom the recorded step names.
+    const bool is_deleted = write_ == 0 && !live_.empty() && live_.front().kind == StepKind::erase;
+    if (is_deleted && !about.empty() && about.front()->kind == StepKind::erase) live_.clear();
     for (const GatheredStep& live : live_) {
         if (STARLING_MUTANT(385, true, false)) all.steps.emplace(live.id, live);
         targets_.push_back(live.id);
@@ -197,9 +236,13 @@ WhyInquiry::Steps WhyInquiry::story(const GatheredSteps& all, const Steps& main)
         traces.insert(step->trace);
         for (const Cause& cause : step->causes) traces.insert(cause.trace);
     }
+    const auto is_in_story = [&](const GatheredStep* step) {
+        return step != nullptr && traces.contains(step->trace);
+    };
     Steps others;
     for (const auto& [id, step] : all.steps) {
-        if (traces.contains(step.trace) && !listed.contains(id)) others.push_back(&step);
+        const bool belongs = is_in_story(&step) || is_in_story(all.find(continued_by(step)));
+        if (belongs && !listed.contains(id)) others.push_back(&step);
     }
     std::ranges::sort(others, {}, [&](const GatheredStep* step) {
         return std::tuple(step->kind != StepKind::trace, steps_apart(*step, *main.front()),
@@ -222,8 +265,9 @@ StepQuery WhyInquiry::next(GatheredSteps& all) {
         }
     }
     const Steps steps = story(all, main);
-    for (const GatheredStep* step :
-         std::span(steps).first(std::min<std::size_t>(steps.size(), query_.limit))) {
+    const auto shown = std::span(steps).first(std::min<std::size_t>(steps.size(), query_.limit));
+    for (const StepId step : open_ended_steps(shown)) ask_for(query, sequels_of(step));
+    for (const GatheredStep* step : shown) {
         for (const crdt::Dot& dot : step->lacked) {
             if (all.find(write_step_id(dot)) == nullptr) ask_for(query, write_step_id(dot));
         }
@@ -241,6 +285,7 @@ Explanation WhyInquiry::answer(const GatheredSteps& all, const gossip::Gossip& m
     std::size_t bytes = 0;
     for (const GatheredStep* step : steps) {
         CauseStep next = shown_step(*step, all, members);
+        next.trace = shown_trace_of(*step, all).hex();
         next.main = shown.size() < main.size();
         bytes += encoded_size_of(next);
         if (shown.size() == query_.limit || bytes > explanation_bytes) break;
@@ -251,6 +296,11 @@ Explanation WhyInquiry::answer(const GatheredSteps& all, const gossip::Gossip& m
     explanation.truncated = all.truncated || shown.size() < steps.size();
     explanation.since_ms = all.since_ms;
     steps.resize(shown.size());
+    // A store counts from its first flush, which follows its first step.
+    for (const GatheredStep* step : steps) {
+        if (step->source == StepSource::record) continue;
+        explanation.since_ms = std::min(explanation.since_ms, step->at_us / 1000);
+    }
     if (!shown.empty()) explanation.target = shown.front().id;
     for (const std::size_t at : causal_order_of(steps)) {
         explanation.steps.push_back(std::move(shown[at]));

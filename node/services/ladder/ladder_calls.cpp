@@ -135,7 +135,7 @@ void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask,
     const Cause caller = cause_of_call(turn);
     const Cause cause = caller.step == 0 ? conflict : caller;
     const Cause own = cause_after(cause, causes_.fresh_id());
-    options.trace = carried_trace({}, own);
+    options.trace = carried_trace(caller.step == 0 ? std::string() : caller.trace.hex(), own);
     resolving_.insert(call);
     const auto then = [this, call, ask, cause, own, conflict](const Result<Written>& written,
                                                               const Turn& later) {
@@ -159,11 +159,12 @@ void LadderService::resolve_by_write(CallId call, const ConflictResolveAsk& ask,
 
 void LadderService::resolve_by_record(CallId call, const LadderRecord& record,
                                       const RungVerdict& verdict, const Turn& turn) {
-    const auto then = [this, call, verdict](const Result<LadderRecord>& ended, const Turn& later) {
+    const auto then = [this, call, verdict, caller = cause_of_call(turn)](
+                          const Result<LadderRecord>& ended, const Turn& later) {
         const bool is_own = ended && ended->driver == self_ && ended->shown.rung == verdict.rung &&
                             ended->shown.by == verdict.by && ended->shown.taken == verdict.taken &&
                             (!verdict.taken.empty() || ended->shown.value == verdict.value);
-        const auto version = is_own ? write_resolution(*ended, later) : std::nullopt;
+        const auto version = is_own ? write_resolution(*ended, later, caller) : std::nullopt;
         if (resolving_.erase(call) == 0) return;
         if (!ended) return later.out.answer(call, Failed{ended.error()});
         if (version) return later.out.answer(call, Ok{Written{*version}});

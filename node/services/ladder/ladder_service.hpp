@@ -118,7 +118,8 @@ private:
                                 const Turn& turn) const;
     void close(const LadderRecord& record, const Turn& turn);
     // Returns the version of the write; nothing if it was not made (I1).
-    std::optional<std::string> write_resolution(const LadderRecord& record, const Turn& turn);
+    std::optional<std::string> write_resolution(const LadderRecord& record, const Turn& turn,
+                                                const Cause& caller = {});
 
     // ladder_calls.cpp
     void describe(Contest& contest, const Turn& turn);

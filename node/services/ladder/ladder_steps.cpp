@@ -189,7 +189,7 @@ void LadderService::close(const LadderRecord& record, const Turn& turn) {
 }
 
 std::optional<std::string> LadderService::write_resolution(const LadderRecord& record,
-                                                           const Turn& turn) {
+                                                           const Turn& turn, const Cause& caller) {
     const Escalation& shown = record.shown;
     if (shown.state != EscalationState::resolved || record.is_closed) return std::nullopt;
     const auto conflict = conflict_at(shown.key, turn);
@@ -209,23 +209,28 @@ std::optional<std::string> LadderService::write_resolution(const LadderRecord& r
             auction::cut_text("conflict resolved (" + std::string(name_of(shown.rung)) + ") by " +
                               shown.by + (shown.reason.empty() ? "" : ": " + shown.reason));
     }
+    const Cause cause = caller.step == 0 ? local.step : caller;
     const Cause resolved =
-        cause_after(local.step, step_id(StepKind::resolve, std::string_view(shown.id)));
-    info.trace = carried_trace({}, resolved);
+        cause_after(cause, step_id(StepKind::resolve, std::string_view(shown.id)));
+    info.trace = carried_trace(caller.step == 0 ? std::string() : caller.trace.hex(), resolved);
     const auto written =
         store_.write({crdt::Operation::assign(shown.key, resolution_row(record, local, value))},
                      info, turn.neighbours, turn.now, turn.out);
     if (!written) return std::nullopt;
     const std::string_view id = shown.id;
-    const Cause answer{{}, step_id(StepKind::answer, std::string_view(shown.question))};
+    std::vector<Cause> also;
+    if (caller.step != 0) also.push_back(local.step);
+    if (shown.rung == ConflictRung::human) {
+        also.push_back({{}, step_id(StepKind::answer, std::string_view(shown.question))});
+    }
     causes_.record({.kind = StepKind::resolve,
                     .id = resolved.step,
-                    .cause = local.step,
+                    .cause = cause,
                     .agent = info.agent,
                     .subject = shown.key,
                     .reason = shown.reason,
                     .detail = name_of(shown.rung),
-                    .also = {&answer, shown.rung == ConflictRung::human ? 1U : 0U},
+                    .also = also,
                     .others = {&id, 1}},
                    turn.now);
     if (const auto item = items_.find(shown.id); item != items_.end())

@@ -127,9 +127,8 @@ void QuestionService::store(CallId call, const QuestionRequest& request, const C
 
 void QuestionService::record_end(const Result<Value>& value, const Cause& cause, Moment now) {
     const auto record = value ? unpacked_record<QuestionRecord>(*value) : std::nullopt;
-    if (!record) return;
-    const bool is_answered = record->state == QuestionState::answered;
-    if (!is_answered && record->state != QuestionState::withdrawn) return;
+    if (!record || record->is_open()) return;
+    const bool is_answered = record->state != QuestionState::withdrawn;  // perhaps by its default
     const std::string_view id = record->request.id;
     const StepKind kind = is_answered ? StepKind::answer : StepKind::cancel;
     const Cause question{{}, step_id(StepKind::question, id)};  // a query finds its trace

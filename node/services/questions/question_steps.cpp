@@ -111,6 +111,7 @@ void QuestionService::expire(const std::string& id, const Turn& turn) {
     const auto replan = [this](const Result<Value>& value, const Turn& at) {
         const auto changed = value ? unpacked_record<QuestionRecord>(*value) : std::nullopt;
         if (!changed) return;
+        if (changed->state == QuestionState::expired) record_end(value, {}, at.now);
         const auto record = replica(changed->request.id, at);
         if (record && record->is_open()) plan_expiry(*record, at.now);
     };

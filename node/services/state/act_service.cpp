@@ -204,13 +204,13 @@ std::string ActService::record_read(Section& act, const Entry& entry, const Turn
     const Cause cause = is_own ? begun : asked;
     const Cause read = cause_after(cause, causes_.fresh_id());
     act.options.trace = carried_trace(act.options.trace, read);
-    if (!causes_.is_on()) return traceparent_of(read);
+    if (!causes_.is_on() || !has_steps(entry.key)) return traceparent_of(read);
     causes_.record({.kind = StepKind::read,
                     .id = read.step,
                     .cause = cause,
                     .agent = act.options.agent,
                     .subject = entry.key,
-                    .detail = value_in_brief(entry.value()),
+                    .detail = entry.value().is_null() ? "no value" : value_in_brief(entry.value()),
                     .behind = entry.behind || !act.lacked.empty(),
                     .lacked = act.lacked},
                    turn.now);

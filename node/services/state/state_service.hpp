@@ -52,7 +52,7 @@ public:
           calls_(cores.calls),
           decisions_(cores.decisions),
           steps_(cores),
-          strict_(cores.quorum, cores.calls, cores.store, rules_) {}
+          strict_(cores.quorum, cores.calls, cores.store, rules_, cores.causes) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
     void on(CallId call, const GetAsk& ask, const Turn& turn);

@@ -101,8 +101,8 @@ void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
 }
 
 void StateSteps::record_write(const crdt::Change& change, const Turn& turn) {
-    if (change.key.starts_with(group_prefix) || !service_range(change.key).empty()) return;  // I2
-    if (!change.before && !change.after) return;
+    if (!has_steps(change.key)) return;                                                  // I2
+    if (!change.after && (!change.before || change.type == crdt::Type::agreed)) return;  // I3
     const WriteSummary summary = summary_of_change(change);
     const bool is_act = summary.kind == StepKind::act || summary.kind == StepKind::act_end;
     StepNote note{.kind = summary.kind,

@@ -4,6 +4,7 @@
 //   I1  Each operation is one step, which only the node that wrote it records. Any node can derive
 //       its id from the version of the value or the event.
 //   I2  The records of services, receipts and other reserved events have no steps.
+//   I3  StrictKeys records the deletion of a strict key, because its copy may lack the author.
 //
 // Not thread safe.
 #pragma once

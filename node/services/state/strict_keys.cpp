@@ -6,6 +6,7 @@
 #include "base/probes.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/stamped_id.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/agreement/agreement_service.hpp"
@@ -120,8 +121,8 @@ std::optional<Failed> fault_in(const WriteAsk& ask) {
 }  // namespace
 
 StrictKeys::StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-                       const StandingRules& rules)
-    : quorum_(quorum), calls_(calls), store_(store), rules_(rules) {
+                       const StandingRules& rules, CauseLog& causes)
+    : quorum_(quorum), calls_(calls), store_(store), rules_(rules), causes_(causes) {
     quorum_.judge_by(rules_);
 }
 
@@ -248,6 +249,15 @@ void StrictKeys::take_applied(const quorum::CallEnded& ended, Asked asked, const
         asked.removes = false;
     }
     asked.made = ended.version;
+    if (asked.removes && ended.version > asked.here && has_steps(asked.key)) {
+        causes_.record({.kind = StepKind::erase,
+                        .id = step_id(StepKind::erase, std::string_view(asked.key), ended.version),
+                        .cause = cause_in(asked.options.trace),
+                        .agent = asked.options.agent,
+                        .subject = asked.key,
+                        .reason = asked.options.reason},
+                       turn.now);
+    }
     // A removal leaves no record to carry its id, so only this node's copy can make the id known.
     const bool names_removal = asked.removes && !asked.options.id.empty() &&
                                ended.version == ended.snapshot.version &&

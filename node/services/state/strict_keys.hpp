@@ -25,6 +25,7 @@
 
 #include "crdt/store.hpp"
 #include "node/calls/state.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
@@ -56,7 +57,7 @@ class StrictKeys {
 public:
     // All outlive it.
     StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
-               const StandingRules& rules);
+               const StandingRules& rules, CauseLog& causes);
 
     void write(CallId program, const WriteAsk& ask, const Turn& turn);
     void on_call_ended(CallId program);
@@ -130,6 +131,7 @@ private:
     ServiceCalls& calls_;
     crdt::Store& store_;
     const StandingRules& rules_;
+    CauseLog& causes_;
     Position position_{store_};
     std::vector<Held> held_;
     std::optional<BootTime> held_due_;

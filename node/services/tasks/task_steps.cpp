@@ -56,6 +56,7 @@ void record_offer(CauseLog& causes, const TaskId& task, const auction::TaskSpec&
                    .agent = acting_agent(spec.agent, turn),
                    .subject = task.hex(),
                    .name = spec.skill,
+                   .detail = key,
                    .others = {&key, key.empty() ? 0U : 1U}},
                   turn.now);
 }
@@ -86,12 +87,14 @@ void record_auction(CauseLog& causes, const auction::Ranked& ranked, const Turn&
              .subject = id,
              .name = ranked.skill,
              .reason = row.price.reason,
-             .detail = price.empty() ? outcome : std::string(price).append(": ").append(outcome)},
+             .detail = price.empty() ? outcome : std::string(price).append(": ").append(outcome),
+             .agent_node = &row.node},
             turn.now);
         if (row.outcome != auction::BidOutcome::won) continue;
         winning_bid = {offer.trace, bid};
         winning_price = price;
         award.also = {&winning_bid, 1};
+        award.agent_node = &row.node;
     }
     const std::string reason = why_awarded(ranked, table);
     award.reason = reason;

@@ -358,6 +358,12 @@ void token_rule(CallCheck& check, MailReadAsk& ask) {
 
 // ---- causes
 
+// A story crosses prefixes, and shows the author of a live key.
+void token_rule(CallCheck& check, WhyAsk& ask) {
+    check.needs(scope::read);
+    check.reads(ask.query.thing);
+}
+
 void token_rule(CallCheck& check, TraceBeginAsk& ask) {
     check.needs(scope::write | scope::work | scope::events);
     check.acts_as(ask.start.agent);
@@ -402,8 +408,8 @@ std::vector<RightsRow> all_rights_rows() {
         rows, scope::read | scope::work);
     add_scoped<TaskSearchAsk, FindAsk>(rows, scope::read);
     add_ruled<PrefixesAsk, KeyRuleAsk>(rows);
-    add_scoped<WhyAsk, CauseMapAsk, AuditAsk>(rows, scope::read);
-    add_ruled<TraceBeginAsk>(rows);
+    add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);
+    add_ruled<WhyAsk, TraceBeginAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);

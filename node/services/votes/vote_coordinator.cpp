@@ -34,12 +34,13 @@ bool is_final_refusal(const Error& error) {
 
 }  // namespace
 
-VoteCoordinator::VoteCoordinator(const Cores& cores, StrictRecords& records)
+VoteCoordinator::VoteCoordinator(const Cores& cores, StrictRecords& records, BallotSteps& ballots)
     : gossip_(cores.gossip),
       quorum_(cores.quorum),
       rules_(cores.rules),
       calls_(cores.calls),
       records_(records),
+      ballots_(ballots),
       position_(cores.store),
       takeovers_(cores.gossip) {}
 
@@ -66,7 +67,9 @@ void VoteCoordinator::store_draft(const std::string& id, const Turn& turn) {
 
 void VoteCoordinator::drop_draft(const std::string& id) {
     const auto found = open_.find(id);
-    if (found != open_.end() && found->second.draft && !found->second.store) forget(id);
+    if (found == open_.end() || !found->second.draft || found->second.store) return;
+    forget(id);
+    ballots_.forget(id);
 }
 
 void VoteCoordinator::follow(const std::string& id, const VoteRecord& record, BootTime now) {
@@ -173,6 +176,7 @@ void VoteCoordinator::consult(const std::string& id, const VoteRecord& record) {
             const Consulted consulted =
                 end ? *end : Consulted{ConsultEnd::failed, {}, end.error().message};
             open_.at(id).answers.push_back(vote_answer_of(*asked, elector, consulted));
+            ballots_.on_cast(id, *asked, open_.at(id).answers.back(), at.now);
             steps_.set(id, at.now.boot_time);
         };
         ask.agent = record.terms.electors[elector];

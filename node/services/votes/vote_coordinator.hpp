@@ -24,6 +24,7 @@
 #include "node/kit/step_timers.hpp"
 #include "node/kit/strict_records.hpp"
 #include "node/services/votes/vote_record.hpp"
+#include "node/services/votes/vote_steps.hpp"
 #include "quorum/timers.hpp"
 #include <starling/question.hpp>
 
@@ -42,8 +43,8 @@ public:
     // Creates the record of a vote, unless its id has one.
     using Store = std::function<void(VoteRecord record, const Turn& turn)>;
 
-    // `records` outlives this object.
-    VoteCoordinator(const Cores& cores, StrictRecords& records);
+    // `records` and `ballots` outlive this object.
+    VoteCoordinator(const Cores& cores, StrictRecords& records, BallotSteps& ballots);
 
     // Starts a vote that has no replica at this node.
     void begin(const std::string& id, VoteRecord record, Store store, const Turn& turn);
@@ -101,6 +102,7 @@ private:
     const StandingRules& rules_;
     ServiceCalls& calls_;
     StrictRecords& records_;
+    BallotSteps& ballots_;
     Position position_;
     std::map<std::string, OpenVote> open_;
     quorum::Timers<std::string> steps_;  // of the votes that this node coordinates

@@ -64,7 +64,7 @@ VoteService::VoteService(const Cores& cores)
                [this](const StrictRecord& stored, bool is_live, const Turn& turn) {
                    on_record(stored, is_live, turn);
                }),
-      coordinator_(cores, records_) {}
+      coordinator_(cores, records_, ballots_) {}
 
 void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
     const Motion& motion = ask.motion;
@@ -143,6 +143,11 @@ void VoteService::on_record(const StrictRecord& stored, bool is_live, const Turn
     const std::string& id = stored.name;
     const auto record = vote_record_in(stored.value);
     const auto* bytes = stored.value.as<Value::Bytes>();
+    if (!record || record->phase != VotePhase::voting) {
+        const bool is_own = record && is_live && record->coordinator == self_;
+        if (is_own) ballots_.on_counted(id, *record, turn.now);
+        ballots_.forget(id);
+    }
     coordinator_.store_draft(id, turn);  // another request was first: the draft's caller joins it
     if (!record || bytes == nullptr) {
         index_.erase(id);

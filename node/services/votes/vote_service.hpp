@@ -73,6 +73,7 @@ private:
     ServiceCalls& calls_;
     DecisionMetrics& metrics_;
     CauseLog& causes_;
+    BallotSteps ballots_{causes_};
     NodeId self_;
     Position position_;
     StrictRecords records_;
