@@ -26,6 +26,7 @@ struct MemberView {
     std::optional<BootTime> heard;  // the last frame from it; only linked peers have one
     Duration lag{};                 // of its disk or loop, when it last told
     std::vector<NodeId> accusers;
+    std::optional<BootTime> last_heard{};  // like `heard`, but it outlasts the link; for display
 
     [[nodiscard]] Boot boot() const { return claim ? claim->boot : Boot{}; }
 

@@ -32,6 +32,23 @@ const Peer* Peers::find(const NodeId& id) const {
     return peers_.find(id);
 }
 
+void Peers::erase(const NodeId& id) {
+    constexpr std::size_t lost_max = 64;
+    if (const Peer* peer = find(id); peer != nullptr && peer->heard != BootTime{}) {
+        std::erase_if(lost_, [&](const auto& each) { return each.first == id; });
+        if (lost_.size() == lost_max) lost_.erase(lost_.begin());
+        lost_.emplace_back(id, peer->heard);
+    }
+    peers_.erase(id);
+}
+
+std::optional<BootTime> Peers::last_heard(const NodeId& id) const {
+    const Peer* peer = find(id);
+    if (peer != nullptr && peer->heard != BootTime{}) return peer->heard;
+    const auto lost = std::ranges::find(lost_, id, &std::pair<NodeId, BootTime>::first);
+    return lost == lost_.end() ? std::nullopt : std::optional(lost->second);
+}
+
 bool Peers::is_up(const NodeId& id) const {
     const Peer* peer = find(id);
     return peer != nullptr && peer->is_up;

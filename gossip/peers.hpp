@@ -14,6 +14,7 @@
 
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace starling::gossip {
@@ -67,7 +68,10 @@ public:
     [[nodiscard]] Peer* find(const NodeId& id);
     [[nodiscard]] const Peer* find(const NodeId& id) const;
 
-    void erase(const NodeId& id) { peers_.erase(id); }
+    void erase(const NodeId& id);
+
+    // Its last frame. Only the last 64 peers that were erased are remembered.
+    [[nodiscard]] std::optional<BootTime> last_heard(const NodeId& id) const;
 
     [[nodiscard]] bool is_up(const NodeId& id) const;
 
@@ -82,6 +86,7 @@ public:
 private:
     HashIndex<NodeId, Peer> peers_;
     std::vector<NodeId> links_;
+    std::vector<std::pair<NodeId, BootTime>> lost_;  // with their last frame, the oldest first
 };
 
 }  // namespace starling::gossip

@@ -94,7 +94,7 @@ std::string overview_text(const Value& overview) {
                     number_at(counts, "tasks_running"), number_at(counts, "tasks_waiting"),
                     age_at(overview, "window_ms"));
     if (!at(overview, "since_at").is_null()) {
-        text += fmt::format("complete since {}, when a node started\n",
+        text += fmt::format("a node started at {}, and has no earlier figures\n",
                             printable(text_at(overview, "since_at")));
     }
     if (flag_at(overview, "partial")) {
@@ -148,9 +148,11 @@ const std::vector<Command> overview_table{
                  {"check", "", "exit with 1 if an item that needs attention is a problem"}},
      .examples = {"starling overview", "starling overview --window 24h --check",
                   "starling overview --json | jq .gauges.decision_latency.history"},
-     .notes = "The node asks up to 64 other members for their figures, waits up to 1 s, and names "
-              "those that did not respond. A dash means that there were no samples. Figures are "
-              "kept in memory, so a node loses its own when it restarts.",
+     .notes =
+         "The node asks up to 64 other members for their figures, and names "
+         "those that did not respond within 1 s. It waits up to 1 s more if it has to read the lag "
+         "of a group from the event log. A dash means that there were no samples. Figures are "
+         "kept in memory, so a node loses its own when it restarts.",
      .run = run_overview},
     {.name = "feed",
      .group = "look",

@@ -49,7 +49,7 @@ struct StepTally {
     std::uint64_t repeated_events = 0;
     std::uint64_t unfinished_acts = 0;
     std::uint64_t dead_tasks = 0;
-    std::optional<std::uint64_t> lag_us{};  // the highest event lag that an overview measured
+    std::optional<std::uint64_t> lag_us{};  // the highest age of an unacknowledged event
 
     void add(const StepTally& other);
 
@@ -85,8 +85,8 @@ struct AgentPresence {
     std::string session{};  // the calls of one session are one program
     std::uint64_t slots = 0;
     std::uint64_t busy = 0;
-    bool is_consumer =
-        false;  // or elector: it has no session, but may belong to a program with one
+    // A consumer or an elector has no session, but may belong to a program that has one.
+    bool is_consumer = false;
 };
 
 // The unfinished events of a consumer group, as a node with its consumers has them in memory.

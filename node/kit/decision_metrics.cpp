@@ -16,6 +16,11 @@ void DecisionMetrics::begin(CallId call, DecisionKind kind, const std::string& a
     if ((call.value & internal_calls) == 0) open_.try_emplace(call, Open{kind, agent, now});
 }
 
+void DecisionMetrics::end(CallId call, BootTime now) {
+    const auto open = open_.extract(call);
+    if (open) record(open.mapped().kind, open.mapped().agent, now - open.mapped().since);
+}
+
 void DecisionMetrics::record(DecisionKind kind, const std::string& agent, Duration latency) {
     const bool has_room = counts_.size() < agents_max || counts_.contains(agent);
     const bool is_named = has_room && agent.size() <= limits::name_bytes;
@@ -33,10 +38,7 @@ void DecisionMetrics::count_rollbacks(Rollback kind, std::uint64_t count) {
 
 void DecisionMetrics::on_answers(const Effects& out, BootTime now) {
     if (open_.empty()) return;
-    for (const Answer& answer : out.answers()) {
-        const auto open = open_.extract(answer.call);
-        if (open) record(open.mapped().kind, open.mapped().agent, now - open.mapped().since);
-    }
+    for (const Answer& answer : out.answers()) end(answer.call, now);
 }
 
 void DecisionMetrics::measure(Metrics& metrics, std::uint64_t lost_attempts) const {

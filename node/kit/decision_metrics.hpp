@@ -36,6 +36,8 @@ public:
     static constexpr std::string_view other_agents = "(other)";
 
     void begin(CallId call, DecisionKind kind, const std::string& agent, BootTime now);
+    // The decision is passed to a person, whose time does not count.
+    void end(CallId call, BootTime now);
     void record(DecisionKind kind, const std::string& agent, Duration latency);
 
     void count_rollbacks(Rollback kind, std::uint64_t count);

@@ -95,8 +95,36 @@ TEST_CASE("an overview names the members that did not report", "[node][overview]
     const Overview dead = mesh.overview();
     CHECK(names(dead, "node_dead"));
     CHECK(dead.nodes.front().id == mesh.id(2).hex());
+    CHECK(dead.nodes.front().last_heard >= 6s);
     CHECK(dead.quorum.holds);
     CHECK(mesh.ask<Overview>(0, OverviewAsk{25h}).error().name == "invalid");
+}
+
+TEST_CASE("an open conflict counts after its writers have restarted", "[node][overview]") {
+    Watched mesh;
+    mesh.put(1, "a", "ann");
+    mesh.put(2, "a", "bob");
+    mesh.run(1s);
+    for (const std::size_t writer : {1U, 2U}) {
+        mesh.kill(writer);
+        mesh.start(writer);
+        mesh.run(3s);
+    }
+    const Overview overview = mesh.overview();
+    CHECK(overview.counts.conflicts == 1);
+    CHECK(overview.gauges.conflict_rate.value > 0U);
+}
+
+TEST_CASE("the writes that a restarted node copies are not stale", "[node][overview]") {
+    Watched mesh;
+    mesh.kill(2);
+    mesh.put(1, "a", "ann");
+    mesh.run(10s);
+    mesh.start(2);
+    mesh.run(5s);
+    const OverviewGauge staleness = mesh.overview().gauges.staleness;
+    CHECK(staleness.samples == 1);
+    CHECK(staleness.state == GaugeState::ok);
 }
 
 TEST_CASE("a feed merges changes, and has a beat", "[node][overview]") {

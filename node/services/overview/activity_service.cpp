@@ -73,10 +73,11 @@ void ActivityService::count_change(const crdt::Change& change, const Turn& turn)
     StepTally& tally = activity_.current();
     tally.writes += conflicts_.writes() - writes;
     tally.conflicted += conflicts_.losses() - losses;
-    // The old values that a starting node copies are not late for any of its clients.
-    if (change.cause == crdt::Cause::remote && store_.has_caught_up()) {
-        tally.staleness.count(age_of(change.time, turn.now.wall));
-    }
+    // A write from before this node had caught up is not late for any of its clients.
+    if (change.cause != crdt::Cause::remote || !caught_up_) return;
+    constexpr Duration resolution = std::chrono::milliseconds{1};  // of the time of a write
+    const Duration age = age_of(change.time, turn.now.wall);
+    if (age <= turn.now.boot_time - *caught_up_ + resolution) tally.staleness.count(age);
 }
 
 void ActivityService::count_lost_tasks() {
@@ -89,6 +90,7 @@ void ActivityService::count_lost_tasks() {
 
 void ActivityService::on_tick(const Turn& turn) {
     activity_.advance(turn.now.boot_time);
+    if (!caught_up_ && store_.has_caught_up()) caught_up_ = turn.now.boot_time;
     count_lost_tasks();
 }
 

@@ -13,6 +13,7 @@
 #include "node/services/overview/overview_frames.hpp"
 
 #include <cstdint>
+#include <optional>
 #include <tuple>
 
 namespace starling::node {
@@ -42,6 +43,7 @@ private:
     ServiceCalls& calls_;
     Activity& activity_;
     BootTime began_;
+    std::optional<BootTime> caught_up_;
     ConflictCounts conflicts_;
     std::uint64_t reassigned_ = 0;  // the auctions' totals, as far as they are counted
     std::uint64_t dead_lettered_ = 0;

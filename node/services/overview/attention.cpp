@@ -21,12 +21,19 @@ std::string plural_of(std::uint64_t count, const std::string& noun) {
     return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
 }
 
-// "340 ms", "12 s", "4 min", "3 h" or "2 days".
+// "340 ms", "1.4 s", "12 s", "1 min 56 s", "14 min", "3 h" or "2 days".
 std::string rough_time(std::uint64_t ms) {
     constexpr std::uint64_t minute = 60'000;
     constexpr std::uint64_t hour = 60 * minute;
-    if (ms < 2000) return std::to_string(ms) + " ms";
-    if (ms < 2 * minute) return std::to_string(ms / 1000) + " s";
+    if (ms < 1000) return std::to_string(ms) + " ms";
+    if (ms < 10'000) {
+        const std::uint64_t tenths = (ms + 50) / 100;
+        return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " s";
+    }
+    const std::string seconds = std::to_string(ms % minute / 1000) + " s";
+    if (ms < minute) return seconds;
+    if (ms < 10 * minute && ms % minute >= 1000)
+        return std::to_string(ms / minute) + " min " + seconds;
     if (ms < 2 * hour) return std::to_string(ms / minute) + " min";
     if (ms < 48 * hour) return std::to_string(ms / hour) + " h";
     return std::to_string(ms / (24 * hour)) + " days";
@@ -103,7 +110,7 @@ bool attend_to_group(AttentionItems& items, const GroupInfo& group) {
 }
 
 AttentionItem attention_for(const HumanQuestion& question, std::uint64_t now_ms) {
-    const std::string asker = question.agent.empty() ? "A client" : excerpt_of(question.agent);
+    const std::string asker = question.agent.empty() ? "a client" : excerpt_of(question.agent);
     const auto* fallback = question.default_answer.as<std::string>();
     const std::string end =
         fallback == nullptr ? "expires" : "becomes '" + excerpt_of(*fallback) + "'";
@@ -113,7 +120,7 @@ AttentionItem attention_for(const HumanQuestion& question, std::uint64_t now_ms)
             "question",
             question.id,
             excerpt_of(question.text),
-            asker + " asks. Without an answer it " + end + " in " + left + ".",
+            "Asked by " + asker + ". Without an answer it " + end + " in " + left + ".",
             command_about("starling inbox show", question.id)};
 }
 

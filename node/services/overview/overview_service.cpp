@@ -120,15 +120,17 @@ void OverviewService::add_members(MeshSurvey& survey, BootTime now) const {
                           .state = surveyed_state(member.state),
                           .self = member.id == gossip_.id(),
                           .voter = quorum_.registers().electorate().seat_of(member.id) != nullptr};
-        if (member.heard && !node.self)
-            node.last_heard = std::max(now - *member.heard, Duration{0});
+        if (member.last_heard && !node.self) {
+            node.last_heard = std::max(now - *member.last_heard, Duration{0});
+        }
         survey.members.emplace(member.id, std::move(node));
     }
 }
 
-void OverviewService::remember_workers(const Overview& overview, BootTime now) {
-    for (const OverviewAgent& agent : overview.agents) {
-        if (agent.slots) workers_seen_[agent.agent] = now;
+void OverviewService::remember_workers(const ActivityReport& report, BootTime now) {
+    for (const AgentActivity& agent : report.agents) {
+        const bool serves = agent.slots > 0 || (agent.programs > 0 && agent.tally.has_served);
+        if (serves) workers_seen_[agent.agent] = now;
     }
     while (workers_seen_.size() > remembered_workers_max) {
         workers_seen_.erase(std::ranges::min_element(workers_seen_, {},
@@ -146,7 +148,7 @@ void OverviewService::conclude(Round& round, const Turn& turn) {
         if (now - seen < survey.length()) survey.former_workers.push_back(agent);
     }
     Overview overview = summary_of(survey, rules_.policy());
-    remember_workers(overview, now);
+    for (const auto& [id, received] : survey.reports) remember_workers(received.report, now);
     if (const auto lag = overview.gauges.event_lag.value) {
         StepTally& tally = activity_.current();
         tally.lag_us = std::max(tally.lag_us, lag);

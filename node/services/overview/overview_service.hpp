@@ -72,7 +72,7 @@ private:
     void read_into(std::uint64_t number, Ask ask, typename Ask::Answer MeshSurvey::*field);
     void measure_groups(BootTime now);
     void add_members(MeshSurvey& survey, BootTime now) const;
-    void remember_workers(const Overview& overview, BootTime now);
+    void remember_workers(const ActivityReport& report, BootTime now);
     [[nodiscard]] bool is_complete(Round& round, const Turn& turn);
     void conclude(Round& round, const Turn& turn);
 
@@ -88,7 +88,7 @@ private:
     std::optional<GroupList> groups_;
     bool is_measuring_groups_ = false;
     BootTime groups_due_{};
-    // When each agent last had slots. Its node may die, and then reports nothing.
+    // When each agent last served. Its node may die, and then reports nothing.
     std::map<std::string, BootTime> workers_seen_;
 };
 

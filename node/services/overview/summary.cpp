@@ -44,10 +44,33 @@ std::uint64_t rollbacks_in(const StepTally& tally) {
     return tally.lost_attempts + tally.repeated_events + tally.unfinished_acts;
 }
 
-OverviewGauge judged_gauge(GaugeUnit unit, Figure value, Figure target, std::uint64_t samples) {
-    GaugeState state = value ? GaugeState::ok : GaugeState::no_data;
-    if (value && target && *value > *target) state = GaugeState::over;
-    return {unit, value, target, state, samples};
+OverviewGauge judged_gauge(GaugeUnit unit, const Figure& value, std::uint64_t target,
+                           std::uint64_t samples) {
+    if (!value) return {unit, std::nullopt, target, GaugeState::no_data, samples};
+    return {unit, value, target, *value > target ? GaugeState::over : GaugeState::ok, samples};
+}
+
+// The node of the losing writer counts a conflict, and may be dead or have restarted. Every node
+// knows the conflicts that are still open, so those of the window are a lower bound.
+void add_uncounted_conflicts(std::vector<StepTally>& history, std::uint64_t from_ms,
+                             const MeshSurvey& survey) {
+    const auto step_ms = static_cast<std::uint64_t>(count_ms(survey.step()));
+    std::uint64_t counted = 0;
+    for (const StepTally& step : history) counted += step.conflicted;
+    std::vector<std::uint64_t> open(history.size());
+    std::uint64_t open_total = 0;
+    for (const Contest& conflict : survey.conflicts.contests) {
+        std::uint64_t at_ms = 0;
+        for (const Rival& value : conflict.values) at_ms = std::max(at_ms, value.written_ms);
+        if (at_ms < from_ms) continue;
+        ++open[std::min<std::size_t>((at_ms - from_ms) / step_ms, open.size() - 1)];
+        ++open_total;
+    }
+    for (std::size_t i = 0; i < history.size(); ++i) {
+        for (; counted < open_total && history[i].conflicted < open[i]; ++counted) {
+            ++history[i].conflicted;
+        }
+    }
 }
 
 void add_event_lag(Overview& overview, const std::vector<GroupInfo>& groups, const Policy& policy) {
@@ -73,6 +96,7 @@ StepTally add_gauges(Overview& overview, const MeshSurvey& survey) {
         for (std::size_t i = 0; i < history.size(); ++i) history[i].add(received.report.history[i]);
         covered_ms = std::max(covered_ms, received.report.uptime_ms);
     }
+    add_uncounted_conflicts(history, overview.from_ms, survey);
     StepTally total;
     for (const StepTally& step : history) total.add(step);
     OverviewGauges& gauges = overview.gauges;
@@ -82,8 +106,10 @@ StepTally add_gauges(Overview& overview, const MeshSurvey& survey) {
                                     staleness_target_us, total.staleness.samples());
     gauges.conflict_rate = judged_gauge(GaugeUnit::per_million, conflicts_per_million(total),
                                         conflict_target_per_million, total.writes);
-    const Figure rollbacks = survey.reports.empty() ? Figure() : Figure(rollbacks_in(total));
-    gauges.rollbacks = judged_gauge(GaugeUnit::count, rollbacks, {}, rollbacks_in(total));
+    gauges.rollbacks.unit = GaugeUnit::count;
+    gauges.rollbacks.state = survey.reports.empty() ? GaugeState::no_data : GaugeState::ok;
+    gauges.rollbacks.samples = rollbacks_in(total);
+    if (!survey.reports.empty()) gauges.rollbacks.value = rollbacks_in(total);
     const auto step_ms = static_cast<std::uint64_t>(count_ms(survey.step()));
     std::uint64_t ended_ago_ms = step_ms * history.size();
     for (const StepTally& step : history) {
@@ -185,7 +211,15 @@ void add_agents_and_tasks(Overview& overview, const MeshSurvey& survey) {
             overview.since_ms = std::max(overview.since_ms, started_ms);
         }
     }
-    for (const auto& [name, sum] : sums) overview.agents.push_back(sum.result(name));
+    // An agent that is known only from its results may be at a live node that did not report.
+    const bool is_complete = std::ranges::all_of(overview.nodes, [](const OverviewNode& node) {
+        return node.reported || node.state != MemberState::alive;
+    });
+    for (const auto& [name, sum] : sums) {
+        const bool was_seen =
+            sum.shown.programs + sum.tally.actions + sum.tally.decisions.samples() > 0;
+        if (was_seen || is_complete) overview.agents.push_back(sum.result(name));
+    }
 }
 
 // The agents that are slow or gone are the last to be left out.

@@ -252,6 +252,8 @@ void TaskService::tell_acknowledged(const Turn& turn) {
 void TaskService::tell_finished(const Turn& turn) {
     for (const auction::Finished& finished : auctions_.take_finished()) {
         const auction::Outcome& outcome = finished.outcome;
+        // The overview shows the worker as gone if its node dies.
+        if (!outcome.worker.empty()) decisions_.activity().agent(outcome.worker).has_served = true;
         ends_.add(finished, copy_of(placed_in(outcome.result).position), outcome.executor,
                   turn.now.boot_time);
     }
