@@ -309,10 +309,12 @@ Picture task_chart(const Story& story) {
         };
         const Duration first = task.awarded.empty() ? story.ends : task.awarded.front();
         const Duration started = std::min(task.started, story.ends);
-        const Duration ended = std::min(task.accepted, story.ends);
+        const bool is_abandoned = task.accepted > story.ends && task.abandoned <= story.ends;
+        const Duration ended = is_abandoned ? task.abandoned : std::min(task.accepted, story.ends);
         draw(task.offered, std::min({first, started, ended}), "waiting");
         if (first < ended) draw(first, ended, task.awarded.size() > 1 ? "reawarded" : "awarded");
-        if (started < ended) draw(started, ended, task.ended_otherwise ? "ended" : "running");
+        if (is_abandoned) draw(std::min(started, ended), ended, "ended");
+        if (!is_abandoned && started < ended) draw(started, ended, "running");
     }
     Legend legend(svg, bottom);
     legend.box("waiting", "waiting");

@@ -117,7 +117,7 @@ void Chronicle::on_task(const TraceRecord& record, Duration now) {
     if (record.event == Event::task_offered && lines_.size() < task_lines_max) {
         // The same key offered again is the same task.
         if (lines_.try_emplace(task, story_.tasks.size()).second) {
-            story_.tasks.push_back({task, now, {}, Duration::max(), Duration::max(), false});
+            story_.tasks.push_back({task, now, {}});
         }
         return;
     }
@@ -135,8 +135,8 @@ void Chronicle::on_task(const TraceRecord& record, Duration now) {
         line.started = std::min(line.started, now);
     } else if (record.event == Event::task_accepted) {
         line.accepted = std::min(line.accepted, now);
-    } else {
-        line.ended_otherwise = line.ended_otherwise || record.event != Event::task_recorded;
+    } else if (record.event == Event::task_dead_lettered || record.event == Event::task_cancelled) {
+        line.abandoned = now;
     }
 }
 

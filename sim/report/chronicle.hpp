@@ -49,7 +49,7 @@ struct TaskLine {
     std::vector<Duration> awarded;
     Duration started = Duration::max();
     Duration accepted = Duration::max();
-    bool ended_otherwise = false;  // a dead letter, or cancelled
+    Duration abandoned = Duration::max();  // when it was last dead-lettered or cancelled
 };
 
 // A frame between two nodes.

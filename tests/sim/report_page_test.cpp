@@ -82,6 +82,15 @@ TEST_CASE("figures are compared with their targets, and no samples are no succes
     CHECK(page.find("</script>") == page.rfind("</script>"));
 }
 
+TEST_CASE("the bar of a cancelled task ends when the task does", "[sim][report]") {
+    Story story;
+    story.ends = 40s;
+    story.tasks.push_back({.offered = 1s, .awarded = {2s}, .started = 3s, .abandoned = 5s});
+    const std::string chart = task_chart(story).svg;
+    CHECK(contains(chart, "ended: 3 s to 5 s"));
+    CHECK_FALSE(contains(chart, "to 40 s"));
+}
+
 TEST_CASE("a time is told in three digits", "[sim][report]") {
     CHECK(brief(0s) == "0");
     CHECK(brief(1500us) == "1.5 ms");
