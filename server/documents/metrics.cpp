@@ -23,7 +23,7 @@ namespace {
 constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_view>>({
     {"agent_decision",
      "Time from an agent's strict write, act, vote or ask to its response, or from the storage of "
-     "its task to the award."},
+     "its task to the award. Waiting for a person does not count."},
     {"api_certificate_expiry_seconds", "Unix time at which the certificate of --api expires."},
     {"api_connections", "Open connections to the port of --api."},
     {"api_handshakes_failed", "TLS handshakes that failed, timed out or found no room."},

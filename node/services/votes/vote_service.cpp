@@ -157,6 +157,9 @@ void VoteService::on_record(const StrictRecord& stored, bool is_live, const Turn
             record_vote_closed(causes_, id, *record, turn.now);
     } else {
         index_.put(id, std::nullopt, bytes->size());
+        if (record->phase == VotePhase::human && waiting_.contains(id)) {
+            for (const CallId call : waiting_.at(id)) metrics_.end(call, turn.now.boot_time);
+        }
         return coordinator_.follow(id, *record, turn.now.boot_time);
     }
     coordinator_.forget(id);
@@ -172,6 +175,7 @@ void VoteService::wait(CallId call, std::optional<BootTime> deadline, const Turn
     if (record->phase == VotePhase::closed || (deadline && *deadline <= turn.now.boot_time)) {
         return answer(call, vote_decision(id, *record, wall_ms(turn.now.wall)), turn);
     }
+    if (record->phase == VotePhase::human) metrics_.end(call, turn.now.boot_time);
     waiting_[id].insert(call);
     deadlines_.set(call, deadline);
 }
