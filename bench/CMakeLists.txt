@@ -21,6 +21,12 @@ set_target_properties(bench_causes PROPERTIES OUTPUT_NAME causes CXX_EXTENSIONS 
 target_compile_options(bench_causes PRIVATE -Wall -Wextra -Wpedantic)
 target_link_libraries(bench_causes PRIVATE starling::starling Threads::Threads)
 
+add_executable(bench_console_load EXCLUDE_FROM_ALL console/load.cpp)
+set_target_properties(bench_console_load PROPERTIES OUTPUT_NAME console_load CXX_EXTENSIONS OFF
+  RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)
+target_compile_options(bench_console_load PRIVATE -Wall -Wextra -Wpedantic)
+target_link_libraries(bench_console_load PRIVATE starling::starling Threads::Threads)
+
 if(TARGET warehouse_floor)
   add_executable(bench_robots EXCLUDE_FROM_ALL robots.cpp)
   set_target_properties(bench_robots PROPERTIES OUTPUT_NAME robots CXX_EXTENSIONS OFF
