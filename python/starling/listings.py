@@ -102,16 +102,14 @@ class Listings(Session):
     ) -> list[TaskInfo]:
         """Lists the stored tasks in the order of their ids, or the newest first.
 
+        Keywords filter the tasks by their `skill` or `trace`, or by an `agent` or `node` that
+        offered, runs or finished them. `text` is a part of their skill, key, agents or node
+        names, or the start of their id or trace.
+
         Args:
             state: Only tasks in this state, or in one of these: "waiting", "open", "awarded",
                 "running", "done", "dead" or "cancelled".
             newest: Return only this many tasks, starting with the latest offer.
-            skill: Only tasks that need this skill.
-            agent: Only tasks that this agent offered, runs or finished.
-            node: The same for a node, by its name or id.
-            trace: Only tasks of this trace.
-            text: Only tasks with this text in their skill, key, agents or node names, or at the
-                start of their id or trace.
 
         Returns:
             The tasks, without their results.
@@ -134,8 +132,7 @@ class Listings(Session):
     async def task_counts(self, **filters: Unpack[TaskFilters]) -> TaskCounts:
         """Counts the stored tasks by state.
 
-        Args:
-            skill, agent, node, trace, text: Count only some tasks, as in `tasks`.
+        The filters `skill`, `agent`, `node`, `trace` and `text` are those of `tasks`.
 
         Raises:
             NotFound: No member has the name `node`.

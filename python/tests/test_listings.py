@@ -88,13 +88,13 @@ def test_a_done_task_keeps_a_short_payload(mesh, size, is_kept):
 
 
 def test_prefixes_count_the_keys_that_a_listing_shows(mesh):
-    for key in ("stock/eu/a", "stock/eu/b", "stock/eu/gone", "stock/flat", "stock/us/a", "order/1"):
+    for key in ("stock/eu/b", "stock/eu/gone", "stock/flat", "stock/us/a", "order/1"):
         mesh.set(key, 1)
     mesh.set("order/gone", 1)
     for key in ("stock/eu/gone", "order/gone"):
         mesh.request("DELETE", f"/v1/state/{key}")
     for element in "xyz":
-        mesh.insert("stock/eu/a", element)  # a second type, with several slots
+        mesh.insert("stock/eu/a", element)  # a set is one key
     mesh.request("POST", "/v1/limits/hidden", {"amount": 1})
 
     top = {each.prefix: (each.keys, each.exact, each.strict) for each in mesh.prefixes()}
