@@ -88,9 +88,12 @@ private:
                                   .agent = role().name,
                                   .term = 30s + quote.days * role().pace};
         c.progress(task.award, "on the way to " + order.customer);
+        begin_waiting(task.award, [] {});
         c.ask(calls::reserve(freight_budget, LimitAmount::whole(quote.euros), hold),
               [this, &c, order, award = task.award, done](const Result<Reservation>& held) {
+                  const bool goes_on = end_waiting(award);
                   if (!held) return done(tl::unexpected(held.error()));
+                  if (!goes_on) return free_hold(c, held->id);
                   travel(c, order, *held, award, done);
               });
     }
@@ -105,8 +108,12 @@ private:
         });
         begin_waiting(award, [&c, timer, id = held.id] {
             c.cancel_timer(timer);
-            c.ask(calls::settle(id, LimitAmount::whole(0)));
+            free_hold(c, id);
         });
+    }
+
+    static void free_hold(Ctx& c, const std::string& id) {
+        c.ask(calls::settle(id, LimitAmount::whole(0)));
     }
 
     void arrive(Ctx& c, const Order& order, const Done& done) {

@@ -43,8 +43,8 @@ void StoryAgent::begin_waiting(const Award& award, std::function<void()> abandon
     waiting_[{award.task, award.epoch}] = std::move(abandon);
 }
 
-void StoryAgent::end_waiting(const Award& award) {
-    waiting_.erase({award.task, award.epoch});
+bool StoryAgent::end_waiting(const Award& award) {
+    return waiting_.erase({award.task, award.epoch}) > 0;
 }
 
 void StoryAgent::consume(Ctx& c, const std::string& group, const std::string& type,

@@ -70,7 +70,7 @@ protected:
     // If the mesh stops the attempt between these two calls, `abandon` runs and the attempt ends.
     // That happens when the task is cancelled, or awarded again after its coordinator has died.
     void begin_waiting(const Award& award, std::function<void()> abandon);
-    void end_waiting(const Award& award);
+    bool end_waiting(const Award& award);  // false: it was stopped
 
     // Finishes the task with `result`, or fails the attempt.
     [[nodiscard]] static Done ending(Ctx& c, const Award& award, const Value& result);
