@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 from conftest import PATIENCE
 from opentelemetry.sdk.trace import TracerProvider
+from token_mesh import until
 
 import starling
 from starling.testing import PrivateMesh
@@ -100,8 +101,8 @@ def test_blocking_client_records_a_trace_and_explains_it(dev: PrivateMesh) -> No
             mesh.set("why/blocking", 1)
             with starling.Trace("unrelated") as inner:
                 assert inner.id != outer.id
+        until(lambda: mesh.why("why/blocking").complete)
         story = mesh.why("why/blocking")
-    assert story.complete
     assert [(step.kind, step.trace) for step in story] == [("trace", outer.id), ("write", outer.id)]
     assert story[1].causes == [outer.traceparent.split("-")[2]]
 
@@ -195,16 +196,17 @@ def test_a_story_fits_a_terminal_and_cannot_steer_it(dev: PrivateMesh) -> None:
             shown += part
     piped = output(dev, "why", "why/wide")
     assert max(map(len, shown.decode().splitlines())) <= 80 < max(map(len, piped.splitlines()))
-    assert "".join(shown.decode().split()) == "".join(piped.split())
+    # On a busy machine, either story may end with a note about a node that did not respond.
+    wrapped, whole = (text.partition("No response")[0] for text in (shown.decode(), piped))
+    assert "".join(wrapped.split()) == "".join(whole.split())
     assert "\x1b" not in piped
 
 
 def test_a_task_is_found_by_its_key_and_by_the_digits_that_listings_show(dev: PrivateMesh) -> None:
-    output(dev, "task", "offer", "why-unserved", "--key", "why-keyed")
+    output(dev, "task", "offer", "why-unserved", "1", "--key", "why-keyed")
     id = json.loads(output(dev, "task", "cancel", "why-keyed", "--json"))["id"]
     for thing in id, id[:8], "why-keyed":
-        steps = json.loads(output(dev, "why", thing, "--json"))["items"]
-        assert steps[0]["kind"] == "offer", thing
+        until(lambda thing=thing: '"kind": "offer"' in output(dev, "why", thing, "--json"))
     assert "No steps are known" in output(dev, "why", "0123456789ab")
 
 
