@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from typing import Any
 
 import starling
@@ -33,6 +34,7 @@ async def test_an_award_names_its_bids_and_a_failed_attempt_its_reason(dev: Priv
         steps = await story(ann, "steps/printed", "offer", "bid", "award", "failure", "result")
         assert (steps["bid"].agent, steps["bid"].detail) == ("bob", "cost 2: won")
         assert (steps["award"].agent, steps["award"].detail) == ("bob", "cost 2")
+        assert steps["bid"].node == steps["award"].node == "dev-2"
         assert "out of paper" in steps["failure"].reason
         assert steps["write"].causes == [steps["attempt"].id]
         entry = (await bob.request("GET", "/v1/state/steps/printed"))["items"][0]
@@ -51,6 +53,8 @@ async def test_a_settlement_at_another_node_leads_to_its_reservation(dev: Privat
         assert steps["reserve"].causes == [steps["trace"].id]
         assert steps["settle"].causes == [steps["reserve"].id]
         assert steps["settle"].detail == "40 of 60 used"
+        assert steps["settle"].trace == steps["trace"].trace
+        await story(ann, steps["trace"].trace, "settle")
 
 
 async def test_a_decision_has_its_ballots_and_an_answer_its_question(dev: PrivateMesh) -> None:
@@ -67,6 +71,7 @@ async def test_a_decision_has_its_ballots_and_an_answer_its_question(dev: Privat
         steps = await story(eva, "steps-vote", "trace", "vote", "ballot", "decision")
         ballot = steps["ballot"]
         assert (ballot.agent, ballot.detail) == ("eva", "yes, confidence 0.5")
+        assert ballot.node == "dev-2"
         assert ballot.id in steps["decision"].causes
 
         await story(eva, "steps-question", "question")
@@ -74,6 +79,31 @@ async def test_a_decision_has_its_ballots_and_an_answer_its_question(dev: Privat
         await asking
         steps = await story(ann, "steps-question", "trace", "question", "answer")
         assert steps["answer"].causes == [steps["question"].id]
+        assert (await story(ann, steps["trace"].trace, "answer"))["answer"].agent == "eva"
+
+
+async def test_registers_claims_messages_and_expiries_have_steps(dev: PrivateMesh) -> None:
+    def run(words: str) -> Any:
+        done = dev.run(*words.split(), "--json")
+        done.check_returncode()
+        return json.loads(done.stdout or "null")
+
+    async with starling.connect("ann", node=1) as ann:
+        run("register cas steps-leader 7 --if-version 0")
+        assert (await story(ann, "steps-leader", "write"))["write"].detail == "7"
+
+        claim = ["claim", "steps-file", "--in", "steps", "--as", "bob", "--", "true"]
+        dev.run(*claim).check_returncode()
+        steps = await story(ann, "steps-file", "act", "act_end")
+        assert (steps["act"].agent, steps["act_end"].causes) == ("bob", [steps["act"].id])
+
+        message = run("send steps-reader hello --as ann")["id"]
+        run(f"mail read {message} --as steps-reader")
+        steps = await story(ann, message, "send", "receive")
+        assert steps["receive"].causes == [steps["send"].id]
+
+        await ann.ask_human("late?", ["no"], default="no", within=0.1, id="steps-late")
+        assert (await story(ann, "steps-late", "question", "answer"))["answer"].detail == '"no"'
 
 
 async def test_an_act_and_a_conflict_are_part_of_a_keys_story() -> None:
@@ -86,6 +116,9 @@ async def test_an_act_and_a_conflict_are_part_of_a_keys_story() -> None:
             steps = await story(bob, "order/1", "trace", "act", "read", "write")
             assert (steps["read"].detail, steps["read"].behind) == ('{"paid": false}', False)
             assert steps["write"].causes == [steps["read"].id]
+
+            own.run("del", "order/1", "--as", "eva", "--node", "dev-3").check_returncode()
+            assert (await story(ann, "order/1", "erase"))["erase"].agent == "eva"
 
             own.cut(2)
             await ann.set("plan", 1)

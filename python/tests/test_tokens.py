@@ -449,3 +449,19 @@ def test_a_socket_group_gets_the_socket_and_a_new_directory() -> None:
         node.stdout.readline()
         modes = [stat.S_IMODE(path.stat().st_mode) for path in (socket, socket.parent)]
         assert (modes, socket.stat().st_gid) == ([0o660, 0o750], os.getgid())
+
+
+def test_a_story_shows_a_reader_nothing_about_an_admins_keys(mesh: TokenMesh) -> None:
+    admin, reader = mesh.local(), mesh.agent("ann", "read")
+    trace = admin("POST /v1/traces", reason="an audit")["trace"]
+    for agent in ("ops", "root"):
+        admin("PUT /v1/state/starling/hidden", value=1, agent=agent, reason="secret", trace=trace)
+    admin("PUT /v1/state/price/told", value=1, agent="ops", trace=trace)
+    assert admin("GET /v1/why/starling/hidden")["items"][-1]["reason"] == "secret"
+    assert reader.refusal("GET /v1/why/starling/hidden") == NARROW
+    story = reader(f"GET /v1/why/{trace}")["items"]
+    assert [step["subject"] for step in story] == ["", "price/told"]
+    assert "starling/hidden" not in json.dumps(reader("GET /v1/map"))
+    writer = mesh.agent("bob", "write:price/")
+    for route in ("GET /v1/why/price/told", "GET /v1/map", "GET /v1/audit"):
+        assert writer.refusal(route) == NARROW

@@ -68,6 +68,18 @@ struct ClaimListing {
     }
 };
 
+void record_closed_claim(CauseLog& causes, const Claim& claim, Moment now) {
+    const std::string_view id = claim.id;
+    const Cause claimed{{}, step_id(StepKind::act, id)};  // a query finds its trace
+    causes.record({.kind = StepKind::act_end,
+                   .id = step_id(StepKind::act_end, id),
+                   .agent = claim.agent,
+                   .name = claim_step_name,
+                   .also = {&claimed, 1},
+                   .others = {&id, 1}},
+                  now);
+}
+
 }  // namespace
 
 void ClaimService::on(CallId call, const ClaimAsk& ask, const Turn& turn) {
@@ -117,6 +129,7 @@ void ClaimService::close(CallId call) {
     const Holding holding = std::move(holdings_.extract(call).mapped());
     streams_.erase(holding.claim.id);
     calls_.end(holding.hold);
+    if (holding.stage == Stage::held) closed_.push_back(holding.claim);
     const bool is_being_added = is_working_ && jobs_.front().caller == call;
     if (holding.stage != Stage::held && !is_being_added) return;
     jobs_.push_back({Purpose::remove, std::nullopt, {holding.claim.id}, claim_timeout});
@@ -168,6 +181,8 @@ bool ClaimService::is_abandoned(const Job& job) const {
 }
 
 void ClaimService::on_tick(const Turn& turn) {
+    for (const Claim& claim : closed_) record_closed_claim(causes_, claim, turn.now);
+    closed_.clear();
     if (is_working_) return;
     while (!jobs_.empty() && is_abandoned(jobs_.front())) jobs_.pop_front();
     if (jobs_.empty()) return;

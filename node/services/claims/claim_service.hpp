@@ -17,6 +17,7 @@
 
 #include "node/calls/agreement.hpp"
 #include "node/calls/locks.hpp"
+#include "node/kit/cause_log.hpp"
 #include "node/kit/service.hpp"
 
 #include <cstdint>
@@ -33,7 +34,8 @@ class ClaimService : public Service {
 public:
     using Asks = std::tuple<ClaimAsk, ClaimAddAsk, ClaimEndAsk, ClaimListAsk>;
 
-    explicit ClaimService(const Cores& cores) : setup_(cores.setup), calls_(cores.calls) {}
+    explicit ClaimService(const Cores& cores)
+        : setup_(cores.setup), calls_(cores.calls), causes_(cores.causes) {}
 
     void on(CallId call, const ClaimAsk& ask, const Turn& turn);
     void on(CallId call, const ClaimAddAsk& ask, const Turn& turn);
@@ -93,6 +95,8 @@ private:
 
     const Setup& setup_;
     ServiceCalls& calls_;
+    CauseLog& causes_;
+    std::vector<Claim> closed_;  // held until their stream ended; the next tick records that
     std::map<CallId, Holding> holdings_;
     std::map<std::string, CallId> streams_;  // by the id of their claim
     std::deque<Job> jobs_;
