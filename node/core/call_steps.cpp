@@ -107,7 +107,6 @@ void CallSteps::expect(CallId call, const TaskCancelAsk& ask, const Turn& turn) 
         const Cause offer{{}, step_id(StepKind::offer, id->view())};
         step.kind = StepKind::cancel;
         step.subject = task.id;
-        step.name = task.skill;
         step.reason = reason;
         link_earlier_step(step, offer);
         causes_.record(step, now);

@@ -82,7 +82,7 @@ async def test_a_decision_has_its_ballots_and_an_answer_its_question(dev: Privat
         assert (await story(ann, steps["trace"].trace, "answer"))["answer"].agent == "eva"
 
 
-async def test_registers_claims_messages_and_expiries_have_steps(dev: PrivateMesh) -> None:
+async def test_registers_claims_messages_and_endings_have_steps(dev: PrivateMesh) -> None:
     def run(words: str) -> Any:
         done = dev.run(*words.split(), "--json")
         done.check_returncode()
@@ -101,6 +101,12 @@ async def test_registers_claims_messages_and_expiries_have_steps(dev: PrivateMes
         run(f"mail read {message} --as steps-reader")
         steps = await story(ann, message, "send", "receive")
         assert steps["receive"].causes == [steps["send"].id]
+
+        task = run("task offer steps-unserved 1")["id"]
+        run(f"task cancel {task}")
+        steps = await story(ann, task, "offer", "cancel")
+        assert steps["cancel"].what == "cancelled steps-unserved"
+        assert steps["cancel"].trace == steps["offer"].trace
 
         await ann.ask_human("late?", ["no"], default="no", within=0.1, id="steps-late")
         assert (await story(ann, "steps-late", "question", "answer"))["answer"].detail == '"no"'

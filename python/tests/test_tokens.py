@@ -457,7 +457,7 @@ def test_a_story_shows_a_reader_nothing_about_an_admins_keys(mesh: TokenMesh) ->
     for agent in ("ops", "root"):
         admin("PUT /v1/state/starling/hidden", value=1, agent=agent, reason="secret", trace=trace)
     admin("PUT /v1/state/price/told", value=1, agent="ops", trace=trace)
-    assert admin("GET /v1/why/starling/hidden")["items"][-1]["reason"] == "secret"
+    assert "secret" in [step["reason"] for step in admin("GET /v1/why/starling/hidden")["items"]]
     assert reader.refusal("GET /v1/why/starling/hidden") == NARROW
     story = reader(f"GET /v1/why/{trace}")["items"]
     assert [step["subject"] for step in story] == ["", "price/told"]

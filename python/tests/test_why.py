@@ -221,7 +221,8 @@ def test_mcp_follows_meta_and_tells_the_story(dev: PrivateMesh) -> None:
     cause = output(dev, "trace", "the user asked").strip()
     call("state_set", {"key": "why/mcp", "value": 1, "reason": "asked"}, {"traceparent": cause})
     steps = call("why", {"thing": "why/mcp"}, {})["steps"]
-    assert [step["reason"] for step in steps] == ["the user asked", "asked"]
+    shown = [(step["what"], step.get("reason")) for step in steps]
+    assert shown == [("the user asked", None), ("set why/mcp", "asked")]
 
 
 async def test_tool_calls_belong_to_the_task_that_the_model_holds(dev: PrivateMesh) -> None:

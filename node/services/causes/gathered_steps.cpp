@@ -90,6 +90,14 @@ NodeId node_of_agent(const GatheredStep& step, const GatheredSteps& all) {
     return latest == nullptr ? step.node : latest->node;
 }
 
+// The node that cancels a task does not know its skill, which the offer names.
+const std::string& name_in_story(const GatheredStep& step, const GatheredSteps& all) {
+    const bool lacks_name =
+        step.kind == StepKind::cancel && step.name.empty() && !step.causes.empty();
+    const GatheredStep* offer = lacks_name ? all.find(step.causes.back().step) : nullptr;
+    return offer == nullptr ? step.name : offer->name;
+}
+
 void keep_gathered(GatheredSteps& all, GatheredStep step) {
     const GatheredStep* known = all.find(step.id);
     if (known == nullptr && all.steps.size() >= GatheredSteps::steps_max) {
@@ -144,7 +152,7 @@ CauseStep shown_step(const GatheredStep& step, const GatheredSteps& all,
     shown.node_name = member_name_of(members, node);
     shown.kind = step.kind;
     shown.subject = shown_step_text(step.subjects.front());
-    shown.name = shown_step_text(step.name);
+    shown.name = shown_step_text(name_in_story(step, all));
     for (const std::string& other : std::span(step.subjects).subspan(1)) {
         shown.others.push_back(shown_step_text(other));
     }
