@@ -76,6 +76,19 @@ export class Tab {
     await this.shows(title);
   }
 
+  /** Submits the open dialog until it closes. On a busy machine, a change can be undecided. */
+  async confirm(): Promise<void> {
+    const dialog = this.page.getByRole("dialog");
+    const submit = dialog.locator("[type=submit]");
+    await submit.click();
+    await until("the dialog to close", async () => {
+      const [problem] = await dialog.getByRole("alert").allTextContents();
+      if (problem === undefined) return dialog.isHidden();
+      await submit.click({ timeout: 10_000 });
+      throw new Error(problem);
+    });
+  }
+
   assertNoFault(): void {
     assert.deepEqual(this.faults.splice(0), []);
   }

@@ -68,6 +68,9 @@ async function runEvents(mesh: Mesh, named: Named, trace: string): Promise<void>
     agent: named("shop"),
     trace,
   });
+  await until("the dead letter", async () => {
+    return (await mesh.ask<Api.DeadEventPage>("GET /v1/dead-events")).items.length > 0;
+  });
 }
 
 async function runConflict(mesh: Mesh, named: Named, trace: string): Promise<void> {
@@ -125,7 +128,6 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     return { screen, title, query, text: named(text) };
   };
   return [
-    view("Overview", {}, "carrier-2"),
     view("Inbox", { id: question }, "third refund"),
     view("Why", { thing: promise }, "Ann ordered a kettle"),
     view("Tasks", { id: done }, "booked"),
@@ -136,5 +138,7 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Agents", { name: named("carrier-2") }, "book-carrier"),
     { ...view("Nodes", { name: "dev-2" }, ""), text: "dev-5" },
     view("Search", { q: "stock/" }, "kettle"),
+    // The nodes cache the overview. By now it has caught up with the story.
+    view("Overview", {}, "Refund 40 EUR for o-17?"),
   ];
 }

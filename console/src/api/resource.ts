@@ -2,6 +2,7 @@
 
 import { useEffect, useLayoutEffect, useState } from "react";
 import { type Failure, failureOf, request, UNREACHABLE } from "./client";
+import { member } from "./json";
 import { changes, lost, paused, reloads } from "./live";
 import { Store } from "./store";
 
@@ -27,15 +28,15 @@ function follow<T>(
   show: (loaded: Resource<T>) => void,
 ): () => void {
   let data: T | undefined;
-  let failed = false;
+  let incomplete = false; // No change may follow, so each beat loads it again.
   let state: "idle" | "loading" | "resting" | "ended" = "idle";
   let wanted: "no" | "soon" | "now" = "no";
   let rest: ReturnType<typeof setTimeout> | undefined;
 
   function finish(failure?: Failure): void {
     if (state === "ended") return;
-    failed = failure !== undefined;
-    if (failure?.name.endsWith("_missing")) data = undefined;
+    incomplete = failure !== undefined || member(data, "partial") === true;
+    if (failure && /_(missing|not_found)$/.test(failure.name)) data = undefined;
     // The shell reports a lost node once for the whole page.
     show(data && failure?.name === UNREACHABLE ? { data } : { data, failure });
     state = "resting";
@@ -61,7 +62,8 @@ function follow<T>(
   function onChange(): void {
     const { topic, names } = changes.get();
     const named = !options.name || !names || names.includes(options.name);
-    const concerned = (topics.split(" ").includes(topic) && named) || (failed && topic === "beat");
+    const concerned =
+      (topics.split(" ").includes(topic) && named) || (incomplete && topic === "beat");
     if (!concerned || paused.get() || lost.get()) return;
     if (state === "idle") load();
     else if (wanted === "no") wanted = "soon";

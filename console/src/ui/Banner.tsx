@@ -22,18 +22,16 @@ export function Banner({ tone, icon, role, children }: Props) {
 /** An error of the API. A change with an unknown outcome is shown as neither done nor failed. */
 export function Problem({ failure }: { failure: Failure }) {
   const undecided = failure.changed === "unknown";
-  const message = sentence(failure.message);
   return (
     <Banner tone={undecided ? "warn" : "bad"} icon={undecided ? "clock" : "dead"} role="alert">
-      {undecided ? (
-        <>
-          <b>Undecided:</b> {message}
-        </>
-      ) : (
-        <b>{message}</b>
-      )}{" "}
-      {failure.hint && `Next step: ${sentence(failure.hint)} `}
+      <b>{undecided ? "Undecided" : "Error"}:</b> {sentence(failure.message)}{" "}
       <code>{failure.name}</code>
+      {failure.hint && (
+        <>
+          <br />
+          <b>Next step:</b> {failure.hint}
+        </>
+      )}
     </Banner>
   );
 }

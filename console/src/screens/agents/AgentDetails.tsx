@@ -22,6 +22,11 @@ export function AgentDetails({ name, agent }: { name: string; agent?: AgentSumma
   return (
     <div className="pad stack">
       <Title tags={look && <Tag tone={look.tone}>{look.label}</Tag>}>{name}</Title>
+      {!agent && (
+        <Banner icon="search">
+          <b>The overview lists no activity of “{name}”</b> in the last {period}.
+        </Banner>
+      )}
       {agent?.health === "gone" && (
         <Banner tone="bad">
           <b>No program of this agent is attached.</b> It worked within the last {period}.

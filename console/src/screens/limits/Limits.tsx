@@ -71,6 +71,11 @@ export function Limits() {
   return (
     <Panes look="plain" selection={["name"]} list={list}>
       {name && <LimitDetails key={name} name={name} />}
+      {!name && limits.data && (
+        <Empty icon="limits" title="No limit is selected">
+          A limit appears here with its usage and the agents that hold a part of it.
+        </Empty>
+      )}
     </Panes>
   );
 }

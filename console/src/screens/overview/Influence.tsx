@@ -5,6 +5,7 @@ import type * as Api from "../../openapi";
 import { agentName, count, plural, shorten } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Empty } from "../../ui/Empty";
+import { Icon } from "../../ui/Icon";
 import { Loaded } from "../../ui/Loaded";
 import { variables } from "../../ui/Meter";
 import { Scroll } from "../../ui/Table";
@@ -64,8 +65,8 @@ function Matrix({ map }: { map: Api.CauseMap }) {
     if (map.shared.some((pair) => pair.agents.includes(from) && pair.agents.includes(to))) {
       return (
         <td key={to} className="warn">
-          {count(steps)}
-          <span className="hidden">, and they share records without a rule</span>
+          {steps > 0 ? count(steps) : <Icon name="alert" />}
+          <span className="hidden"> (they share records without a rule)</span>
         </td>
       );
     }

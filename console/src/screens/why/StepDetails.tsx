@@ -2,14 +2,14 @@
 
 import { parseJson } from "../../api/json";
 import { useAddress } from "../../shell/address";
-import { clock, dotted, plural, quoted, shortId } from "../../text/format";
+import { clock, dotted, plural, shortId } from "../../text/format";
 import { Part } from "../../ui/Card";
 import { Facts } from "../../ui/Facts";
 import { Icon } from "../../ui/Icon";
 import { KeyLink } from "../../ui/Links";
 import { Row } from "../../ui/List";
 import { Value } from "../../ui/Value";
-import { Did, familyOf, Headline, nodeOf, type Step } from "./steps";
+import { Did, familyOf, Headline, nodeOf, reasonOf, type Step } from "./steps";
 
 const RELATED_MAX = 6;
 
@@ -90,7 +90,7 @@ export function StepDetails({ step, steps }: { step: Step; steps: Step[] }) {
             ["By", step.agent ? `${step.agent} on ${nodeOf(step)}` : nodeOf(step)],
             ["At", clock(step.at, true)],
             ["Did", <Did key="did" step={step} href={familyOf(step).open?.(step)} />],
-            ["Reason", quoted(step.reason)],
+            ["Reason", reasonOf(step)],
             ["Detail", !write && step.detail],
             ["Caused by", step.causes.length === 0 && "Nothing recorded"],
             [

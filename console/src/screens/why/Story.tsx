@@ -1,6 +1,7 @@
 // The steps as rows, with arrows from causes to effects.
 
 import { Fragment, useEffect, useRef } from "react";
+import { Store, useStore } from "../../api/store";
 import { useAddress } from "../../shell/address";
 import { clock, duration } from "../../text/format";
 import { variables } from "../../ui/Meter";
@@ -8,6 +9,11 @@ import { Scroll } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { arrow, directCauses, LANE_WIDTH, layOut, type Placed } from "./layout";
 import { Headline, type Step, subline } from "./steps";
+
+// The width matches styles/narrow.css.
+const narrowWindow = matchMedia("(max-width: 800px)");
+const narrow = new Store(narrowWindow.matches);
+narrowWindow.addEventListener("change", () => narrow.set(narrowWindow.matches));
 
 function Arrows({ lanes, rows, height }: ReturnType<typeof layOut>) {
   const byId = new Map(rows.map((row) => [row.step.id, row]));
@@ -71,7 +77,7 @@ function StepRow({ row: { step, offsetMs }, current }: { row: Placed; current: b
 }
 
 export function Story({ steps, selected }: { steps: Step[]; selected?: string }) {
-  const layout = layOut(steps);
+  const layout = layOut(steps, useStore(narrow));
   return (
     <Scroll label="Story">
       <div className="story" style={variables({ "--lanes": layout.lanes.length })}>

@@ -20,11 +20,12 @@ export type Placed = {
   offsetMs: number | null;
 };
 
-export function layOut(steps: Step[]) {
+/** A narrow window has room for only one lane. */
+export function layOut(steps: Step[], narrow: boolean) {
+  const most = narrow ? 1 : LANES_MAX;
   const owner = (step: Step) => (step.agent ? agentName(step.agent) : "(mesh)");
   const agents = [...new Set(steps.map(owner))];
-  const lanes =
-    agents.length > LANES_MAX ? [...agents.slice(0, LANES_MAX - 1), "(others)"] : agents;
+  const lanes = agents.length > most ? [...agents.slice(0, most - 1), "(others)"] : agents;
   let height = 0;
   let origin = 0;
   const rows = steps.map((step, index): Placed => {
@@ -34,7 +35,7 @@ export function layOut(steps: Step[]) {
     const begins = index === 0 || gapMs !== null;
     if (begins) origin = ms;
     height += ROW_HEIGHT + (gapMs === null ? 0 : GAP_HEIGHT);
-    const lane = Math.min(agents.indexOf(owner(step)), LANES_MAX - 1);
+    const lane = Math.min(agents.indexOf(owner(step)), most - 1);
     return {
       step,
       x: (lane + 0.5) * LANE_WIDTH,

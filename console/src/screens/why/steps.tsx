@@ -57,6 +57,8 @@ export function nodeOf(step: { node: string | null; node_name: string }): string
 
 /** The step's action. The name of its object is set as code, and links to `href` if given. */
 export function Did({ step, href }: { step: Step; href?: string }) {
+  // The node describes the root of a trace by its reason alone.
+  if (step.kind === "trace" && step.reason) return <>began {quoted(step.reason)}</>;
   const object = [step.name, step.subject].find((name) => name && step.what.endsWith(` ${name}`));
   if (!object) return <>{step.what}</>;
   const name =
@@ -91,10 +93,11 @@ export function Headline({ step }: { step: Step }) {
   );
 }
 
+/** The step's reason, unless its action already says it. */
+export function reasonOf(step: Step): string {
+  return step.kind === "trace" ? "" : quoted(step.reason);
+}
+
 export function subline(step: Step): string {
-  return dotted(
-    step.reason !== step.what && quoted(step.reason),
-    step.kind !== "write" && step.detail,
-    nodeOf(step),
-  );
+  return dotted(reasonOf(step), step.kind !== "write" && step.detail, nodeOf(step));
 }

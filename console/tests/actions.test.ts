@@ -1,0 +1,157 @@
+// Each action has its effect in the mesh, and each state without data says what is wrong.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import type * as Api from "../src/openapi";
+import { type Group, group, type Tab } from "./browser";
+import { inspect } from "./inspect";
+import { until } from "./mesh";
+import { runStory } from "./story";
+
+const MISSING = "0".repeat(64);
+
+// An address, and what the screen says about it.
+const NOTHING_THERE: [screen: string, query: Record<string, string>, text: string][] = [
+  ["tasks", { q: "reprice", state: "dead" }, "No dead task matches “reprice”"],
+  ["tasks", { id: MISSING }, "task_not_found"],
+  ["inbox", { id: "absent" }, "question_missing"],
+  ["why", { thing: "absent" }, "No step concerns “absent”"],
+  ["records", { key: "absent" }, "This key has no value"],
+  ["events", { group: "absent" }, "No group is named “absent”"],
+  ["limits", { name: "absent" }, "limit_missing"],
+  ["agents", { name: "absent" }, "no activity of “absent”"],
+  ["nodes", { name: "absent" }, "“absent”"],
+  ["find", { q: "absent" }, "“absent”"],
+  ["absent", {}, "The console has no screen at this address"],
+];
+
+async function act(tab: Tab, label: string, fields: Record<string, string> = {}): Promise<void> {
+  await tab.page.getByRole("button", { name: `${label}…` }).click();
+  for (const [name, text] of Object.entries(fields)) {
+    await tab.page.getByRole("dialog").getByLabel(name).fill(text);
+  }
+  await inspect(tab, `action-${label.replace(/\W+/g, "").toLowerCase()}`);
+  await tab.confirm();
+}
+
+async function checkTasks({ mesh, check }: Group, tab: Tab): Promise<void> {
+  const ofSkill = async (skill: string) =>
+    (await mesh.ask<Api.TaskPage>("GET /v1/tasks", { newest: true, skill })).items;
+  const open = async (skill: string) => {
+    const { id } = await until(`a task ${skill}`, async () => (await ofSkill(skill))[0]);
+    await tab.go("tasks", { id });
+    await tab.page.getByRole("heading", { level: 2, name: skill }).waitFor();
+    return () => mesh.ask<Api.Task>(`GET /v1/tasks/${id}`);
+  };
+  await check("a waiting task is cancelled with a reason", async () => {
+    const task = await open("clear-customs");
+    await act(tab, "Cancel", { Reason: "not an export" });
+    await tab.reads("The task was cancelled. “not an export”");
+    assert.equal((await task()).state, "cancelled");
+    await inspect(tab, "task-cancelled");
+  });
+  await check("a dead task is requeued", async () => {
+    const task = await open("print-label");
+    const { executions } = await task();
+    await act(tab, "Requeue");
+    await until("another execution", async () => (await task()).executions > executions);
+  });
+  await check("a finished task is offered again with its payload", async () => {
+    const { id } = await (await open("book-carrier"))();
+    await act(tab, "Offer again");
+    const again = await until("the new task", async () => {
+      return (await ofSkill("book-carrier")).find((task) => task.id !== id);
+    });
+    assert.ok(tab.page.url().endsWith(again.id));
+    await tab.reads(/"order": "o-17".*"booked"/s);
+  });
+}
+
+async function checkEvents({ mesh, check }: Group, tab: Tab): Promise<void> {
+  let handled = 0;
+  await mesh.follow("GET /v1/groups/archive/serve", { type: "parcel.*" }, 1, {
+    work: ({ id }: { id: string }) => {
+      const verdict = ++handled === 1 ? { end: "reject", reason: "disk full" } : { end: "done" };
+      return mesh.ask("POST /v1/groups/archive/report", { id, ...verdict });
+    },
+  });
+  await tab.go("events", { group: "archive" });
+  await tab.reads("archive parcel.*");
+  await mesh.ask("POST /v1/events", { id: "sent-17", type: "parcel.sent" });
+  await check("the dead letters of a group are requeued", async () => {
+    await tab.reads("disk full");
+    await act(tab, "Requeue");
+    await until("the second delivery", async () => handled >= 2);
+  });
+  await check("a reset refuses a wrong time, and repeats the events", async () => {
+    await tab.page.getByRole("button", { name: "Reset…" }).click();
+    const dialog = tab.page.getByRole("dialog");
+    await dialog.getByLabel("From").fill("soon");
+    await dialog.locator("[type=submit]").click();
+    await dialog.getByRole("alert").waitFor();
+    assert.match(tab.faults.splice(0).join(), /^400 for \S+reset$/);
+    await inspect(tab, "action-refused");
+    await tab.page.keyboard.press("Escape");
+    await act(tab, "Reset", { From: "start" });
+    await until("the third delivery", async () => handled >= 3);
+  });
+}
+
+async function checkConflict({ mesh, check }: Group, tab: Tab): Promise<void> {
+  await check("a story is exported as OTLP", async () => {
+    await tab.go("why", { thing: "promise/o-17" });
+    const download = tab.page.waitForEvent("download");
+    await tab.page.getByRole("button", { name: "Export OTLP" }).click();
+    const text = readFileSync(await (await download).path(), "utf8");
+    assert.ok(JSON.parse(text).resourceSpans.length > 0);
+    assert.match(text, /Ann ordered a kettle/);
+  });
+  await check("the root of a trace shows its reason once", async () => {
+    await tab.page.getByRole("list", { name: "Steps" }).getByRole("link").first().click();
+    const details = tab.page.locator(".aside dl", { hasText: "Ann ordered a kettle" });
+    assert.equal((await details.textContent())?.split("Ann ordered").length, 2);
+  });
+  await check("one value of a conflict is taken", async () => {
+    await tab.go("records", { key: "promise/o-17" });
+    await act(tab, "Take “next-day”", { Reason: "we promised it" });
+    await tab.page.getByText("at the same time").waitFor({ state: "hidden" });
+    await tab.reads("we promised it");
+    assert.match(await mesh.run("get", "promise/o-17"), /^"?next-day"?\n$/);
+  });
+}
+
+group("actions and states", async (context) => {
+  const { mesh, check, open } = context;
+  const tab = await open(mesh.link);
+  await tab.shows("Overview");
+  await runStory(mesh);
+  await checkTasks(context, tab);
+  await checkEvents(context, tab);
+  await checkConflict(context, tab);
+
+  for (const [index, [screen, query, text]] of NOTHING_THERE.entries()) {
+    await check(`${screen} says: ${text}`, async () => {
+      await tab.go(screen, query);
+      await tab.reads(text);
+      await inspect(tab, `nothing-${index}-${screen}`);
+    });
+  }
+
+  await check("the screens name a node that is cut off", async () => {
+    await mesh.run("dev", "cut", "4", "--timeout", "60s");
+    await tab.go("overview");
+    await tab.reads(/dev-4 (did not respond|is dead)/);
+    await inspect(tab, "cut-overview");
+    await tab.go("nodes", { name: "dev-4" });
+    await tab.showsWith("Nodes", "dev-4");
+    await inspect(tab, "cut-nodes");
+  });
+
+  await check("without a node the page keeps its data, and turns actions off", async () => {
+    await tab.go("records", { key: "stock/kettle" });
+    await tab.showsWith("Records", "counted");
+    await mesh.run("dev", "stop", "--timeout", "60s");
+    await tab.reads(/does not answer.*counted/s);
+    assert.ok(await tab.page.getByRole("button", { name: "Write another value…" }).isDisabled());
+    await inspect(tab, "lost");
+  });
+});
