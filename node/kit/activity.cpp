@@ -18,7 +18,8 @@ std::uint64_t whole_microseconds(Duration duration) {
 
 AgentTally& tally_named(AgentTallies& agents, std::string_view name) {
     if (const auto found = agents.find(name); found != agents.end()) return found->second;
-    const bool fits = agents.size() < Activity::agents_max && name.size() <= limits::name_bytes;
+    const std::size_t named = agents.size() - agents.count(Activity::other_agents);
+    const bool fits = named < Activity::agents_max && name.size() <= limits::name_bytes;
     return agents[std::string(fits ? name : Activity::other_agents)];
 }
 

@@ -40,7 +40,7 @@ std::string rough_time(std::uint64_t ms) {
 }
 
 std::string rough_time(Duration time) {
-    return rough_time(static_cast<std::uint64_t>(count_ms(time)));
+    return rough_time(static_cast<std::uint64_t>(count_ms(time + std::chrono::microseconds{500})));
 }
 
 std::string excerpt_of(const std::string& text) {
@@ -124,18 +124,25 @@ AttentionItem attention_for(const HumanQuestion& question, std::uint64_t now_ms)
             command_about("starling inbox show", question.id)};
 }
 
-AttentionItem attention_for(const Contest& conflict) {
-    std::string writers;
-    for (std::size_t i = 0; i < std::min<std::size_t>(conflict.values.size(), 3); ++i) {
-        const std::string& agent = conflict.values[i].agent;
-        writers += (i == 0 ? "" : " and ") + (agent.empty() ? "a client" : excerpt_of(agent));
+// Names at most three different writers.
+std::string writers_of_conflict(const Contest& conflict) {
+    std::vector<std::string> names;
+    for (const Rival& rival : conflict.values) {
+        std::string name = rival.agent.empty() ? "a client" : excerpt_of(rival.agent);
+        if (std::ranges::find(names, name) == names.end()) names.push_back(std::move(name));
+        if (names.size() == 3) return names[0] + ", " + names[1] + " and " + names[2];
     }
+    if (names.empty()) return "clients";
+    return names.size() == 1 ? names[0] : names[0] + " and " + names[1];
+}
+
+AttentionItem attention_for(const Contest& conflict) {
     return {"conflict_open",
             Severity::warning,
             "conflict",
             conflict.key,
             plural_of(conflict.values.size(), "value") + " for " + excerpt_of(conflict.key),
-            "They were written concurrently by " + writers + ".",
+            "They were written concurrently by " + writers_of_conflict(conflict) + ".",
             command_about("starling conflict show", conflict.key)};
 }
 
@@ -143,9 +150,9 @@ void attend_to_gauges(AttentionItems& items, const Overview& overview) {
     const auto add = [&](const char* key, const std::string& title, const OverviewGauge& gauge) {
         if (gauge.state != GaugeState::over) return;
         const auto text = [&](std::uint64_t figure) {
-            if (gauge.unit == GaugeUnit::microseconds) return rough_time(figure / 1000);
-            return std::to_string(figure / 10'000) + "." + std::to_string(figure / 1000 % 10) +
-                   " %";
+            const std::uint64_t thousands = (figure + 500) / 1000;
+            if (gauge.unit == GaugeUnit::microseconds) return rough_time(thousands);
+            return std::to_string(thousands / 10) + "." + std::to_string(thousands % 10) + " %";
         };
         items.push_back({"gauge_over", Severity::warning, "gauge", key,
                          title + " is over its target",
