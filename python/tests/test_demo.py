@@ -72,6 +72,23 @@ def test_the_demo_acts_on_an_answer_and_deletes_its_data(viewer: Viewer) -> None
     assert viewer.run("dev", "nodes").returncode != 0
 
 
+def test_a_carrier_abandons_a_cancelled_shipment(viewer: Viewer) -> None:
+    """A day of this story lasts a minute, so the first shipment stays under way."""
+    command = [viewer.program, "demo", "--order-every", "1m", "--kill-every", "0s", "--json"]
+    with subprocess.Popen(command, env=viewer.env, stdout=subprocess.PIPE) as demo:
+        try:
+            assert demo.stdout is not None
+            assert demo.stdout.readline()
+            viewer.wait_for('"kind": "reserve"', "why", "order/o-1001")
+            steps = viewer.wait_for('"kind": "offer"', "why", "order/o-1001")["items"]
+            node = next(step["node_name"] for step in steps if step["kind"] == "offer")
+            viewer.wait_for("cancelled", "task", "cancel", "ship-o-1001", "--node", node)
+            story = viewer.wait_for('"kind": "settle"', "why", "order/o-1001")
+            assert "shipment/o-1001" not in {step["subject"] for step in story["items"]}
+        finally:
+            demo.terminate()
+
+
 def test_two_demos_need_no_home_and_leave_nothing_even_if_killed(viewer: Viewer) -> None:
     command = [viewer.program, "demo", "--order-every", "1m", "--kill-every", "0s", "--json"]
     environment = {"XDG_RUNTIME_DIR": str(viewer.home)}
