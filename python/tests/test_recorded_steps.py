@@ -41,6 +41,24 @@ async def test_an_award_names_its_bids_and_a_failed_attempt_its_reason(dev: Priv
         assert (entry["cause"], entry["trace"]) == (steps["attempt"].id, steps["offer"].trace)
 
 
+async def test_a_cancelled_attempt_fails_once(dev: PrivateMesh) -> None:
+    async with starling.connect("ann", node=1) as ann:
+
+        @ann.skill("steps-wait", slots=1)
+        async def wait(is_endless: bool) -> None:
+            if is_endless:
+                await asyncio.Event().wait()
+
+        await ann.ready()
+        body = {"skill": "steps-wait", "payload": True}
+        task = (await ann.request("POST", "/v1/tasks", body))["id"]
+        await story(ann, task, "attempt")
+        dev.run("task", "cancel", task).check_returncode()
+        await ann.offer("steps-wait", False)  # gets the slot once the first handler has reported
+        await story(ann, task, "cancel", "failure")
+        assert [step.kind for step in await ann.why(task)].count("failure") == 1
+
+
 async def test_a_settlement_at_another_node_leads_to_its_reservation(dev: PrivateMesh) -> None:
     async with starling.connect("ann", node=1) as ann:
         await ann.set_limit("steps/credit", 100)
@@ -68,7 +86,7 @@ async def test_a_decision_has_its_ballots_and_an_answer_its_question(dev: Privat
         async with ann.trace("a refund"):
             await ann.decide("refund?", ["yes", "no"], electors=["eva"], id="steps-vote")
             asking = asyncio.create_task(ann.ask_human("sure?", ["yes"], id="steps-question"))
-        steps = await story(eva, "steps-vote", "trace", "vote", "ballot", "decision")
+        steps = await story(eva, "steps-vote", "trace", "vote", "handle", "ballot", "decision")
         ballot = steps["ballot"]
         assert (ballot.agent, ballot.detail) == ("eva", "yes, confidence 0.5")
         assert ballot.node == "dev-2"

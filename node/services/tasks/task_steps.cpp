@@ -13,9 +13,9 @@ StepId award_step_id(const TaskId& task, std::uint32_t round) {
 }
 
 bool has_answered(const auction::Quote& row) {
-    using Outcome = auction::BidOutcome;
-    return row.outcome != Outcome::busy && row.outcome != Outcome::unmatched &&
-           row.outcome != Outcome::breaker_open;
+    using auction::BidOutcome;
+    return row.outcome != BidOutcome::busy && row.outcome != BidOutcome::unmatched &&
+           row.outcome != BidOutcome::breaker_open;
 }
 
 // Such as "cost 2, confidence 0.8".
@@ -133,8 +133,9 @@ void record_attempt(CauseLog& causes, const auction::Assignment& assignment,
 
 void record_attempt_end(CauseLog& causes, const AttemptStep& attempt, const AttemptEnd& end,
                         const Turn& turn) {
+    // A stopped attempt may report a failure too. That has the same id, so a story shows the first.
     causes.record({.kind = end.kind,
-                   .id = causes.fresh_id(),
+                   .id = step_id(end.kind, std::string_view(), attempt.own.step),
                    .cause = attempt.own,
                    .agent = attempt.agent,
                    .subject = end.task.hex(),
