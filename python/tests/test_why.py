@@ -92,6 +92,7 @@ async def test_causes_pass_through_tasks_events_messages_and_threads(dev: Privat
             )
             assert (steps[0].agent, steps[-1].agent) == ("why-boss", "why-clerk")
             assert len({step.trace for step in steps}) == 1
+            assert not steps[1].detail  # the client's random key is not shown
         assert await boss.why("why/never-written") == []
 
 

@@ -40,6 +40,13 @@ std::string why_awarded(const auction::Ranked& ranked, const auction::QuoteTable
            std::to_string(valid) + " workers by " + rule;
 }
 
+// Clients give a random key to an offer that has none. Such a key tells a reader nothing.
+bool is_random_offer_key(std::string_view key) {
+    constexpr std::size_t digits = 32;
+    return key.size() >= digits &&
+           key.find_first_not_of("0123456789abcdef", key.size() - digits) == key.npos;
+}
+
 }  // namespace
 
 Cause step_of_offer(const TaskId& task, std::string_view trace) {
@@ -56,7 +63,7 @@ void record_offer(CauseLog& causes, const TaskId& task, const auction::TaskSpec&
                    .agent = acting_agent(spec.agent, turn),
                    .subject = task.hex(),
                    .name = spec.skill,
-                   .detail = key,
+                   .detail = is_random_offer_key(key) ? std::string_view() : key,
                    .others = {&key, key.empty() ? 0U : 1U}},
                   turn.now);
 }
