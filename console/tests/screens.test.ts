@@ -43,6 +43,8 @@ group("every screen is accessible and free of errors", async ({ mesh, check, ope
   });
 
   const views = await runStory(mesh);
+  // The nodes cache the overview. It holds the story once it counts the story's last step.
+  await page.getByRole("link", { name: /^Records \d/ }).waitFor();
   for (const [index, { screen, title, query, text }] of views.entries()) {
     await check(`${title} ${Object.keys(query)}`, async () => {
       await tab.go(screen, query);

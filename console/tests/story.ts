@@ -128,6 +128,7 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     return { screen, title, query, text: named(text) };
   };
   return [
+    view("Overview", {}, "carrier-2"),
     view("Inbox", { id: question }, "third refund"),
     view("Why", { thing: promise }, "Ann ordered a kettle"),
     view("Tasks", { id: done }, "booked"),
@@ -138,7 +139,5 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Agents", { name: named("carrier-2") }, "book-carrier"),
     { ...view("Nodes", { name: "dev-2" }, ""), text: "dev-5" },
     view("Search", { q: "stock/" }, "kettle"),
-    // The nodes cache the overview. By now it has caught up with the story.
-    view("Overview", {}, "Refund 40 EUR for o-17?"),
   ];
 }

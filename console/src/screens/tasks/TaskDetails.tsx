@@ -4,7 +4,7 @@ import type * as Api from "../../openapi";
 import { useNames } from "../../shell/summary";
 import { useWhere } from "../../shell/where";
 import { command } from "../../text/command";
-import { clock, duration, quoted, sentence, shortId } from "../../text/format";
+import { capital, clock, duration, quoted, sentence, shortId } from "../../text/format";
 import { Banner, Partly } from "../../ui/Banner";
 import { Part } from "../../ui/Card";
 import { Strip } from "../../ui/Facts";
@@ -16,7 +16,7 @@ import { Tag } from "../../ui/Tag";
 import { Value } from "../../ui/Value";
 import { Attempts } from "./Attempts";
 import { Auction } from "./Auction";
-import { hasEnded, isWaiting, TASK_LOOKS, tookMs, waitReason } from "./looks";
+import { deadReason, hasEnded, isWaiting, TASK_LOOKS, tookMs, waitReason } from "./looks";
 import { TaskAction } from "./TaskAction";
 
 function Standing({ task }: { task: Api.Task }) {
@@ -29,7 +29,7 @@ function Standing({ task }: { task: Api.Task }) {
   if (task.state === "dead")
     return (
       <Banner tone="bad">
-        <b>The task was dead-lettered.</b> {sentence(task.why)}
+        <b>The task was dead-lettered.</b> {sentence(capital(deadReason(task)))}
       </Banner>
     );
   if (task.state === "cancelled")

@@ -2,7 +2,7 @@
 
 import type * as Api from "../../openapi";
 import type { Names } from "../../shell/summary";
-import { dotted, duration, quoted, words } from "../../text/format";
+import { capital, dotted, duration, quoted, words } from "../../text/format";
 import type { Look } from "../../ui/Icon";
 
 export const TASK_LOOKS: Record<Api.Task["state"], Look> = {
@@ -31,6 +31,20 @@ export function waitReason(task: Api.Task): string {
   return WAIT_REASONS[task.why] ?? (words(task.why) || "bids are being collected");
 }
 
+// The node puts the kind of a dead letter before its reason.
+const DEAD_KINDS: [prefix: string, text: string][] = [
+  ["attempts: ", "the last attempt failed: "],
+  ["failed: ", "the worker rejected it: "],
+  ["deadline: ", "its deadline passed: "],
+  ["lost: ", ""],
+  ["poison: ", ""],
+];
+
+export function deadReason({ why }: Api.Task): string {
+  const kind = DEAD_KINDS.find(([prefix]) => why.startsWith(prefix));
+  return kind ? kind[1] + why.slice(kind[0].length) : why;
+}
+
 export function isWaiting(task: Api.Task): boolean {
   return task.state === "waiting" || task.state === "open";
 }
@@ -48,8 +62,8 @@ export function tookMs(task: Api.Task): number | null {
 /** One line on where the task stands. */
 export function standing(task: Api.Task, names: Names): string {
   if (isWaiting(task)) return `Waits: ${waitReason(task)}`;
-  if (task.state === "dead" || task.state === "cancelled")
-    return TASK_LOOKS[task.state].label + (task.why && `: ${task.why}`);
+  if (task.state === "dead") return capital(deadReason(task));
+  if (task.state === "cancelled") return task.why ? `Cancelled: ${task.why}` : "Cancelled";
   const took = tookMs(task);
   return dotted(
     names.actor(task.worker, task.winner),
