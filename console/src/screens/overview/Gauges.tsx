@@ -102,7 +102,7 @@ function Coverage({ overview }: { overview: Api.Overview }) {
           <Icon name="alert" /> {silent || "Some nodes"} did not respond. Counts are lower bounds.
         </span>
       ) : (
-        since_at && <span>Complete since {clock(since_at)}, when a node started.</span>
+        since_at && <span>A node started at {clock(since_at)}, and has no earlier figures.</span>
       )}
     </p>
   );
