@@ -87,7 +87,11 @@ class Causes(Session):
         """
         if reason and not isinstance(reason, str):
             raise not_a_string("reason", reason)
-        return begin_step(reason or "", self.agent)
+        return begin_step(reason or "", self.agent, self._record_soon)
+
+    def _record_soon(self, step: Trace) -> None:
+        if self._connected is not None:
+            self._connected.record_soon(step)
 
     async def why(self, thing: str, *, version: str | None = None, limit: int = 500) -> Story:
         """Returns the steps that led to something, and the other steps of their traces.

@@ -18,6 +18,7 @@ import socket
 import time
 from collections import deque
 from collections.abc import AsyncGenerator, Callable
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from . import forks
@@ -79,6 +80,8 @@ class LocalNode:
         self._connections: set[Connection] = set()
         self._streams: set[EventStream] = set()
         self._looks: asyncio.TimerHandle | None = None  # the next look at deadlines
+        self._unrecorded: deque[Trace] = deque()  # any thread may append
+        self._recorder: asyncio.Task[None] | None = None
 
     @property
     def address(self) -> str:
@@ -150,6 +153,33 @@ class LocalNode:
                 raise losses[-1] from error  # these classes mean that nothing happened
             error.may_have_changed()
             raise
+
+    def record_soon(self, step: Trace) -> None:
+        """Records the step in the background. Any thread may call this."""
+        if self.is_closed or self.is_inherited or not self._is_bound:
+            return
+        self._unrecorded.append(step)
+        with suppress(RuntimeError):  # the loop was closed
+            self._loop.call_soon_threadsafe(self._start_recorder)
+
+    def _start_recorder(self) -> None:
+        if self._unrecorded and (self._recorder is None or self._recorder.done()):
+            self._recorder = self._loop.create_task(self._record_all())
+
+    async def _record_all(self) -> None:
+        while self._unrecorded:
+            step = self._unrecorded.popleft()
+            try:
+                await self._record(step)
+            except Error as error:
+                log.warning("the step %r is not recorded: %s", step.reason, error.message)
+
+    async def finish_recording(self) -> None:
+        """Waits for the steps of record_soon(), for at most the timeout of one call."""
+        self._start_recorder()
+        if self._recorder is not None and not self._recorder.done():
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._recorder, self.timeout)
 
     async def _record(self, step: Trace | None) -> None:
         """Records the steps of the enclosing `trace` blocks. A repetition is harmless."""
@@ -370,7 +400,7 @@ class LocalNode:
 
 
 def _headers_of(trace: Trace | None) -> str:
-    return f"traceparent: {trace.traceparent}\r\n" if trace and trace.traceparent else ""
+    return f"traceparent: {trace._traceparent}\r\n" if trace and trace._traceparent else ""
 
 
 # A stream that ended with one of these errors may succeed when it is opened again.

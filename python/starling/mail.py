@@ -11,6 +11,7 @@ import secrets
 import time
 import weakref
 from collections.abc import AsyncGenerator
+from contextlib import ExitStack
 from typing import Any, ClassVar, Generic
 from urllib.parse import unquote
 
@@ -20,7 +21,7 @@ from .local_node import LAST_PAUSE, log
 from .named_errors import ConnectionLost, MessageMissing, NodeUnreachable, NotReady
 from .records import Document
 from .session import Session
-from .tracing import follow
+from .tracing import following
 from .wire import given, milliseconds, path_of, query_of
 
 MAJORITY_AWAITED = 3600.0  # seconds
@@ -244,20 +245,30 @@ class Mail(Session):
             note._expires = time.time() + keep
         return note
 
-    async def mail(self) -> AsyncGenerator[Message, None]:
+    def mail(self) -> AsyncGenerator[Message, None]:
         """Yields this agent's messages one at a time, indefinitely.
 
         Requesting the next message acknowledges the previous one. A message that is unacknowledged
-        when the loop ends is redelivered to the agent's next client.
+        when the loop ends is redelivered to the agent's next client. Each message is the cause of
+        the calls in the body of an `async for` loop.
         """
+        cause = ExitStack()
+        messages = self._receive(cause)
+        # After `break`, asyncio closes the generator later and in another task. This callback runs
+        # as soon as the loop drops the generator, and in the context of the loop.
+        weakref.finalize(messages, cause.close)
+        return messages
+
+    async def _receive(self, cause: ExitStack) -> AsyncGenerator[Message, None]:
         self._needs_name()
         inbox = _Inbox(self)
         try:
             while True:
                 message = await inbox.next()
-                follow(message.document)
-                yield message
-                await message.done()
+                with cause:
+                    cause.enter_context(following(message.document))
+                    yield message
+                    await message.done()
         finally:
             await inbox.close()
 

@@ -144,6 +144,7 @@ class Mesh(
         if self._attached is not None:
             self._attached.cancel()
         await self._end_receipts()
+        await self._node.finish_recording()
         await self._node.close()
 
     def _after_fork(self) -> None:

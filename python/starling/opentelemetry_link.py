@@ -29,19 +29,34 @@ def is_recording() -> bool:
     return api is not None and bool(api.get_current_span().is_recording())
 
 
-def attach(traceparent: str) -> object | None:
-    """Makes this the parent of new spans; "" leaves them none. Returns a token for detach()."""
-    api = _api()
-    if api is None:
-        return None
-    span = api.INVALID_SPAN
-    if traceparent:
-        _, trace, step, flags = (int(part, 16) for part in traceparent.split("-"))
-        span = api.NonRecordingSpan(api.SpanContext(trace, step, True, api.TraceFlags(flags)))
-    token: object = sys.modules["opentelemetry.context"].attach(api.set_span_in_context(span))
-    return token
+def _unless_ended(span: Any) -> Any:
+    while (outer := getattr(span, "_starling_replacement", None)) is not None:
+        span = outer
+    return span
 
 
-def detach(token: object | None) -> None:
-    if token is not None:
-        sys.modules["opentelemetry.context"].detach(token)
+class Parent:
+    """Makes a step the parent of new spans in this context; "" leaves them none."""
+
+    def __init__(self, traceparent: str) -> None:
+        self._api = api = _api()
+        if api is None:
+            return
+        ids = api.INVALID_SPAN_CONTEXT
+        if traceparent:
+            _, trace, step, flags = (int(part, 16) for part in traceparent.split("-"))
+            ids = api.SpanContext(trace, step, True, api.TraceFlags(flags))
+        self._outer = _unless_ended(api.get_current_span())
+        self._span = api.NonRecordingSpan(ids)
+        self._contexts = sys.modules["opentelemetry.context"]
+        self._token = self._contexts.attach(api.set_span_in_context(self._span))
+
+    def end(self, is_own_context: bool) -> None:
+        """Detaches the span. If that is impossible, the span takes the ids of the previous one."""
+        if self._api is None:
+            return
+        if is_own_context and _unless_ended(self._api.get_current_span()) is self._span:
+            self._contexts.detach(self._token)
+        else:
+            outer = self._span._starling_replacement = self._outer
+            self._span.get_span_context = lambda: _unless_ended(outer).get_span_context()

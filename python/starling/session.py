@@ -63,7 +63,7 @@ class Session:
         trace = current_trace()
         if trace is not None:
             more["trace"] = more.get("trace") or trace.id
-            reason = reason or trace.reason
+            reason = reason or trace._cut_reason()
         if reason:
             more["reason"] = reason
         return more
