@@ -124,6 +124,10 @@ std::string collector_refusal(const HttpReply& reply) {
                            printable(shortened(reply.body, shown_bytes)));
     }
     const Value document = json_value(reply.body).value_or(Value());
+    const bool is_blank = reply.body.find_first_not_of(" \t\r\n") == std::string::npos;
+    if (!is_blank && document.as<Value::Map>() == nullptr) {
+        return "its response is not OTLP/JSON: " + printable(shortened(reply.body, shown_bytes));
+    }
     const Value& partial = at(document, "partialSuccess");
     // OTLP writes a 64-bit number as a string or as a number.
     const std::uint64_t rejected =
@@ -141,7 +145,8 @@ Result<Collector> Collector::at_url(std::string_view url) {
     const bool has_scheme = collector.has_tls || url.starts_with("http://");
     const bool is_plain = std::ranges::all_of(url, [](char c) { return c > ' ' && c != '@'; });
     if (has_scheme) url.remove_prefix(url.find("//") + 2);
-    const std::string_view authority = url.substr(0, url.find('/'));
+    url = url.substr(0, url.find('#'));
+    const std::string_view authority = url.substr(0, url.find_first_of("/?"));
     if (!has_scheme || !is_plain || authority.empty()) {
         return failure(ErrorCode::invalid, "bad_option",
                        "--collector: must be an http or https URL without a user name or blanks",
@@ -152,8 +157,10 @@ Result<Collector> Collector::at_url(std::string_view url) {
     if (!has_port) collector.address += collector.has_tls ? ":443" : ":80";
     collector.host = collector.address.substr(0, collector.address.rfind(':'));
     std::erase_if(collector.host, [](char c) { return c == '[' || c == ']'; });
-    collector.path = std::string(url.substr(authority.size()));
-    if (collector.path.size() <= 1) collector.path = "/v1/traces";
+    url.remove_prefix(authority.size());
+    const std::string_view path = url.substr(0, url.find('?'));
+    collector.path = path.size() <= 1 ? std::string_view("/v1/traces") : path;
+    collector.path += url.substr(path.size());
     return collector;
 }
 

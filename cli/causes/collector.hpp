@@ -15,7 +15,7 @@ struct Collector {
     bool has_tls = false;
     std::string host{};
     std::string address{};  // HOST:PORT
-    std::string path{};     // /v1/traces unless the URL has another
+    std::string path{};     // /v1/traces unless the URL has another, and the URL's query
 
     // Error: bad_option.
     [[nodiscard]] static Result<Collector> at_url(std::string_view url);

@@ -10,11 +10,14 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
+#include "server/documents/otlp.hpp"
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+#include <utility>
 
 namespace starling::cli {
 namespace {
@@ -33,7 +36,7 @@ bool may_begin_task_id(const std::string& word) {
            word.find_first_not_of("0123456789abcdef") == std::string::npos;
 }
 
-Result<Value> explanation_for(const Invocation& call, const std::string& format) {
+Result<Value> explanation_for(const Invocation& call) {
     constexpr std::uint64_t steps_max = 1000;
     const auto most = call.number("max", 1, steps_max);
     if (!most) return tl::unexpected(most.error());
@@ -43,37 +46,42 @@ Result<Value> explanation_for(const Invocation& call, const std::string& format)
     }
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const std::string query = query_of({{"version", call.text("of-version")},
-                                        {"limit", std::to_string(*most)},
-                                        {"format", format}});
+    const std::string query =
+        query_of({{"version", call.text("of-version")}, {"limit", std::to_string(*most)}});
     auto story = client->get("/v1/why/" + percent_encoded(call.words[0]) + query);
     if (!story || !may_begin_task_id(call.words[0])) return story;
-    if (!list_at(*story, format.empty() ? "items" : "resourceSpans").empty()) return story;
+    if (!list_at(*story, "items").empty()) return story;
     const auto task = task_target(call, *client);
     if (task) return client->get("/v1/why" + task->substr(task->rfind('/')) + query);
     if (task.error().name == "task_malformed") return tl::unexpected(task.error());
     return story;
 }
 
-std::int64_t span_count_of(const Value& otlp) {
-    std::size_t count = 0;
-    for (const Value& resource : list_at(otlp, "resourceSpans")) {
-        for (const Value& scope : list_at(resource, "scopeSpans")) {
-            count += list_at(scope, "spans").size();
-        }
+// The story as an OTLP/JSON request. That format cannot say that steps are missing, so notes do.
+std::string exported_story(const Value& story, Terminal& terminal) {
+    if (flag_at(story, "truncated")) {
+        terminal.note("warning: the story has more steps than these spans; raise --max");
     }
-    return static_cast<std::int64_t>(count);
+    if (!list_at(story, "unanswered").empty()) {
+        terminal.note(
+            "warning: spans may be missing, because a member did not respond; "
+            "run the command without --otlp to see which");
+    }
+    return json_text(otlp_document(story));
 }
 
 Result<Exit> send_story(const Invocation& call, Terminal& terminal) {
     const auto collector = Collector::at_url(call.text("collector"));
     if (!collector) return tl::unexpected(collector.error());
-    const auto otlp = explanation_for(call, "otlp");
-    if (!otlp) return tl::unexpected(otlp.error());
-    const auto sent = collector->send(json_text(*otlp), call.timeout);
+    const auto story = explanation_for(call);
+    if (!story) return tl::unexpected(story.error());
+    const auto sent = collector->send(exported_story(*story, terminal), call.timeout);
     if (!sent) return tl::unexpected(sent.error());
-    const std::int64_t spans = span_count_of(*otlp);
-    terminal.result({{"collector", collector->address}, {"spans", spans}}, [&] {
+    const auto spans = static_cast<std::int64_t>(list_at(*story, "items").size());
+    Value::Map document{{"collector", collector->address},
+                        {"spans", spans},
+                        {"truncated", flag_at(*story, "truncated")}};
+    terminal.result(std::move(document), [&] {
         return fmt::format("the collector at {} accepted {} span{}", collector->address, spans,
                            spans == 1 ? "" : "s");
     });
@@ -82,13 +90,13 @@ Result<Exit> send_story(const Invocation& call, Terminal& terminal) {
 
 Result<Exit> run_why(const Invocation& call, Terminal& terminal) {
     if (!call.has("otlp")) {
-        return print(explanation_for(call, ""), terminal,
+        return print(explanation_for(call), terminal,
                      [](const Value& story) { return story_text(story, story_columns()); });
     }
     if (call.has("collector")) return send_story(call, terminal);
-    const auto otlp = explanation_for(call, "otlp");
-    if (!otlp) return tl::unexpected(otlp.error());
-    terminal.text(json_text(Value::Map{{"resourceSpans", at(*otlp, "resourceSpans")}}));
+    const auto story = explanation_for(call);
+    if (!story) return tl::unexpected(story.error());
+    terminal.text(exported_story(*story, terminal));
     return Exit::ok;
 }
 
