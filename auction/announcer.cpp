@@ -295,6 +295,7 @@ void Announcer::conclude(Work& work, const Outcome& outcome, Moment now, Effects
     note_finished(work, now.boot_time);
     // A client that sees the letter may try it again at once, anywhere.
     if (outcome.ending == Ending::dead) notes_at_ = now.boot_time;
+    report_end(work, outcome);
     tell_participants(work, outcome, out);
     answer_calls(work, outcome);
     show_concluded(work, outcome, now);

@@ -116,6 +116,8 @@ public:
 
     [[nodiscard]] std::vector<Ranked> take_ranked() { return take(ranked_); }
 
+    [[nodiscard]] std::vector<Setback> take_setbacks() { return take(setbacks_); }
+
     [[nodiscard]] std::vector<CancelAnswer> take_cancelled() { return take(cancelled_); }
 
     // Calls that wait for a task which another node runs now.
@@ -158,6 +160,8 @@ private:
     void conclude(Work& work, const Outcome& outcome, Moment now, Effects& out);
     void tell_participants(const Work& work, const Outcome& outcome, Effects& out) const;
     void answer_calls(const Work& work, const Outcome& outcome);
+    void report_lost(const Work& work, const Attempt& attempt);
+    void report_end(const Work& work, const Outcome& outcome);
     void answer_watchers(const Work& work, Effects& out) const;
     void hand_over(Work& work);
     void erase(const TaskId& task);
@@ -266,6 +270,7 @@ private:
     std::vector<Finished> finished_;
     std::vector<Awarded> awarded_;
     std::vector<Ranked> ranked_;
+    std::vector<Setback> setbacks_;
     std::vector<CancelAnswer> cancelled_;
     std::vector<std::pair<CallId, TaskId>> handed_over_;
     std::vector<Record> moved_;

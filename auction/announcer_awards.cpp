@@ -149,7 +149,9 @@ void Announcer::lose(Work& work, AttemptEnd end, Moment now, Effects& out) {
     } else {
         ++shared_.counters.reassigned;
     }
+    const NodeId node = work.winner->node;
     end_attempt(work, end, std::string(name_of(end)), now);
+    report_lost(work, attempt_of(work.attempts, work.epoch, node));
     try_again(work, now, out);
 }
 

@@ -6,6 +6,16 @@
 #include <iterator>
 
 namespace starling::auction {
+namespace {
+
+std::string_view loss_in_words(AttemptEnd end) {
+    if (end == AttemptEnd::crashed) return "its node crashed or became unreachable";
+    if (end == AttemptEnd::lease_lost) return "its node did not renew the lease";
+    if (end == AttemptEnd::run_limit) return "the attempt timed out";
+    return end == AttemptEnd::stopped ? "the worker stopped" : "the worker or its node left";
+}
+
+}  // namespace
 
 void Announcer::tell_participants(const Work& work, const Outcome& outcome, Effects& out) const {
     const TaskId task = work.record.id;
@@ -26,6 +36,23 @@ void Announcer::tell_participants(const Work& work, const Outcome& outcome, Effe
         if (!shared_.members.is_alive(node)) continue;
         out.send(node, Cancel{task, work.epoch, CancelPurpose::stop});
     }
+}
+
+void Announcer::report_lost(const Work& work, const Attempt& attempt) {
+    std::string reason = attempt.reason;
+    if (reason == name_of(attempt.end)) reason = loss_in_words(attempt.end);
+    setbacks_.push_back({SetbackKind::attempt_lost, work.record.id, attempt.epoch, attempt.node,
+                         work.record.spec.skill, work.record.spec.trace, std::move(reason)});
+}
+
+void Announcer::report_end(const Work& work, const Outcome& outcome) {
+    if (outcome.ending == Ending::done) return;
+    SetbackKind kind = outcome.dropped ? SetbackKind::dropped : SetbackKind::dead_lettered;
+    if (outcome.ending == Ending::cancelled) {
+        kind = work.intent == Intent::bury ? SetbackKind::given_up : SetbackKind::cancelled;
+    }
+    setbacks_.push_back({kind, work.record.id, outcome.origin, shared_.members.self(),
+                         work.record.spec.skill, work.record.spec.trace, outcome.reason});
 }
 
 void Announcer::watch(const NodeId& from, const Query& query) {

@@ -449,6 +449,7 @@ void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects&
     attempt.end = AttemptEnd::left;
     attempt.ended_ms = wall_ms(now.wall);
     attempt.reason = "its result was lost";
+    report_lost(work, attempt);
     work.outcome.reset();
     try_again(work, now, out);
 }

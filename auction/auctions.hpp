@@ -216,6 +216,8 @@ public:
 
     [[nodiscard]] std::vector<Ranked> take_ranked() { return announcer_.take_ranked(); }
 
+    [[nodiscard]] std::vector<Setback> take_setbacks() { return announcer_.take_setbacks(); }
+
     [[nodiscard]] std::vector<Shown> take_shown();
     [[nodiscard]] std::vector<Listed> take_listed();
     [[nodiscard]] std::vector<Assignment> take_assignments();

@@ -66,6 +66,25 @@ struct Ranked {
     Bytes table;         // see stored_table()
 };
 
+enum class SetbackKind : std::uint8_t {
+    attempt_lost,  // its worker is gone, silent or too slow
+    dead_lettered,
+    given_up,  // a transient task, which leaves no dead letter
+    cancelled,
+    dropped,  // its dead letter
+};
+
+// The runner has ended an attempt or a task without a result.
+struct Setback {
+    SetbackKind kind{};
+    TaskId task;
+    Epoch epoch;
+    NodeId node;  // of the lost attempt, or else of the runner
+    std::string skill;
+    std::string trace;
+    std::string reason;
+};
+
 enum class CancelVerdict : std::uint8_t {
     cancelled,  // no result will be accepted
     too_late,   // it had ended already: `outcome`

@@ -247,8 +247,10 @@ Result<Exit> cancel(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     const auto id = task_named(call, *client, task_path);
     if (!id) return tl::unexpected(id.error());
-    const auto answer = client->remove(fmt::format("{}/{}", task_path, percent_encoded(*id)),
-                                       Value::Map{{"reason", call.text("reason")}});
+    Value::Map fields{{"reason", call.text("reason")}};
+    if (call.has("as")) fields["agent"] = call.text("as");
+    const auto answer =
+        client->remove(fmt::format("{}/{}", task_path, percent_encoded(*id)), std::move(fields));
     const auto exit = print_named(*client, answer, terminal, task_text);
     if (!exit) return exit;
     return text_at(*answer, "state") == "cancelled" ? Exit::ok : Exit::precondition;
@@ -285,7 +287,8 @@ const std::vector<Command> task_table{
      .group = "work",
      .summary = "cancel a task",
      .usage = "ID",
-     .options = {{"reason", "TEXT", "a human-readable reason"}},
+     .options = {{"reason", "TEXT", "a human-readable reason"},
+                 {"as", "AGENT", "the agent name to act as"}},
      .examples = {"starling task cancel 0f3a... --reason 'order withdrawn'"},
      .notes = "Exit code 5: the task had already ended.",
      .run = cancel},

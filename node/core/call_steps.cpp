@@ -106,6 +106,7 @@ void CallSteps::expect(CallId call, const TaskCancelAsk& ask, const Turn& turn) 
         if (task.state != TaskState::cancelled || !id) return;
         const Cause offer{{}, step_id(StepKind::offer, id->view())};
         step.kind = StepKind::cancel;
+        step.id = step_id(StepKind::cancel, id->view());
         step.subject = task.id;
         step.reason = reason;
         link_earlier_step(step, offer);

@@ -345,7 +345,7 @@ class Work(Session):
         Raises:
             NotFound: The mesh has no such task.
         """
-        path = path_of("tasks", id) + query_of({"reason": reason})
+        path = path_of("tasks", id) + query_of({"reason": reason, "agent": self.agent})
         return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
 
     async def dead_letters(self) -> list[TaskInfo]:

@@ -4,6 +4,7 @@
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/read_into.hpp"
+#include <starling/trace.hpp>
 
 #include <memory>
 #include <optional>
@@ -73,7 +74,9 @@ void stream_task(Node& node, const HttpRequest& request, const Exchange& exchang
 void cancel_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = request.body.empty() ? Fields::of_query(request) : Fields::of_body(request);
     const std::string reason = in.text("reason");
+    const std::string agent = in.text("agent");
     if (const auto error = in.error()) return exchange.fail(*error);
+    const TraceScope author({current_context().traceparent, agent});
     answer_with(node.cancel(path_rest(request, task_path), reason), exchange, shown_document);
 }
 
@@ -227,7 +230,7 @@ const std::vector<Route> task_route_table{
      "/v1/tasks/{task}",
      "cancels a task",
      cancel_task,
-     {{"reason", "a human-readable reason"}}},
+     {{"reason", "a human-readable reason"}, {"agent", "the agent name to act as"}}},
     {"POST",
      "/v1/tasks/{task}/finish",
      "completes a task with a result",

@@ -197,6 +197,8 @@ void TaskService::on_tick(const Turn& turn) {
     }
     for (const auction::Ranked& ranked : auctions_.take_ranked())
         record_auction(causes_, ranked, turn);
+    for (const auction::Setback& setback : auctions_.take_setbacks())
+        record_setback(causes_, setback, turn);
     tell_acknowledged(turn);
     tell_finished(turn);
     expire_offers(turn);

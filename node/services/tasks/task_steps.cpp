@@ -12,6 +12,11 @@ StepId award_step_id(const TaskId& task, std::uint32_t round) {
     return step_id(StepKind::award, task.view(), round);
 }
 
+StepId attempt_step_id(const TaskId& task, const auction::Epoch& epoch) {
+    const std::uint64_t award = epoch.granter.prefix() + (epoch.term << 32U) + epoch.round;
+    return step_id(StepKind::attempt, task.view(), award);
+}
+
 bool has_answered(const auction::Quote& row) {
     using auction::BidOutcome;
     return row.outcome != BidOutcome::busy && row.outcome != BidOutcome::unmatched &&
@@ -109,12 +114,47 @@ void record_auction(CauseLog& causes, const auction::Ranked& ranked, const Turn&
     causes.record(award, turn.now);
 }
 
+// The worker's node or the canceller's may record the same id, and a story prefers that step.
+void record_setback(CauseLog& causes, const auction::Setback& setback, const Turn& turn) {
+    using auction::SetbackKind;
+    if (!causes.is_on()) return;
+    const TaskId& task = setback.task;
+    const std::string subject = task.hex();
+    const bool is_cancel =
+        setback.kind == SetbackKind::cancelled || setback.kind == SetbackKind::dropped;
+    const StepKind kind = is_cancel ? StepKind::cancel : StepKind::failure;
+    StepNote step{.kind = kind,
+                  .id = step_id(kind, task.view(), setback.epoch.life() + 1),
+                  .cause = step_of_offer(task, setback.trace),
+                  .subject = subject,
+                  .name = setback.skill,
+                  .reason = setback.reason};
+    switch (setback.kind) {
+        case SetbackKind::attempt_lost:
+            step.id = step_id(kind, std::string_view(), attempt_step_id(task, setback.epoch));
+            step.agent_node = &setback.node;
+            break;
+        case SetbackKind::dead_lettered:
+            step.detail = "dead-lettered";
+            break;
+        case SetbackKind::given_up:
+            step.detail = "given up";
+            break;
+        case SetbackKind::cancelled:
+            step.id = step_id(kind, task.view());
+            break;
+        case SetbackKind::dropped:
+            step.detail = "dead letter dropped";
+            step.reason = {};
+            break;
+    }
+    causes.record(step, turn.now);
+}
+
 Cause step_of_attempt(const auction::Assignment& assignment) {
     const auction::Record& task = assignment.record;
-    const auction::Epoch& epoch = assignment.epoch;
-    const std::uint64_t award = epoch.granter.prefix() + (epoch.term << 32U) + epoch.round;
     return {step_of_offer(task.id, task.spec.trace).trace,
-            step_id(StepKind::attempt, task.id.view(), award)};
+            attempt_step_id(task.id, assignment.epoch)};
 }
 
 void record_attempt(CauseLog& causes, const auction::Assignment& assignment,

@@ -1,6 +1,7 @@
 // Records the steps of a task. Each node derives their ids from the task and the round.
 //
 //   offer ──> bids ──> award        at the node that runs the auction
+//   offer ──> failure | cancel      at that node, for a lost attempt or an end without a result
 //   offer ──> attempt ──> result | failure        at the worker's node
 //
 // Not thread safe.
@@ -21,6 +22,7 @@ namespace starling::node {
 void record_offer(CauseLog& causes, const TaskId& task, const auction::TaskSpec& spec,
                   const Turn& turn);
 void record_auction(CauseLog& causes, const auction::Ranked& ranked, const Turn& turn);
+void record_setback(CauseLog& causes, const auction::Setback& setback, const Turn& turn);
 
 // An attempt that runs at this node.
 struct AttemptStep {
