@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/effects.hpp"
+#include "base/hash.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/cause_log.hpp"
 #include "node/kit/turn.hpp"
@@ -14,6 +15,8 @@
 #include <starling/state.hpp>
 #include <starling/value.hpp>
 
+#include <compare>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -46,14 +49,27 @@ struct ChangeHook {
     std::function<void(const crdt::Change& change, const Turn& turn)> on_change;
 };
 
+// Identifies a value that a group has committed, whichever node writes it.
+struct CommittedSet {
+    std::uint64_t time_ms = 0;
+    std::uint64_t hash = 0;
+
+    [[nodiscard]] static CommittedSet of(std::uint64_t time_ms, std::uint64_t commit,
+                                         std::string_view key, ByteView value) {
+        return {time_ms, short_hash(value, short_hash(view_of(key), commit))};
+    }
+
+    friend auto operator<=>(const CommittedSet&, const CommittedSet&) = default;
+};
+
 struct WriteHooks {
     std::vector<EventHook> events;
     std::vector<CopyHook> copies;
     std::vector<ChangeHook> changes;
     // Adds to a listed conflict how far it has been escalated.
     std::function<void(Contest& contest, const Turn& turn)> describe_conflict;
-    // The handler whose report set a key, until its group has committed and written that key.
-    std::map<std::string, Cause> set_causes;
+    // The handlers of this node that set keys in the latest commits of their groups.
+    std::map<CommittedSet, Cause> set_causes;
 };
 
 }  // namespace starling::node

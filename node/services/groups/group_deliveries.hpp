@@ -125,6 +125,10 @@ public:
     // From the publication of an event to its report (node/kit/latency.hpp); none of messages.
     [[nodiscard]] const std::vector<std::uint64_t>& ack_counts() const { return acks_; }
 
+    // Notes which handler set each key of the commit that the slot has just begun. If one handler
+    // set them all, it returns the trace with which the values store their cause.
+    [[nodiscard]] std::string trace_of_sets(std::uint32_t slot, const SlotSets& sets);
+
 private:
     enum class Stage : std::uint8_t {
         isolating,

@@ -16,6 +16,7 @@
 // Not thread safe.
 #pragma once
 
+#include "node/kit/cause_log.hpp"
 #include "node/kit/turn.hpp"
 #include "node/services/groups/group_records.hpp"
 #include "node/services/groups/slot_queue.hpp"
@@ -39,6 +40,7 @@ struct Settled {
     std::vector<GroupSet> sets{};
     std::optional<std::string> rejected{};  // why
     std::optional<CallId> awaited_by{};     // a report that waits for the commit
+    Cause handler{};                        // the step that caused the sets
 
     [[nodiscard]] std::size_t bytes() const;
 };

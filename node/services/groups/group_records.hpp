@@ -222,6 +222,7 @@ struct GroupWrite {
     std::string version;
     bool is_page = false;       // of dead letters: a step before the write that is wanted
     std::uint64_t repeats = 0;  // events that this write records as repeated
+    std::string trace{};        // for the keys that the commit sets
 };
 
 [[nodiscard]] std::string group_key(std::string_view group);

@@ -420,7 +420,9 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
         SlotRecord next = slot.commit(!level_at_, turn.now.wall);
         // The last commit also releases the slot. The next owner's write replicates its outputs.
         if (!stays && slot.done.empty() && slot.queue.in_hand() == 0) next.owner = {};
-        return write_of(number, next);
+        GroupWrite write = write_of(number, next);
+        write.trace = deliveries_.trace_of_sets(number, next.sets);
+        return write;
     }
     if (stays) return tidy(number);
     if (slot.queue.in_hand() > 0) return std::nullopt;

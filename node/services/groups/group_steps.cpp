@@ -73,12 +73,25 @@ void GroupDeliveries::record_failure(const Work& work, std::string_view reason, 
                            turn.now);
 }
 
+std::string GroupDeliveries::trace_of_sets(std::uint32_t slot, const SlotSets& sets) {
+    if (!context_.causes.is_on() || sets.values.empty()) return {};
+    auto& noted = context_.hooks.set_causes;
+    while (noted.size() > set_causes_max) noted.erase(noted.begin());
+    Cause handler;
+    std::size_t handlers = 0;
+    for (const Settled& settled : partitions_[slot].committing) {
+        if (settled.sets.empty()) continue;
+        handler = settled.handler;
+        ++handlers;
+        for (const auto& [key, value] : settled.sets) {
+            noted[CommittedSet::of(sets.time_ms, sets.commit, key, value)] = handler;
+        }
+    }
+    return handlers == 1 ? carried_trace({}, handler) : std::string();
+}
+
 void GroupDeliveries::record_results(const Work& work, const Settled& settled, const Turn& turn) {
-    if (!context_.causes.is_on()) return;
-    auto& set_causes = context_.hooks.set_causes;
-    if (set_causes.size() > set_causes_max) set_causes.clear();  // of commits that failed
-    for (const auto& [key, value] : settled.sets) set_causes[key] = work.step;
-    if (settled.outputs.empty()) return;
+    if (!context_.causes.is_on() || settled.outputs.empty()) return;
     const GroupOutput& output = settled.outputs.back();
     if (output.type.starts_with(receipt_types)) return;
     const Value contents = detail::unpacked(output.contents);
@@ -101,7 +114,7 @@ Settled GroupDeliveries::settled_by(const Work& work, const WorkReport& report,
     const GroupOptions& options = consumers_.at(work.consumer).options;
     const HandledEvents handled{group_, partitions_[work.slot].record.reset, work.events,
                                 step_of_output(work.step)};
-    Settled settled{.keys = work.keys};
+    Settled settled{.keys = work.keys, .handler = work.step};
     if (is_mail(options.type)) {
         settled.outputs =
             mail_outputs({report.end, report.output, report.reason}, handled, options, now);

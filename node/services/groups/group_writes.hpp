@@ -19,6 +19,7 @@ namespace starling::node {
     step.if_version = std::move(write.version);
     WriteAsk ask{{std::move(step)}};
     ask.options.copies = gossip.present_count() > 1 ? 2 : 1;
+    ask.options.trace = std::move(write.trace);
     return ask;
 }
 

@@ -1,9 +1,11 @@
 #include "node/services/state/state_steps.hpp"
 
+#include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/policy/ancestry.hpp"
 #include "node/services/state/state_values.hpp"
 #include "quorum/record.hpp"
 #include <starling/mail.hpp>
@@ -96,11 +98,24 @@ void StateSteps::record_event(const WriteStep& step, const WriteOptions& options
 
 void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
     if (!causes_.is_on()) return;
-    if (change.cause == crdt::Cause::write) return record_write(change, turn);
-    if (change.contest) record_conflict(*change.contest, turn);
+    const Cause handler = handler_of(change);
+    const bool is_own = change.cause == crdt::Cause::write;
+    if (is_own || handler.step != 0) record_write(change, handler, turn);
+    if (!is_own && change.contest) record_conflict(*change.contest, turn);
 }
 
-void StateSteps::record_write(const crdt::Change& change, const Turn& turn) {
+// The handler of this node that committed the value, unless the write names its cause itself.
+Cause StateSteps::handler_of(const crdt::Change& change) const {
+    if (hooks_.set_causes.empty() || change.type != crdt::Type::lww || !change.after) return {};
+    if (!change.author.trace.empty() || !change.author.reason.starts_with("group ")) return {};
+    const Ancestry ancestry = Ancestry::in(*change.after);
+    const Bytes value = value_bytes(detail::unpacked(*change.after));
+    const auto noted = hooks_.set_causes.find(
+        CommittedSet::of(ancestry.time_ms, ancestry.commit, change.key, value));
+    return noted == hooks_.set_causes.end() ? Cause{} : noted->second;
+}
+
+void StateSteps::record_write(const crdt::Change& change, const Cause& handler, const Turn& turn) {
     if (!has_steps(change.key)) return;                                                  // I2
     if (!change.after && (!change.before || change.type == crdt::Type::agreed)) return;  // I3
     const WriteSummary summary = summary_of_change(change);
@@ -115,11 +130,7 @@ void StateSteps::record_write(const crdt::Change& change, const Turn& turn) {
         note.name = change.author.reason.empty() ? std::string_view("an act")
                                                  : std::string_view(change.author.reason);
     if (!is_act) note.reason = change.author.reason;
-    Cause handler;
-    if (change.author.reason.starts_with("group ")) {
-        if (const auto noted = hooks_.set_causes.extract(change.key)) handler = noted.mapped();
-    }
-    if (handler.step != 0) note.also = {&handler, 1};
+    if (handler.step != 0) note.cause = handler;
     causes_.record(note, turn.now);
 }
 

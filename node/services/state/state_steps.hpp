@@ -1,8 +1,9 @@
 // Records the steps of writes, events, messages and conflicts.
 //
 // Invariants:
-//   I1  Each operation is one step, which only the node that wrote it records. Any node can derive
-//       its id from the version of the value or the event.
+//   I1  Each operation is one step, which the node that wrote it records. Any node can derive its
+//       id from the version of the value or the event. If another node writes a key that a handler
+//       has committed, and does not know that handler, the handler's node records the step too.
 //   I2  The records of services, receipts and other reserved events have no steps.
 //   I3  StrictKeys records the deletion of a strict key, because its copy may lack the author.
 //
@@ -29,7 +30,8 @@ public:
 private:
     void record_event(const WriteStep& step, const WriteOptions& options, const crdt::Dot& dot,
                       const Turn& turn);
-    void record_write(const crdt::Change& change, const Turn& turn);
+    [[nodiscard]] Cause handler_of(const crdt::Change& change) const;
+    void record_write(const crdt::Change& change, const Cause& handler, const Turn& turn);
     void record_conflict(const crdt::View& view, const Turn& turn);
 
     CauseLog& causes_;
