@@ -136,8 +136,10 @@ std::string story_limits(const Value& explanation) {
     const auto missing = static_cast<std::int64_t>(list_at(explanation, "missing").size());
     const std::string since = text_at(explanation, "since_at");
     if (missing > 0) {
-        text += fmt::format("The chain ends at {} that expired or came from another system.\n",
-                            counted_noun(missing, "cause"));
+        text += fmt::format(
+            "The chain ends at {} that expired, came from another system, or got lost in a "
+            "crash.\n",
+            counted_noun(missing, "cause"));
     }
     if (!since.empty() && (missing > 0 || list_at(explanation, "items").empty())) {
         text += fmt::format("Steps are stored since {}.\n", printable(since));

@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "base/mutant.hpp"
+#include "node/calls/state.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/policy/standing_rules.hpp"
 
@@ -56,6 +57,7 @@ CauseService::CauseService(const Cores& cores)
       rules_(cores.rules),
       verifier_(cores.verifier),
       log_(cores.causes),
+      calls_(cores.calls),
       store_(cores.records, cores.setup.causes_bytes, cores.setup.causes_age),
       last_round_(cores.setup.boot.value << 20U),
       last_tag_(audit_fetch_tag) {}
@@ -136,7 +138,21 @@ void CauseService::on(CallId call, const WhyAsk& ask, const Turn& turn) {
     }
     const StepId write =
         version ? write_step_id({{version->node, version->boot}, version->counter}) : 0;
-    waiting_.emplace_back(call, WhyInquiry(query, state_.read(query.thing, turn.out), write));
+    WhyInquiry inquiry(query, state_.read(query.thing, turn.out), write);
+    if (inquiry.needs_history()) return read_history(call, std::move(inquiry), query.thing);
+    waiting_.emplace_back(call, std::move(inquiry));
+}
+
+void CauseService::read_history(CallId call, WhyInquiry inquiry, const std::string& key) {
+    auto then = [this, call, why = std::move(inquiry)](const Result<HistoryPage>& page,
+                                                       const Turn& turn) {
+        histories_.erase(call);
+        WhyInquiry informed = why;
+        if (page) informed.take_history(*page);
+        waiting_.emplace_back(call, std::move(informed));
+        begin_waiting(turn);
+    };
+    histories_[call] = calls_.ask(HistoryAsk{key, {}}, std::move(then));
 }
 
 void CauseService::on(CallId call, const CauseMapAsk& ask, const Turn& turn) {
@@ -153,6 +169,15 @@ void CauseService::on(CallId call, const CauseMapAsk& ask, const Turn& turn) {
     const std::uint64_t since_us = wall_us(turn.now.wall - bounded(ask.query.window));
     waiting_.emplace_back(call,
                           MapInquiry(std::max<std::uint64_t>(since_us, 1), std::move(absent)));
+}
+
+void CauseService::begin_waiting(const Turn& turn) {
+    while (!waiting_.empty() && queries_.size() < queries_max) {
+        const CallId call = waiting_.front().first;
+        begin_query(call, std::move(waiting_.front().second), turn);
+        waiting_.pop_front();
+        if (advance(call, queries_.at(call), turn)) queries_.erase(call);
+    }
 }
 
 // In a large mesh the members that have a connection to this node are asked first.
@@ -211,6 +236,7 @@ void CauseService::answer(CallId call, const Query& query, const Turn& turn) con
         silent.push_back({member.hex(), member_name_of(gossip_, member)});
     }
     if (const auto* why = std::get_if<WhyInquiry>(&query.inquiry)) {
+        if (const auto& refusal = why->refusal()) return turn.out.answer(call, Failed{*refusal});
         Explanation explanation = why->answer(query.gathered, gossip_);
         explanation.unanswered = std::move(silent);
         return turn.out.answer(call, Ok{std::move(explanation)});
@@ -282,6 +308,7 @@ bool CauseService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 }
 
 void CauseService::on_call_ended(CallId call) {
+    if (const auto history = histories_.extract(call)) calls_.end(history.mapped());
     queries_.erase(call);
     std::erase_if(waiting_, [&](const auto& each) { return each.first == call; });
     std::erase(auditors_, call);
@@ -297,12 +324,7 @@ void CauseService::on_tick(const Turn& turn) {
     for (auto each = queries_.begin(); each != queries_.end();) {
         each = advance(each->first, each->second, turn) ? queries_.erase(each) : std::next(each);
     }
-    while (!waiting_.empty() && queries_.size() < queries_max) {
-        const CallId call = waiting_.front().first;
-        begin_query(call, std::move(waiting_.front().second), turn);
-        waiting_.pop_front();
-        if (advance(call, queries_.at(call), turn)) queries_.erase(call);
-    }
+    begin_waiting(turn);
     if (audit_ != nullptr || next_auditors_.empty()) return;
     flush(turn);
     auditors_ = std::exchange(next_auditors_, {});

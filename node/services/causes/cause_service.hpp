@@ -86,6 +86,8 @@ private:
         StepSearch search;
     };
 
+    void begin_waiting(const Turn& turn);
+    void read_history(CallId call, WhyInquiry inquiry, const std::string& key);
     void begin_query(CallId call, Inquiry&& inquiry, const Turn& turn);
     [[nodiscard]] bool advance(CallId call, Query& query, const Turn& turn);
     void answer(CallId call, const Query& query, const Turn& turn) const;
@@ -98,7 +100,9 @@ private:
     const StandingRules& rules_;
     const Verifier& verifier_;
     CauseLog& log_;
+    ServiceCalls& calls_;
     StepStore store_;
+    std::map<CallId, CallId> histories_;  // the call for its key's history that a `why` waits for
     std::deque<std::pair<CallId, Inquiry>> waiting_;
     std::map<CallId, Query> queries_;
     std::map<std::uint64_t, Search> searches_;  // by the tag of their fetches

@@ -5,6 +5,7 @@
 #include "node/services/state/state_values.hpp"
 
 #include <array>
+#include <tuple>
 #include <utility>
 
 namespace starling::node {
@@ -98,12 +99,22 @@ const std::string& name_in_story(const GatheredStep& step, const GatheredSteps& 
     return offer == nullptr ? step.name : offer->name;
 }
 
+// Two nodes may record these steps, and only one of them knows the handler or the agent.
+bool lacks_origin(const GatheredStep& step) {
+    if (step.kind == StepKind::write) return step.causes.empty();
+    const bool is_end = step.kind == StepKind::cancel || step.kind == StepKind::failure;
+    return is_end && step.agent.empty() && !step.name.empty();
+}
+
+std::tuple<bool, std::uint64_t, StepSource> rank_among_repeats(const GatheredStep& step) {
+    return {lacks_origin(step), step.at_us, step.source};
+}
+
 void keep_gathered(GatheredSteps& all, GatheredStep step) {
     const GatheredStep* known = all.find(step.id);
     if (known == nullptr && all.steps.size() >= GatheredSteps::steps_max) {
         all.truncated = true;
-    } else if (known == nullptr ||
-               std::pair(step.at_us, step.source) < std::pair(known->at_us, known->source)) {
+    } else if (known == nullptr || rank_among_repeats(step) < rank_among_repeats(*known)) {
         const StepId id = step.id;
         all.steps[id] = std::move(step);
     }

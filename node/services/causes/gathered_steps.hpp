@@ -1,7 +1,8 @@
 // The steps that the members gave for one query, and their public form.
 //
 // Invariants:
-//   I1  Of the steps with one id, the earliest is kept.
+//   I1  Of the steps with one id, the earliest is kept, unless a later one knows more about
+//       its origin: the handler of a write, or the agent that ended a task or an attempt.
 //   I2  It holds at most `steps_max` steps, and is marked as truncated if more came.
 //
 // Not thread safe.

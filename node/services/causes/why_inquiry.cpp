@@ -1,10 +1,15 @@
 #include "node/services/causes/why_inquiry.hpp"
 
+#include "base/characters.hpp"
+#include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/calls/causes.hpp"
+#include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
+#include "node/kit/public_values.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 #include <tuple>
 #include <utility>
@@ -88,6 +93,36 @@ GatheredStep rebuilt_write(const std::string& key, const Live& live) {
     return step;
 }
 
+// The id of the step of a change, or 0. Of a strict key, the history identifies only deletions, and
+// its version 0 is the cleanup that follows one.
+StepId step_of_change(const std::string& key, const PastChange& change) {
+    if (const auto dot = detail::version_of(change.version)) {
+        return write_step_id({{dot->node, dot->boot}, dot->counter});
+    }
+    std::uint64_t agreed = 0;
+    std::from_chars(change.version.data(), change.version.data() + change.version.size(), agreed);
+    if (agreed == 0 || change.action != WriteAction::erase) return 0;
+    return step_id(StepKind::erase, std::string_view(key), agreed);
+}
+
+// The history keeps the agent, reason and trace of a change, but not its direct cause.
+GatheredStep rebuilt_change(const std::string& key, const PastChange& change) {
+    GatheredStep step;
+    step.kind = change.action == WriteAction::erase ? StepKind::erase : StepKind::write;
+    step.id = step_of_change(key, change);
+    step.trace = cause_after(change.trace, step.id).trace;
+    step.at_us = change.written_ms * 1000;
+    step.agent = change.agent;
+    step.subjects = {key};
+    step.reason = change.reason;
+    if (change.action == WriteAction::remove) {
+        step.detail = "without " + value_in_brief(change.value);
+    }
+    step.node = NodeId::from_hex(change.node).value_or(NodeId{});
+    step.source = StepSource::record;
+    return step;
+}
+
 // The earliest step whose causes are all listed comes next. A cycle is broken at its earliest step.
 std::vector<std::size_t> causal_order_of(const StepList& steps) {
     using Place = std::tuple<bool, std::uint64_t, StepKind, std::size_t>;
@@ -149,10 +184,32 @@ WhyInquiry::WhyInquiry(WhyQuery query, std::span<const crdt::View> live, StepId 
         if (view.siblings.empty()) live_.push_back(rebuilt_write(view.key, view));
         if (view.type == crdt::Type::agreed && view.value.empty() && !live_.empty()) {
             live_.back().kind = StepKind::erase;
+            live_.back().id = step_id(StepKind::erase, std::string_view(view.key), view.agreed);
         }
+        has_set_ = has_set_ || view.type == crdt::Type::set;
         for (const auto& sibling : view.siblings) live_.push_back(rebuilt_write(view.key, sibling));
     }
     if (write_ != 0) std::erase_if(live_, [&](const auto& step) { return step.id != write_; });
+}
+
+bool WhyInquiry::needs_history() const {
+    const std::string& key = query_.thing;
+    const bool may_be_key = key.size() <= limits::key_bytes && key.find('\0') == std::string::npos;
+    return may_be_key && has_steps(key) && (live_.empty() || (has_set_ && write_ == 0));
+}
+
+void WhyInquiry::take_history(const HistoryPage& page) {
+    history_since_ms_ = page.since_ms;
+    for (const PastChange& change : page.changes) {
+        const StepId id = step_of_change(query_.thing, change);
+        // Only a removal from a set can be newer than the live value.
+        if (std::ranges::find(live_, id, &GatheredStep::id) != live_.end()) return;
+        const bool removes =
+            change.action == WriteAction::erase || change.action == WriteAction::remove;
+        if (id == 0 || (write_ == 0 ? !removes : id != write_)) continue;
+        live_ = {rebuilt_change(query_.thing, change)};
+        return;
+    }
 }
 
 void WhyInquiry::ask_for(StepQuery& query, StepId id) {
@@ -188,15 +245,12 @@ void WhyInquiry::choose_targets(GatheredSteps& all) {
         if (step.trace == named_.trace) of_trace.push_back(&step);
     }
     std::ranges::sort(about, is_newer_step);
-    // The copy of a strict deletion may lack its author, whom the recorded step names.
-    const bool is_deleted = write_ == 0 && !live_.empty() && live_.front().kind == StepKind::erase;
-    if (is_deleted && !about.empty() && about.front()->kind == StepKind::erase) live_.clear();
     for (const GatheredStep& live : live_) {
         if (STARLING_MUTANT(385, true, false)) all.steps.emplace(live.id, live);
         targets_.push_back(live.id);
     }
     if (write_ != 0) {
-        if (targets_.empty()) targets_.push_back(write_);
+        choose_version(all);
     } else if (!live_.empty()) {
         // A conflict or an act that is newer than the value is what the key waits for.
         const GatheredStep* newest = about.empty() ? nullptr : about.front();
@@ -204,6 +258,7 @@ void WhyInquiry::choose_targets(GatheredSteps& all) {
                              (newest->kind == StepKind::conflict || newest->kind == StepKind::act);
         if (is_open) targets_.insert(targets_.begin(), newest->id);
     } else if (!about.empty()) {
+        if (was_deleted_later(*about.front())) return;
         if (is_step_on_key(about.front()->kind)) about.resize(1);
         for (const GatheredStep* step : about) targets_.push_back(step->id);
     } else if (all.find(named_.step) != nullptr) {
@@ -211,6 +266,24 @@ void WhyInquiry::choose_targets(GatheredSteps& all) {
     } else if (!of_trace.empty()) {
         targets_.push_back((*std::ranges::min_element(of_trace, is_newer_step))->id);
     }
+}
+
+void WhyInquiry::choose_version(const GatheredSteps& all) {
+    const GatheredStep* write = all.find(write_);
+    if (write == nullptr) return;
+    targets_ = {write_};
+    if (std::ranges::find(write->subjects, query_.thing) != write->subjects.end()) return;
+    targets_.clear();
+    refusal_ = Error{
+        ErrorCode::invalid, "invalid",
+        "'" + printable(query_.version) + "' is not a version of '" + printable(query_.thing) + "'",
+        "give a version from `starling history --json` of that key", Changed::no};
+}
+
+// The key is not live, so a write from before its history was followed by a deletion that is lost.
+bool WhyInquiry::was_deleted_later(const GatheredStep& step) const {
+    return step.kind == StepKind::write && step.name != register_step_name &&
+           step.at_us / 1000 < history_since_ms_;
 }
 
 WhyInquiry::Steps WhyInquiry::main_steps(const GatheredSteps& all) const {
