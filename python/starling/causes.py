@@ -61,7 +61,8 @@ class Story(list[Step]):
     """A list of steps, with causes before their effects.
 
     `complete` is false if the story was cut at its limit, or if a cause is not stored: it has
-    expired, or it is a span of another system. `document` is the node's whole response.
+    expired, was lost in a crash, or is a span of another system. `document` is the node's whole
+    response.
     """
 
     def __init__(self, steps: Iterable[Step], document: Document) -> None:
