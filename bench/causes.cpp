@@ -1,11 +1,12 @@
 // The cost of recording causes, and their byte budget. A run takes about 90 s.
 //
-//     causes DIRECTORY [ROUNDS=15] [SLICE_MS=500]
+//     causes DIRECTORY [ROUNDS=16] [SLICE_MS=400]
 //
 // For each workload, two meshes of three embedded nodes run under DIRECTORY, one of them with
 // Options::causes_bytes = 0. Node 1 offers or publishes with 64 calls in flight, and node 2 runs
 // the worker or the consumer. A round loads each mesh for one slice, in alternating order. A slice
-// ends with the last result or the last handled event.
+// ends with the last result or the last handled event. The random ids of a mesh decide which node
+// does what, so both meshes are replaced after four rounds.
 //
 // The program prints the medians of the rounds: the rates, the CPU time of all nodes per operation,
 // and the cost of recording in both. `total_cost_percent` compares the sums of all rounds, so it
@@ -25,6 +26,7 @@
 #include <filesystem>
 #include <iostream>
 #include <limits>
+#include <span>
 #include <string>
 #include <thread>
 #include <tuple>
@@ -223,18 +225,31 @@ void print_rounds(const Workload& load, const std::vector<Round>& rounds) {
               << R"(], "total_cost_percent": )" << total.cost() << "}" << std::endl;
 }
 
-void compare(const fs::path& root, const Workload& load, std::uint64_t count,
-             std::chrono::milliseconds slice) {
-    LoadedMesh off(root / "off", load, 0);
-    LoadedMesh on(root / "on", load, starling::Options().causes_bytes);
-    for (LoadedMesh* mesh : {&off, &on}) mesh->run({.calls = 500});  // the warm-up
-    std::vector<Round> rounds(count);
+void add_rounds(LoadedMesh& off, LoadedMesh& on, std::chrono::milliseconds slice,
+                std::span<Round> rounds) {
+    for (LoadedMesh* mesh : {&off, &on}) mesh->run({.calls = 300});  // the warm-up
     bool is_on_first = false;
     for (Round& round : rounds) {
         if (is_on_first) round.on = on.run({.until = Clock::now() + slice});
         round.off = off.run({.until = Clock::now() + slice});
         if (!is_on_first) round.on = on.run({.until = Clock::now() + slice});
         is_on_first = !is_on_first;
+    }
+}
+
+void compare(const fs::path& root, const Workload& load, std::uint64_t count,
+             std::chrono::milliseconds slice) {
+    constexpr std::size_t rounds_per_pair = 4;
+    const std::uint64_t budget = starling::Options().causes_bytes;
+    std::vector<Round> rounds(count);
+    bool is_first_on = false;
+    for (std::span<Round> left = rounds; !left.empty(); is_first_on = !is_first_on) {
+        const std::span<Round> next = left.first(std::min(left.size(), rounds_per_pair));
+        left = left.subspan(next.size());
+        fs::remove_all(root);
+        LoadedMesh first(root / "first", load, is_first_on ? budget : 0);
+        LoadedMesh second(root / "second", load, is_first_on ? 0 : budget);
+        add_rounds(is_first_on ? second : first, is_first_on ? first : second, slice, next);
     }
     print_rounds(load, rounds);
 }
@@ -262,8 +277,8 @@ int main(int count, char** words) {
     const auto number = [&](int place, std::uint64_t otherwise) -> std::uint64_t {
         return place < count ? std::strtoull(words[place], nullptr, 10) : otherwise;
     };
-    const std::uint64_t rounds = number(2, 15);
-    const std::chrono::milliseconds slice(number(3, 500));
+    const std::uint64_t rounds = number(2, 16);
+    const std::chrono::milliseconds slice(number(3, 400));
     if (count < 2 || rounds == 0 || slice <= 0ms) {
         std::cerr << "usage: causes DIRECTORY [ROUNDS] [SLICE_MS]\n";
         return 2;
