@@ -57,7 +57,9 @@ function OwnStatus() {
 export function NodeDetails({ member }: { member: Api.Member }) {
   const name = memberName(member);
   useWhere(name);
-  const quorum = useSummary()?.quorum;
+  const { quorum, nodes } = useSummary() ?? {};
+  // Only the overview has this time for a node without a connection.
+  const heardMs = member.last_heard_ms ?? nodes?.find(({ id }) => id === member.id)?.last_heard_ms;
   const look = NODE_LOOKS[member.state];
   return (
     <div className="pad stack">
@@ -80,7 +82,7 @@ export function NodeDetails({ member }: { member: Api.Member }) {
           ["Role", role(member)],
           ["Mode", member.state === "alive" && capital(member.mode)],
           ["Round trip", !member.self && roundTrip(member)],
-          ["Last heard", member.last_heard_ms !== null && `${duration(member.last_heard_ms)} ago`],
+          ["Last heard", !member.self && heardMs != null && `${duration(heardMs)} ago`],
           [
             "Addresses",
             member.addresses.length > 0 && (

@@ -37,17 +37,17 @@ function BidRow({ bid, highest }: { bid: Api.BidEntry; highest: number }) {
       <th scope="row">
         {agentName(bid.agent)} <span className="faint small">{useNames().node(bid.node)}</span>
       </th>
-      <td className="num">
-        {bid.cost === null ? (
-          <span className="faint">no bid</span>
-        ) : (
-          <Meter share={bid.cost / highest}>{term(bid.cost)}</Meter>
-        )}
-      </td>
+      <td className="num">{term(bid.cost)}</td>
       <td className="num">{term(bid.seconds)}</td>
       <td className="num">{term(bid.confidence)}</td>
       <td className="num">{count(bid.reliability * 100)} %</td>
-      <td className="num">{term(bid.score)}</td>
+      <td className="num">
+        {bid.score === null ? (
+          <span className="faint">no bid</span>
+        ) : (
+          <Meter share={bid.score / highest}>{term(bid.score)}</Meter>
+        )}
+      </td>
       <td className="text soft">
         {won ? (
           <b className="busy">
@@ -83,7 +83,7 @@ export function Auction({ task }: { task: Api.Task }) {
       </Card>
     );
   }
-  const highest = Math.max(...task.bids.map((bid) => bid.cost ?? 0));
+  const highest = Math.max(...task.bids.map((bid) => bid.score ?? 0));
   const omitted =
     task.bids_omitted > 0 ? ` ${plural(task.bids_omitted, "further worker")} omitted.` : "";
   const rows = task.bids.map((bid, rank) => ({ bid, rank }));
