@@ -5,6 +5,9 @@ export const DASH = "–";
 const counts = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const figures = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 2 });
 
+/** Puts dev-2 before dev-10. localeCompare with options would make a collator for each pair. */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
 export function count(value: number | null | undefined): string {
   return value == null ? DASH : counts.format(value);
 }

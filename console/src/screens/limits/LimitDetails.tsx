@@ -4,7 +4,15 @@ import type * as Api from "../../openapi";
 import { useNames } from "../../shell/summary";
 import { useWhere } from "../../shell/where";
 import { command } from "../../text/command";
-import { agentName, amount, capital, clock, duration, shortId } from "../../text/format";
+import {
+  agentName,
+  amount,
+  capital,
+  clock,
+  compareNames,
+  duration,
+  shortId,
+} from "../../text/format";
 import { Banner } from "../../ui/Banner";
 import { Card } from "../../ui/Card";
 import { Strip } from "../../ui/Facts";
@@ -99,7 +107,7 @@ function Shares({ limit }: { limit: Api.Limit }) {
   const names = useNames();
   const unit = limit.unit && `, ${limit.unit}`;
   const byName = (a: { node: string }, b: { node: string }) =>
-    names.node(a.node).localeCompare(names.node(b.node), "en", { numeric: true });
+    compareNames(names.node(a.node), names.node(b.node));
   return (
     <Card title="Shares" hint="what each node may grant without asking the others">
       <Table label="Shares" head={["Node", "State", num(`Used${unit}`), num(`Share${unit}`)]}>

@@ -5,7 +5,7 @@ import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
 import { useAddress } from "../../shell/address";
 import { useSummary } from "../../shell/summary";
-import { dotted } from "../../text/format";
+import { compareNames, dotted } from "../../text/format";
 import { NoMatch } from "../../ui/Empty";
 import { Pager } from "../../ui/Filters";
 import { Icon } from "../../ui/Icon";
@@ -21,7 +21,7 @@ const PAGE = 100;
 function troubledFirst(a: Api.Member, b: Api.Member): number {
   const rank = (member: Api.Member) =>
     ["dead", "suspect", "alive", "absent", "left"].indexOf(member.state);
-  return rank(a) - rank(b) || memberName(a).localeCompare(memberName(b), "en", { numeric: true });
+  return rank(a) - rank(b) || compareNames(memberName(a), memberName(b));
 }
 
 /** Loads a member that is not on the page. Members are listed by id, after a cursor. */

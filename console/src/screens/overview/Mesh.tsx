@@ -2,7 +2,7 @@
 
 import type * as Api from "../../openapi";
 import { link } from "../../shell/address";
-import { age, count, dotted, duration, plural, shorten } from "../../text/format";
+import { age, compareNames, count, dotted, duration, plural, shorten } from "../../text/format";
 import { Card } from "../../ui/Card";
 import { Icon } from "../../ui/Icon";
 import { Tag } from "../../ui/Tag";
@@ -41,7 +41,7 @@ function centre(index: number, total: number): [number, number] {
 
 function Ring({ nodes }: { nodes: Node[] }) {
   const placed = [...nodes]
-    .sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
+    .sort((a, b) => compareNames(a.name, b.name))
     .map((node, index) => ({ node, at: centre(index, nodes.length) }));
   const pairs = placed.flatMap((from, index) =>
     placed.slice(index + 1).map((to) => ({ from, to })),
