@@ -96,6 +96,10 @@ std::string key_rule_text(const Value& rule) {
 }
 
 Result<Exit> show_key_rule(const Invocation& call, Terminal& terminal) {
+    if (call.words[0].empty()) {
+        return failure(ErrorCode::invalid, "missing_argument", "the key is empty",
+                       "starling rule stock/kettle");
+    }
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     return print(client->get("/v1/rules/" + percent_encoded(call.words[0])), terminal,
@@ -118,6 +122,10 @@ std::string matches_text(const Value& list) {
 }
 
 Result<Exit> find_named(const Invocation& call, Terminal& terminal) {
+    if (call.words[0].empty()) {
+        return failure(ErrorCode::invalid, "missing_argument", "the text to find is empty",
+                       "starling find kettle");
+    }
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
     const auto max = call.number("max", 1, 50);
