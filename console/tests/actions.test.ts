@@ -16,6 +16,7 @@ const NOTHING_THERE: [screen: string, query: Record<string, string>, text: strin
   ["inbox", { id: "absent" }, "question_missing"],
   ["why", { thing: "absent" }, "No step concerns “absent”"],
   ["records", { key: "absent" }, "This key has no value"],
+  ["records", { key: ".." }, "a browser cannot request"],
   ["events", { group: "absent" }, "No group is named “absent”"],
   ["limits", { name: "absent" }, "limit_missing"],
   ["agents", { name: "absent" }, "no activity of “absent”"],
@@ -85,6 +86,7 @@ async function checkEvents({ mesh, check }: Group, tab: Tab): Promise<void> {
   await check("a reset refuses a wrong time, and repeats the events", async () => {
     await tab.page.getByRole("button", { name: "Reset…" }).click();
     const dialog = tab.page.getByRole("dialog");
+    assert.match((await dialog.textContent()) ?? "", /skips earlier events.*dead letters/);
     await dialog.getByLabel("From").fill("soon");
     await dialog.locator("[type=submit]").click();
     await dialog.getByRole("alert").waitFor();
@@ -119,6 +121,30 @@ async function checkConflict({ mesh, check }: Group, tab: Tab): Promise<void> {
   });
 }
 
+async function checkInbox({ mesh, check }: Group, tab: Tab): Promise<void> {
+  await check("a question offers every field of its evidence", async () => {
+    const fields = Array.from({ length: 40 }, (_, index) => [`f${index + 10}`, `v${index + 10}`]);
+    const value = { ...Object.fromEntries(fields), total: `${"9".repeat(100)} EUR` };
+    await mesh.ask("PUT /v1/state/order/o-18", { value }, 5);
+    const id = await mesh.question({ question: "Refund o-18?", keys: [{ key: "order/o-18" }] });
+    await tab.go("inbox", { id });
+    await tab.page.getByRole("button", { name: "Show all 41 fields" }).click();
+    await tab.reads(/v49.*9{100} EUR/s);
+    await inspect(tab, "evidence");
+  });
+  await check("a free answer is read like a value on the command line", async () => {
+    for (const [typed, stored] of Object.entries({ "1.10": "1.10", "1.5": 1.5, "007": "007" })) {
+      const id = await mesh.question({ question: `Is it ${typed}?`, options: [] });
+      await tab.go("inbox", { id });
+      await tab.page.getByRole("heading", { name: `Is it ${typed}?` }).waitFor();
+      await tab.page.getByRole("textbox", { name: "Answer" }).fill(typed);
+      await tab.page.getByRole("button", { name: /^Answer/ }).click();
+      await tab.reads("You answered");
+      assert.equal((await mesh.ask<Api.HumanQuestion>(`GET /v1/questions/${id}`)).answer, stored);
+    }
+  });
+}
+
 group("actions and states", async (context) => {
   const { mesh, check, open } = context;
   const tab = await open(mesh.link);
@@ -127,6 +153,7 @@ group("actions and states", async (context) => {
   await checkTasks(context, tab);
   await checkEvents(context, tab);
   await checkConflict(context, tab);
+  await checkInbox(context, tab);
 
   for (const [index, [screen, query, text]] of NOTHING_THERE.entries()) {
     await check(`${screen} says: ${text}`, async () => {

@@ -14,6 +14,12 @@ export function useObstacle(): string | undefined {
   return disconnected ? "Actions are off until a node responds." : undefined;
 }
 
+/** An answer that was saved as a draft is neither accepted nor refused. */
+function withDraftUndecided(failure: Failure): Failure {
+  if (failure.name !== "answer_undecided") return failure;
+  return { ...failure, changed: "unknown", hint: "send it again when a quorum is reachable" };
+}
+
 export function useChange() {
   const [sending, setSending] = useState(false);
   const [failure, setFailure] = useState<Failure>();
@@ -30,7 +36,7 @@ export function useChange() {
       await last.current();
       setFailure(undefined);
     } catch (error) {
-      const next = failureOf(error);
+      const next = withDraftUndecided(failureOf(error));
       // A retry that reached no node says nothing about the first request.
       const stillUnknown = undecided && ["no_quorum", "node_unreachable"].includes(next.name);
       setFailure(stillUnknown ? { ...next, changed: "unknown" } : next);

@@ -10,6 +10,13 @@ export type Query = Record<string, string | number | boolean | null | undefined>
 const TIMEOUT_MS = 20_000;
 export const UNREACHABLE = "node_unreachable";
 
+const DOT_NAME: Failure = {
+  name: "request_not_sent",
+  message: "a browser cannot request a thing that is named “.” or “..”",
+  hint: "use the command line for it",
+  changed: "no",
+};
+
 function isFailure(error: unknown): error is Failure {
   return typeof member(error, "changed") === "string";
 }
@@ -48,6 +55,8 @@ export async function authorizedFetch(path: string, init: RequestInit): Promise<
 }
 
 export async function request<T>(method: string, path: string, body?: object): Promise<T> {
+  // A browser resolves these segments, even if they are encoded, and would call another route.
+  if (/^[^?]*\/\.\.?(?:[/?]|$)/.test(path)) throw DOT_NAME;
   let failure: Failure = {
     name: UNREACHABLE,
     message: "the node did not respond",

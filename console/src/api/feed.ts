@@ -2,7 +2,7 @@
 // Web Lock, reads the feed and passes it to the others. A hidden tab does not read it.
 
 import { authorizedFetch } from "./client";
-import { type Change, changes, lost, paused, reloadAll, setNodeTime } from "./live";
+import { type Change, changes, lost, noteHeard, paused, reloadAll, setNodeTime } from "./live";
 
 type Item = { topic: string; at: string; names: string[]; more: boolean };
 type Message = { kind: "lost" } | { kind: "item"; item: Item; first: boolean };
@@ -16,6 +16,7 @@ channel.onmessage = (event: MessageEvent<Message>) => receive(event.data);
 
 function receive(message: Message): void {
   lost.set(message.kind === "lost");
+  if (message.kind === "item") noteHeard();
   if (message.kind === "lost" || document.hidden) return;
   const { topic, at, names, more } = message.item;
   const change: Change = more || names.length === 0 ? { topic } : { topic, names };

@@ -25,6 +25,17 @@ export function nodeTime(): number {
   return Date.now() + clockOffset;
 }
 
+let heardAt = Date.now();
+
+export function noteHeard(): void {
+  heardAt = Date.now();
+}
+
+/** The node's time up to which the page is known to show the mesh. */
+export function shownUntil(): number {
+  return Math.min(heardAt + clockOffset, now.get());
+}
+
 export function reloadAll(): void {
   reloads.set(reloads.get() + 1);
 }

@@ -1,20 +1,27 @@
 // Whether the page is live, and as whom it acts.
 
-import { lost, now, paused } from "../api/live";
+import { lost, now, paused, shownUntil } from "../api/live";
 import { session } from "../api/session";
 import { useStore } from "../api/store";
 import { clock } from "../text/format";
 import { Banner } from "../ui/Banner";
 import { useSummary } from "./summary";
 
+const LATE_MS = 6000; // The node sends a beat every 5 s.
+
 export function Foot() {
   const user = useStore(session);
   const node = useSummary()?.name || "the node";
-  const time = clock(useStore(now));
+  const present = useStore(now);
+  const [time, heard] = [clock(present), clock(shownUntil())];
   const stopped = useStore(paused);
   const disconnected = useStore(lost);
-  const live = stopped ? ["warn", `Paused at ${time}`] : ["ok", `Live from ${node}, ${time}`];
-  const [tone, text] = disconnected ? ["bad", `Offline since ${time}`] : live;
+  const following =
+    present - shownUntil() > LATE_MS
+      ? ["warn", `Silent since ${heard}`]
+      : ["ok", `Live from ${node}, ${time}`];
+  const live = stopped ? ["warn", `Paused at ${time}`] : following;
+  const [tone, text] = disconnected ? ["bad", `Offline since ${heard}`] : live;
   return (
     <div className="foot">
       <p className="soft">
@@ -33,7 +40,7 @@ export function LostBanner() {
   return (
     <div className="lost-node">
       <Banner tone="bad" role="alert">
-        <b>{node} does not answer.</b> You see the state of {clock(now.get())}. Actions are off
+        <b>{node} does not answer.</b> You see the state of {clock(shownUntil())}. Actions are off
         until the console has reconnected.
       </Banner>
     </div>

@@ -17,6 +17,14 @@ function moveFocus(box: HTMLElement, event: KeyboardEvent): void {
   links[index + (event.key === "ArrowDown" ? 1 : -1)]?.focus();
 }
 
+export function Omitted({ rows }: { rows: number }) {
+  return (
+    <p className="more">
+      Only {ROWS_MAX} of {count(rows)} rows are shown. The command line lists them all.
+    </p>
+  );
+}
+
 export function Steady<T>({ items, keyOf, children }: Props<T>) {
   const box = useRef<HTMLDivElement>(null);
   const shown = useRef<T[]>([]);
@@ -59,6 +67,7 @@ export function Steady<T>({ items, keyOf, children }: Props<T>) {
         )}
       </div>
       {children(shown.current)}
+      {items.length > ROWS_MAX && <Omitted rows={items.length} />}
     </div>
   );
 }

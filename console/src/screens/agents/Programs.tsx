@@ -10,7 +10,7 @@ import { Card } from "../../ui/Card";
 import { Pager } from "../../ui/Filters";
 import { Loaded } from "../../ui/Loaded";
 import { Meter } from "../../ui/Meter";
-import { ROWS_MAX } from "../../ui/Steady";
+import { Omitted, ROWS_MAX } from "../../ui/Steady";
 import { num, Table } from "../../ui/Table";
 import { Tag } from "../../ui/Tag";
 import { agentKey } from "./looks";
@@ -92,6 +92,7 @@ export function Programs({ belongs }: { belongs: (program: Api.Agent) => boolean
               ) : (
                 <p className="body faint">{page.more ? "None on this page." : "None."}</p>
               )}
+              {rows.length > ROWS_MAX && <Omitted rows={rows.length} />}
               <Pager page={page} name="programs" />
             </>
           );

@@ -22,8 +22,9 @@ function Reset({ group }: { group: string }) {
       label="Reset"
       title={`Reset the group ${group}?`}
       effect={
-        "The group handles all retained events from this time again, " +
-        "and publishes its output as new events."
+        "The group handles all retained events from this time again, and publishes its output " +
+        "as new events. It skips earlier events, even those that it has not handled yet. " +
+        "All its dead letters are deleted, so requeue them first if you need them."
       }
       confirm="Reset"
       fields={

@@ -19,8 +19,14 @@ import { answerText } from "./questions";
 
 type Question = Api.HumanQuestion;
 
-/** Like the command line: JSON if the text is JSON, and otherwise a string. */
+function printsUnchanged(number: string): boolean {
+  if (/^-?[1-9]\d*$/.test(number)) return BigInt.asIntN(64, BigInt(number)) === BigInt(number);
+  return [String(Number(number)), `${Number(number)}.0`].includes(number);
+}
+
+/** JSON if the text is JSON. As on the command line, a number such as 1.10 stays a string. */
 function freeAnswer(text: string): unknown {
+  if (/^\s*[-\d]/.test(text) && !printsUnchanged(text.trim())) return text;
   try {
     return verbatim(text);
   } catch {

@@ -1,15 +1,17 @@
 // A record that a question cites: each field as it was when the question was asked, and now.
 
+import { useState } from "react";
 import { withQuery } from "../../api/client";
 import { isMap, member } from "../../api/json";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
-import { DASH } from "../../text/format";
+import { count, DASH } from "../../text/format";
 import { brief, differingFields, same } from "../../text/values";
 import { KeyLink } from "../../ui/Links";
 import { Tag } from "../../ui/Tag";
 
-const FIELDS_MAX = 6;
+const FIELDS_MAX = 30;
+const LENGTH_MAX = 80;
 
 export function CitedRows({ cited }: { cited: Api.CitedKey }) {
   // A listing, unlike a read, is no error if the key is absent.
@@ -20,19 +22,23 @@ export function CitedRows({ cited }: { cited: Api.CitedKey }) {
   );
   const entry = page.data?.items.find((each) => each.key === cited.key);
   const known = cited.value !== null;
+  const [whole, setWhole] = useState(false);
+  const values = [cited.value, entry?.value];
   const fields =
-    isMap(cited.value) && isMap(entry?.value)
-      ? [
-          ...new Set([...differingFields([cited.value, entry.value]), ...Object.keys(cited.value)]),
-        ].slice(0, FIELDS_MAX)
+    isMap(cited.value) && (!entry || isMap(entry.value))
+      ? [...new Set([...differingFields(values), ...Object.keys(cited.value)])]
       : [];
+  const cells =
+    fields.length > 0 ? fields.flatMap((name) => values.map((of) => member(of, name))) : values;
+  const cut =
+    fields.length > FIELDS_MAX ||
+    cells.some((cell) => brief(cell, LENGTH_MAX) !== brief(cell, LENGTH_MAX + 1));
 
   function row(field: string | null) {
-    const [before, after] = [cited.value, entry?.value].map((value) =>
-      field === null ? value : member(value, field),
-    );
+    const [before, after] = values.map((value) => (field === null ? value : member(value, field)));
     const unchanged = known ? same(before, after) : cited.version === (entry?.version ?? null);
-    const shown = (value: unknown) => (value === undefined ? "absent" : brief(value, 40));
+    const shown = (value: unknown) =>
+      value === undefined ? "absent" : brief(value, whole ? Number.POSITIVE_INFINITY : LENGTH_MAX);
     return (
       <tr key={field}>
         <th scope="row">
@@ -61,5 +67,21 @@ export function CitedRows({ cited }: { cited: Api.CitedKey }) {
       </tr>
     );
   }
-  return <>{fields.length > 0 ? fields.map(row) : row(null)}</>;
+  return (
+    <>
+      {fields.length > 0 ? fields.slice(0, whole ? undefined : FIELDS_MAX).map(row) : row(null)}
+      {cut && !whole && (
+        <tr>
+          <td colSpan={4}>
+            <button className="button" type="button" onClick={() => setWhole(true)}>
+              Show{" "}
+              {fields.length > FIELDS_MAX
+                ? `all ${count(fields.length)} fields`
+                : "the whole values"}
+            </button>
+          </td>
+        </tr>
+      )}
+    </>
+  );
 }

@@ -28,8 +28,8 @@ export function Conflict({ conflict }: { conflict: Api.Conflict }) {
       <Banner tone="warn" icon="fork">
         <b>
           {values.length === 2 ? "Two" : count(values.length)} writes changed{" "}
-          {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"} at the
-          same time.
+          {fields.length > 0 ? <code>{fields.slice(0, 4).join(", ")}</code> : "the value"}
+          {fields.length > 4 && ` and ${count(fields.length - 4)} more`} at the same time.
         </b>{" "}
         {conflict.type === "mv" ? "Readers get all values." : "Readers get only one value."}{" "}
         {conflict.state === "open" && RUNGS[conflict.rung]}

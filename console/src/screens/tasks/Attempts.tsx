@@ -103,7 +103,11 @@ export function Attempts({ task }: { task: Api.Task }) {
   const late =
     task.stale_refused > 0 ? `; ${plural(task.stale_refused, "late result")} refused` : "";
   return (
-    <Card title="Attempts" hint={`${plural(task.executions, "execution")}${late}`}>
+    <Card
+      title="Attempts"
+      hint={`${plural(task.executions, "execution")}${late}`}
+      note={task.attempts.length > SHOWN && `Only the last ${SHOWN} attempts are drawn.`}
+    >
       <Scroll label="Attempts">
         <svg
           className="chart timeline"
