@@ -33,8 +33,8 @@ struct Shop : Village {
         return ask<TraceContext>(at, TraceBeginAsk{std::move(step)}).value().traceparent;
     }
 
-    void set(std::size_t at, const std::string& key, WriteOptions options) {
-        REQUIRE(ask<Written>(at, WriteAsk{{WriteStep::set(key, 24)}, std::move(options)}));
+    void set(std::size_t at, const std::string& key, const WriteOptions& options) {
+        REQUIRE(ask<Written>(at, WriteAsk{{WriteStep::set(key, 24)}, options}));
     }
 
     // Support, pricing and billing act on nodes 0, 1 and 2.
