@@ -138,7 +138,7 @@ async function checkInbox({ mesh, check }: Group, tab: Tab): Promise<void> {
       await tab.go("inbox", { id });
       await tab.page.getByRole("heading", { name: `Is it ${typed}?` }).waitFor();
       await tab.page.getByRole("textbox", { name: "Answer" }).fill(typed);
-      await tab.page.getByRole("button", { name: /^Answer/ }).click();
+      await tab.page.getByRole("button", { name: /^Answer as/ }).click();
       await tab.reads("You answered");
       assert.equal((await mesh.ask<Api.HumanQuestion>(`GET /v1/questions/${id}`)).answer, stored);
     }
