@@ -102,9 +102,15 @@ function replayFeed({ beat, changes }: Recording): void {
     let sent = 0;
     const pull = async (stream: ReadableStreamDefaultController) => {
       await new Promise((resume) => setTimeout(resume, began + sent * 10 - performance.now()));
-      const [name, item] = sent % 500 ? ["change", changes[sent % changes.length]] : ["beat", beat];
-      stream.enqueue(new TextEncoder().encode(`event: ${name}\ndata: ${JSON.stringify(item)}\n\n`));
-      sent++;
+      // As from a socket, one read returns all events that have arrived since the last.
+      let text = "";
+      do {
+        const change = changes[sent % changes.length];
+        const [name, item] = sent % 500 ? ["change", change] : ["beat", beat];
+        text += `event: ${name}\ndata: ${JSON.stringify(item)}\n\n`;
+        sent++;
+      } while (began + sent * 10 <= performance.now());
+      stream.enqueue(new TextEncoder().encode(text));
       document.documentElement.dataset.replayed = String(sent);
     };
     return new Response(new ReadableStream({ pull }));
