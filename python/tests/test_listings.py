@@ -142,6 +142,13 @@ def test_find_returns_each_kind_and_no_reserved_key(mesh):
     assert [each["kind"] for each in found["items"]].count("key") == 1
 
 
+@pytest.mark.parametrize("name", ["find", "rule"])
+def test_an_empty_word_is_refused_by_name(name):
+    refused = command(name, "")
+    assert refused.returncode != 0
+    assert "is empty" in refused.stderr
+
+
 def test_questions_are_listed_by_state_with_the_latest_end_first(mesh):
     for name in ("end-a", "end-b", "end-c"):
         mesh.request("POST", "/v1/questions", {"id": name, "question": "Go?"})
