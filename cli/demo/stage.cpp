@@ -106,7 +106,7 @@ void Stage::run_agent(Node& node, Agent& agent) {
         return Value();
     };
     options.on_note = [this](const std::string& /*name*/, const Value& line) {
-        if (const auto* text = line.as<std::string>()) narrator_(*text);
+        if (const auto* text = line.as<std::string>()) narrate_once(*text);
     };
     {
         const std::lock_guard lock(mutex_);
@@ -116,6 +116,18 @@ void Stage::run_agent(Node& node, Agent& agent) {
     static_cast<void>(run(node, agent, options));  // it fails when the node is killed
     const std::lock_guard lock(mutex_);
     connections_.erase(&node);
+}
+
+// Tasks and events are handled at least once, so two agents may report the same thing.
+void Stage::narrate_once(const std::string& line) {
+    constexpr std::size_t lines_kept = 256;
+    {
+        const std::lock_guard lock(mutex_);
+        if (std::ranges::find(narrated_, line) != narrated_.end()) return;
+        narrated_.push_back(line);
+        if (narrated_.size() > lines_kept) narrated_.pop_front();
+    }
+    narrator_(line);
 }
 
 // The delay is below the target for staleness, and ends by itself.

@@ -14,6 +14,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -49,6 +50,7 @@ private:
     void start(const std::string& name, std::size_t number, const Maker& make);
     void perform(const Role& role, const DevNode& home, const Maker& make);
     void run_agent(Node& node, Agent& agent);
+    void narrate_once(const std::string& line);
     void congest() const;
 
     DevMesh mesh_;
@@ -57,8 +59,9 @@ private:
     std::uint64_t next_order_ = first_order;  // only the shop's thread uses it
     std::size_t kills_ = 0;
 
-    std::mutex mutex_;  // guards the next two
+    std::mutex mutex_;  // guards the next three
     bool is_stopping_ = false;
+    std::deque<std::string> narrated_;  // the newest lines
     std::set<Node*> connections_;
     std::condition_variable stopping_;
     std::vector<std::thread> threads_;

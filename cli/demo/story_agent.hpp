@@ -68,7 +68,7 @@ protected:
                         const Then<bool>& then) const;
 
     // If the mesh stops the attempt between these two calls, `abandon` runs and the attempt ends.
-    // That happens when the task is cancelled, or awarded again after its coordinator has died.
+    // That happens when the task is cancelled, or another attempt has ended it.
     void begin_waiting(const Award& award, std::function<void()> abandon);
     bool end_waiting(const Award& award);  // false: it was stopped
 
