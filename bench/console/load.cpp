@@ -107,7 +107,7 @@ int main(int count, char** words) {
     Node client = checked(starling::connect({.node = words[2]}));
     Node worker = checked(starling::connect({.node = words[3]}));
     Load load(workload == "tasks");
-    const starling::Watch watch = load.serve(worker);
+    [[maybe_unused]] const starling::Watch watch = load.serve(worker);
     const std::thread working([&] { worker.run(); });
     const std::thread receiving([&] { client.run(); });
     const std::thread producing([&] { load.produce(client); });
