@@ -186,6 +186,8 @@ void Announcer::adopt_to_cancel(const Record& record, const Cancellation& asked,
     work.acknowledged = now.boot_time;
     work.cancels.push_back(asked.call);
     work.reason_given = asked.reason;
+    // This node's first epoch may exceed the founder's, and then no custodian names that runner.
+    if (record.home.founder != shared_.members.self()) work.previous = record.first_epoch();
     ask(work, Intent::cancel, now, out);
 }
 

@@ -265,6 +265,21 @@ TEST_CASE("a cancelled task is never accepted", "[auction]") {
     CHECK(world.stopped[0].reason == StopReason::cancelled);
 }
 
+TEST_CASE("a worker is stopped whichever node cancels its first attempt", "[auction]") {
+    const std::size_t offerer = GENERATE(ann, eve, dan);
+    const std::size_t canceller = GENERATE(ann, bob, eve, dan, fay);
+    CAPTURE(offerer, canceller);
+    World world({});
+    world.serve(bob, "quote", 1, 60s);
+    world.run(200ms);
+    const TaskId task = world.offer(offerer, quote());
+    world.run(500ms);
+    world.cancel(canceller, task);
+    world.run(500ms);
+    REQUIRE(world.stopped.size() == 1);
+    CHECK(world.stopped[0].reason == StopReason::cancelled);
+}
+
 TEST_CASE("cancelling a finished or an unknown task says so", "[auction]") {
     World world({});
     world.serve(bob, "quote", 1, 10ms);
