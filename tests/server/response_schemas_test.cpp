@@ -24,6 +24,14 @@ Names names_of(const Documents&... documents) {
     return names;
 }
 
+// The exchange adds `message` to an empty page, and a route may add further members.
+template <class Page>
+Names names_of_page(const Page& page, Names added = {}) {
+    add_names(document_of(page), added);
+    added.insert("message");
+    return added;
+}
+
 TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]") {
     Entry siblings;
     siblings.type = KeyType::multi_value;
@@ -42,12 +50,12 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
     asked.rules.emplace();
     const Vote weighed{"risk", "yes", "risk", "", 0.5};
     const std::pair<const char*, Names> documents[]{
-        {"MemberPage", names_of(MemberPage{})},
-        {"EntryPage", names_of(EntryPage{})},
-        {"ChangePage", names_of(HistoryPage{})},
-        {"ConflictPage", names_of(ContestPage{})},
-        {"TaskPage", names_of(TaskPage{})},
-        {"AgentPage", names_of(AgentPage{})},
+        {"MemberPage", names_of_page(MemberPage{})},
+        {"EntryPage", names_of_page(EntryPage{}, {"prefixes"})},
+        {"ChangePage", names_of_page(HistoryPage{})},
+        {"ConflictPage", names_of_page(ContestPage{})},
+        {"TaskPage", names_of_page(TaskPage{})},
+        {"AgentPage", names_of_page(AgentPage{})},
         {"Status", names_of(Status{})},
         {"Member", names_of(Member{})},
         {"MemberEvent", names_of(event)},
