@@ -158,6 +158,7 @@ const std::vector<Command> overview_table{
      .group = "look",
      .summary = "keep printing which kinds of things change in the mesh",
      .usage = "[TOPIC...]",
+     .words_max = 1024,
      .options = {{"beats", "", "also print the beat that the node sends first and every 5 s"},
                  once_option},
      .examples = {"starling feed", "starling feed tasks questions", "starling feed records --json"},
