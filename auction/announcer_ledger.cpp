@@ -302,7 +302,14 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
     }
     if (work.intent != Intent::cancel && !gone && !own && !late) {
         ++shared_.counters.superseded;
+        // Offers that joined an adoption begin again, since no majority has confirmed the record.
+        const TaskSpec spec = work.record.spec;
+        std::vector<CallId> offers;
+        const bool can_offer = !spec.key.empty() && fault_of(spec) == SpecFault::none &&
+                               works_.size() <= limits::auctions_open;
+        if (!work.is_held && can_offer) offers.swap(work.offers);
         hand_over(work);
+        for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out));
         return;
     }
     if (!own && !late) work.previous = highest;

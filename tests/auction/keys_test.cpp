@@ -166,6 +166,33 @@ TEST_CASE("keys offered through many partitions get one result each", "[auction]
     }
 }
 
+TEST_CASE("an offer is acknowledged at a node that loses the race to adopt its task",
+          "[auction][keys]") {
+    const auto down_ms = GENERATE(100, 290, 300, 310, 400, 1000);
+    const auto seed = GENERATE(range(1U, 5U));
+    CAPTURE(down_ms, seed);
+    World world({.nodes = 3, .seed = seed});
+    world.serve(eve, "quote", 1, 20s);
+    world.run(200ms);
+    const TaskId task = world.offer(ann, request());
+    world.run(500ms);
+    world.crash(ann);
+    std::set<std::size_t> adopters;
+    world.set_filter([&](std::size_t from, std::size_t /*to*/, Kind kind) {
+        if (kind == Kind::grant && adopters.insert(from).second) {
+            world.at(0us, [&world, from] { world.offer(from, request()); });
+        }
+        return true;
+    });
+    world.run(std::chrono::milliseconds(down_ms));
+    world.restart(ann);
+    world.run(30s);
+    CHECK(world.answers.size() == 1 + adopters.size());
+    for (const Acknowledged& answer : world.answers) CHECK(answer.verdict == AckVerdict::recorded);
+    CHECK(world.executions(task) == 1);
+    CHECK(world.accepted_count(task) == 1);
+}
+
 TEST_CASE("a key that is cancelled while others are offered it ends once", "[auction][keys]") {
     World world({.seed = GENERATE(range(1U, 17U))});
     for (std::size_t node = 0; node < 5; ++node) world.serve(node, "quote", 2, 50ms);
