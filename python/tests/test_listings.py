@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -182,11 +183,19 @@ def test_bad_input_is_refused_by_name(mesh, path, named):
         mesh.request("GET", path)
 
 
-async def test_a_member_shows_its_link_and_round_trip(dev):
-    async with starling.connect("ann") as mesh:
-        while True:
-            members = [each.document for each in await mesh.members()]
-            if sum(each["linked"] and each["round_trip_us"] is not None for each in members) == 2:
-                break
-            await asyncio.sleep(0.05)
-    assert [each["round_trip_us"] for each in members if each["self"]] == [None]
+async def test_a_member_shows_its_link_and_round_trip():
+    with PrivateMesh(2) as pair:
+        peer = pair.nodes()[1]["pid"]
+        async with starling.connect("ann", node=pair.address(1)) as mesh:
+            while True:
+                members = {each.document["self"]: each.document for each in await mesh.members()}
+                if members[False]["linked"] and members[False]["round_trip_us"] is not None:
+                    break
+                # A node pings only a member from which it has not heard for a heartbeat period.
+                os.kill(peer, signal.SIGSTOP)
+                try:
+                    await asyncio.sleep(0.7)
+                finally:
+                    os.kill(peer, signal.SIGCONT)
+                await asyncio.sleep(0.1)
+    assert members[True]["round_trip_us"] is None
