@@ -223,7 +223,7 @@ def test_no_field_names_another_agent(mesh: TokenMesh) -> None:
                 required += [each["name"]] * each["required"]
         names = {name: "bob" for name in ("agent", "holder") if name in schemas}
         # These name the subject of a query or of a new token, and not the actor.
-        if route == "POST /v1/console/codes":
+        if route in ("POST /v1/console/codes", "GET /v1/tasks"):
             continue
         if not names or route in ("POST /v1/tokens", "GET /v1/mail/x", "GET /v1/mail/receipts"):
             continue

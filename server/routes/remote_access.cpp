@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "server/common/json.hpp"
 #include "server/routes/console_access.hpp"
+#include "server/routes/fields.hpp"
 #include "server/routes/port.hpp"
 #include "server/routes/route_scopes.hpp"
 #include <starling/mail.hpp>
@@ -44,6 +45,19 @@ std::optional<Error> refusal_of_route(const Route& route, const HttpRequest& req
     if (access.kind == RouteAccess::scoped) return node::missing_scope(token, access.scopes, name);
     return Error{ErrorCode::invalid, "scope_missing", name + " is not available with a token",
                  "send the request to the node's Unix socket, on its machine", Changed::no};
+}
+
+// The author of a cancellation travels in the call's context, where the node replaces it with the
+// token's agent. Another name would therefore be ignored.
+std::optional<Error> refusal_of_canceller(const Route& route, const HttpRequest& request,
+                                          const std::string& agent) {
+    if (route.method != "DELETE" || route.path != "/v1/tasks/{task}") return std::nullopt;
+    Fields in = request.body.empty() ? Fields::of_query(request) : Fields::of_body(request);
+    const std::string named = in.text("agent");
+    if (named.empty() || named == agent) return std::nullopt;
+    return Error{ErrorCode::invalid, "agent_mismatch",
+                 "the token is for the agent " + agent + ", but the request names another agent",
+                 "name the token's agent or none, or use a token of that agent", Changed::no};
 }
 
 // The node fills in the token's agent, but these handlers need the name before they call it.
@@ -137,6 +151,8 @@ void TokenHolders::Holder::serve(const HttpRequest& request, const Exchange& exc
     const Route* route = route_of(routes(), request);
     if (route == nullptr) return dispatch(routes(), served, request, exchange);
     if (const auto refusal = refusal_of_route(*route, request, *served.token))
+        return exchange.fail(*refusal);
+    if (const auto refusal = refusal_of_canceller(*route, request, served.token->agent))
         return exchange.fail(*refusal);
     if (open.size() >= prune_at) {
         std::erase_if(open, [](const auto& each) { return !each.first.is_open(); });
