@@ -149,6 +149,25 @@ TEST_CASE("the map counts influences, and names agents that share keys", "[node]
     CHECK(map.shared.front().keys == std::vector<std::string>{"invoice/1"});
 }
 
+TEST_CASE("the map reads only the newest segments, and says so", "[node][causes]") {
+    Shop mesh(1);
+    mesh.causes_bytes = 128U << 10U;  // a segment has 8 KiB
+    mesh.restart(0);
+    const auto fill = [&](int segments) {
+        for (int each = 1; each <= 30 * segments; ++each) {
+            mesh.begin(0, {"ann", std::string(250, 'x')});
+            if (each % 30 == 0) mesh.run(300ms);
+        }
+        return mesh.ask<CauseMap>(0, CauseMapAsk{}).value();
+    };
+    const CauseMap whole = fill(5);
+    CHECK(whole.steps == 150);
+    CHECK_FALSE(whole.truncated);
+    const CauseMap newest = fill(6);
+    CHECK(newest.steps < 330);
+    CHECK(newest.truncated);
+}
+
 TEST_CASE("steps stay within their budget at ten times its volume, and expire", "[node][causes]") {
     Shop mesh(1);
     mesh.causes_bytes = 128U << 10U;

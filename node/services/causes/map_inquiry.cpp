@@ -18,6 +18,8 @@ constexpr std::size_t map_agents_max = 200;
 constexpr std::size_t shared_pairs_max = 30;
 constexpr std::size_t shared_keys_shown = 5;
 constexpr std::size_t writers_of_key_max = 16;
+// A quiet member may hold many copies of a busy one, among which it finds none of its own steps.
+constexpr std::uint32_t segments_for_window = 8;
 constexpr std::uint32_t segments_for_causes = 3;
 constexpr int unnamed_causes_max = 4;
 
@@ -103,7 +105,9 @@ void add_shared_key(SharedByPair& pairs, const std::string& key,
 }  // namespace
 
 StepQuery MapInquiry::next(GatheredSteps& all) {
-    if (++rounds_ == 1) return {.since_us = since_us_, .absent = absent_};
+    if (++rounds_ == 1) {
+        return {.since_us = since_us_, .absent = absent_, .segments = segments_for_window};
+    }
     if (rounds_ > 2) return {};
     std::set<StepId> missing;
     for (const auto& [id, step] : all.steps) {

@@ -143,6 +143,8 @@ void StepSearch::match(const NodeId& node, const StepHead& head) {
 
 StepsGiven StepSearch::result(std::uint64_t round) const {
     StepsGiven given{round, store_.since_ms(), is_late_ || by_id_.is_full || by_trace_.is_full};
+    const StepSegment* unread = query_.since_us == 0 ? nullptr : store_.segment(lowest_ - 1);
+    if (unread != nullptr && unread->last_ms >= query_.since_us / 1000) given.truncated = true;
     std::map<NodeId, Bytes> found;
     for (const Matches* matches : {&by_subject_, &by_id_, &by_trace_}) {
         for (const StepsOfNode& step : matches->kept) append(found[step.node], step.steps);
