@@ -5,6 +5,7 @@
 #include "server/http/client.hpp"
 #include "tests/server/served_alone.hpp"
 
+#include <future>
 #include <regex>
 #include <set>
 
@@ -19,17 +20,24 @@ struct Told {
     bool is_error = false;
 };
 
-Told use(const ServedAlone& served, const std::string& tool, const Value& arguments) {
-    const auto answer =
-        HttpClient(served.socket(), 30s)
-            .post("/v1/tools/" + tool,
-                  Value::Map{{"arguments", arguments}, {"agent", "sales"}, {"trace", "t-1"}});
-    INFO(tool << ' ' << json_text(arguments));
+Result<Value> post_tool(const ServedAlone& served, const std::string& tool,
+                        const Value& arguments) {
+    return HttpClient(served.socket(), 30s)
+        .post("/v1/tools/" + tool,
+              Value::Map{{"arguments", arguments}, {"agent", "sales"}, {"trace", "t-1"}});
+}
+
+Told told_by(const Result<Value>& answer) {
     REQUIRE(answer);
     const std::string text = text_at(*answer, "text");
     const auto document = json_value(text);
     REQUIRE(document);
     return {*document, text, flag_at(*answer, "is_error")};
+}
+
+Told use(const ServedAlone& served, const std::string& tool, const Value& arguments) {
+    INFO(tool << ' ' << json_text(arguments));
+    return told_by(post_tool(served, tool, arguments));
 }
 
 Value done(const ServedAlone& served, const std::string& tool, const Value& arguments) {
@@ -177,28 +185,29 @@ TEST_CASE("a long value is cut in a list, and a text of JSON is pointed out", "[
     CHECK(text_at(plain, "note").empty());
 }
 
-// Takes a task of the skill in a thread of its own, and does with it what `end` says.
-template <class End>
-std::thread worker(const ServedAlone& served, const std::string& skill, End end) {
-    return std::thread([&served, skill, end] {
-        const Value task =
-            done(served, "task_take", Value::Map{{"skill", skill}, {"wait_seconds", 30}});
-        end(task);
-    });
+// Offers a task and waits for its end, while `work` gets what a worker takes. The thread that waits
+// makes no assertion, because Catch2 is not thread safe.
+template <class Work>
+Value offered_and_worked(const ServedAlone& served, const Value& offer, Work work) {
+    auto offered =
+        std::async(std::launch::async, [&] { return post_tool(served, "task_offer", offer); });
+    work(done(served, "task_take", Value::Map{{"skill", offer["skill"]}, {"wait_seconds", 30}}));
+    const Told ended = told_by(offered.get());
+    INFO(ended.text);
+    REQUIRE_FALSE(ended.is_error);
+    return ended.document;
 }
 
 TEST_CASE("one model does the work that another offers", "[cli][tools]") {
     const ServedAlone served;
-    std::thread other = worker(served, "upper", [&](const Value& task) {
+    const Value::Map offer{
+        {"skill", "upper"}, {"data", "hello"}, {"key", "k-1"}, {"wait_seconds", 30}};
+    const Value ended = offered_and_worked(served, offer, [&](const Value& task) {
         CHECK(at(task, "data") == Value("hello"));
         CHECK(text_at(task, "offered_by") == "sales");
         const Value::Map end{{"handle", at(task, "handle")}, {"result", "HELLO"}};
         CHECK(flag_at(done(served, "task_finish", end), "accepted"));
     });
-    const Value ended = done(
-        served, "task_offer",
-        Value::Map{{"skill", "upper"}, {"data", "hello"}, {"key", "k-1"}, {"wait_seconds", 30}});
-    other.join();
     CHECK(text_at(ended, "state") == "done");
     CHECK(text_at(ended, "result") == "HELLO");
     const Value shown = done(served, "task_show", Value::Map{{"task", at(ended, "task")}});
@@ -210,13 +219,11 @@ TEST_CASE("one model does the work that another offers", "[cli][tools]") {
 
 TEST_CASE("a task that cannot be done ends with the worker's reason", "[cli][tools]") {
     const ServedAlone served;
-    std::thread other = worker(served, "fly", [&](const Value& task) {
+    const Value::Map offer{{"skill", "fly"}, {"wait_seconds", 30}};
+    const Value ended = offered_and_worked(served, offer, [&](const Value& task) {
         done(served, "task_fail",
              Value::Map{{"handle", at(task, "handle")}, {"reason", "no wings"}, {"retry", false}});
     });
-    const Value ended =
-        done(served, "task_offer", Value::Map{{"skill", "fly"}, {"wait_seconds", 30}});
-    other.join();
     CHECK(text_at(ended, "state") == "dead");
     CHECK(has(ended, "why", "no wings"));
 }
