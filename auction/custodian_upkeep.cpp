@@ -3,6 +3,7 @@
 #include "auction/encoding.hpp"
 #include "auction/recovery.hpp"
 #include "base/assert.hpp"
+#include "base/blob_ref.hpp"
 #include "base/buggify.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
@@ -87,8 +88,9 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     }
     // A dead letter keeps its payload, so that it can be tried again.
     const bool is_letter = outcome.ending == Ending::dead && !outcome.dropped;
-    const bool is_shown =
-        outcome.ending == Ending::done && entry.record.spec.payload.size() <= done_payload_bytes;
+    const Bytes& payload = entry.record.spec.payload;
+    const bool is_shown = outcome.ending == Ending::done && payload.size() <= done_payload_bytes &&
+                          !has_blob_marker(payload);
     if (!is_letter && !is_shown) drop_payload(entry.record.spec);
     if (!entry.accepted) {
         entry.accepted = true;

@@ -1,6 +1,7 @@
 target_sources(starling_base PRIVATE
   assert.cpp
   base64.cpp
+  blob_ref.cpp
   buggify.cpp
   bytes.cpp
   characters.cpp

@@ -1,5 +1,7 @@
 #include "base/effects.hpp"
 
+#include <algorithm>
+
 namespace starling {
 
 void Effects::send_encoded(const NodeId& to, Kind kind, ByteView body) {
@@ -25,6 +27,15 @@ void Effects::store_again(const Effects& other, const Stored& stored) {
     const Span key = append(other.view(stored.key));
     stored_.push_back(
         {stored.table, stored.erase, key, append(other.view(stored.value)), stored.trim});
+}
+
+void Effects::release_answer(const Answer& answer, std::span<const ByteView> parts) {
+    const std::size_t start = arena_.size();
+    std::size_t end = start + limits::frame_bytes;  // room for the rest of the turn
+    for (const ByteView part : parts) end += part.size();
+    if (end > arena_.capacity()) arena_.reserve(std::max(end, 2 * start));
+    for (const ByteView part : parts) append(part);
+    answers_.push_back({answer.call, answer.gate, answer.last, span_from(start), true});
 }
 
 void Effects::fetch(std::uint64_t tag, Table table, ByteView first, ByteView last) {

@@ -71,6 +71,7 @@ struct Answer {
     Gate gate{};
     bool last = true;  // no further answers to this call
     Span body;
+    bool is_released = false;  // it was withdrawn from an earlier turn
 };
 
 // Records of one table from `first` to `last`, both included, wanted back from the journal: they
@@ -164,6 +165,19 @@ public:
     void stream(CallId call, const M& message, Gate gate = Gate::durable) {
         answers_for(call).push_back({call, gate, false, encode(message)});
     }
+
+    // Takes back the answers of this turn for which `is_held` holds, which sees them in order.
+    template <class Predicate>
+    void withdraw_answers(const Predicate& is_held) {
+        std::size_t kept = 0;
+        for (const Answer& each : answers_) {
+            if (!is_held(each)) answers_[kept++] = each;
+        }
+        answers_.resize(kept);
+    }
+
+    // Gives an answer that was withdrawn, with these parts as its body.
+    void release_answer(const Answer& answer, std::span<const ByteView> parts);
 
     void fetch(std::uint64_t tag, Table table, ByteView first, ByteView last);
 

@@ -17,6 +17,12 @@ enum class Kind : std::uint8_t {
     mark = 4,      // how far my journal is
     recalled = 5,  // how far yours was, as I know
 
+    // large values
+    blob_wanted = 6,  // it waits for the disk, which paces a download
+    blob_piece = 7,
+    blob_keep = 8,
+    blob_kept = 9,
+
     // gossip
     ping = 10,
     pong = 11,
@@ -174,6 +180,8 @@ enum class Kind : std::uint8_t {
         Kind::quotes,
         // pieces of results: their hashes tell whether they are right
         Kind::piece_wanted, Kind::piece,
+        // large values: the same, and a request
+        Kind::blob_piece, Kind::blob_keep,
         // features: they name only values that a quorum has stored
         Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,
         // agents and checkups: what is so now

@@ -17,15 +17,18 @@ inline constexpr std::size_t frame_bytes = 256 * 1024;  // a whole frame, header
 inline constexpr std::size_t frame_header_bytes = 10;
 inline constexpr std::size_t body_bytes = frame_bytes - frame_header_bytes;
 inline constexpr std::size_t batch_bytes = 128 * 1024;
-inline constexpr std::size_t value_bytes = 64 * 1024;  // value, task payload, register value
+inline constexpr std::size_t value_bytes = 64 * 1024;  // a longer value is stored as a blob
+inline constexpr std::size_t large_value_bytes = 16 * 1024 * 1024;
 inline constexpr std::size_t result_value_bytes = 160 * 1024;  // a longer result goes in pieces
-inline constexpr std::size_t long_result_value_bytes = 16 * 1024 * 1024;  // what a worker reports
+inline constexpr std::size_t long_result_value_bytes = large_value_bytes;  // what a worker reports
 inline constexpr std::size_t key_bytes = 256;
 inline constexpr std::size_t name_bytes = 256;  // agent, reason, skill, trace id
 inline constexpr std::size_t address_bytes = 256;
 inline constexpr std::size_t list_entries = 256;  // longer lists are chunked
 inline constexpr std::size_t codec_array = 4096;
-inline constexpr std::size_t codec_bytes = long_result_value_bytes + frame_bytes;  // an answer
+inline constexpr std::size_t call_bytes = large_value_bytes + frame_bytes;
+inline constexpr std::size_t response_bytes = 4 * large_value_bytes;  // of its large values
+inline constexpr std::size_t codec_bytes = response_bytes + frame_bytes;
 inline constexpr std::size_t codec_text = codec_bytes;
 inline constexpr std::size_t codec_items = 2 * 1024 * 1024;  // of all lists and maps together
 inline constexpr std::size_t codec_depth = 16;
@@ -130,6 +133,16 @@ inline constexpr std::size_t encoded_result_bytes = result_value_bytes + 16;
 inline constexpr std::size_t result_bytes = encoded_result_bytes + position_bytes + 4;  // of a task
 inline constexpr std::size_t long_result_bytes =
     result_bytes - result_value_bytes + long_result_value_bytes;
+
+// Large values (node/blobs)
+inline constexpr std::size_t blob_bytes = large_value_bytes + encoded_value_bytes - value_bytes;
+inline constexpr std::size_t blob_piece_bytes = 128 * 1024;
+inline constexpr std::uint64_t blobs_stored_bytes = 16ULL << 30U;    // then new ones are refused
+inline constexpr std::uint64_t blobs_unwritten_bytes = 1ULL << 30U;  // in memory
+inline constexpr Duration blob_pinned = 10min;  // a new blob, until a record refers to it
+inline constexpr Duration blob_grace = 1min;    // after its last owner or reader
+inline constexpr Duration blob_patience = 10s;  // without a piece; then it is unavailable
+inline constexpr std::uint64_t event_blob_part = 16;  // of its size counts in the events' budget
 
 // Registers
 inline constexpr std::uint64_t register_bytes = 256ULL * 1024 * 1024;  // all records of a voter

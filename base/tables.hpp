@@ -39,6 +39,9 @@ enum class Table : std::uint8_t {
     cause_chunks = 37,    // segment, number -> steps of one node
     cause_filters = 38,   // segment -> a filter of the ids, traces and subjects of its steps
     cause_segments = 39,  // segment -> its size and times
+    blobs = 42,           // hash, size -> where the pieces of a large value are
+    blob_pieces = 43,     // boot, serial, number -> one of them
+    blob_owners = 44,     // table, key -> the blobs that this record refers to
 };
 
 }  // namespace starling

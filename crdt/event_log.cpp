@@ -1,6 +1,7 @@
 #include "crdt/event_log.hpp"
 
 #include "base/assert.hpp"
+#include "base/blob_ref.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
@@ -76,7 +77,8 @@ Bytes time_key(std::uint64_t volume, const StoredEvent& event) {
 }
 
 std::uint64_t room_of(const Bytes& record, const Bytes& time) {
-    return record.size() + time.size() + number_bytes + number_record_bytes;
+    return record.size() + referenced_bytes(record) / limits::event_blob_part + time.size() +
+           number_bytes + number_record_bytes;
 }
 
 bool is_past(std::uint64_t since_ms, Duration age, WallTime now) {

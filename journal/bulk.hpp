@@ -12,7 +12,8 @@
 namespace starling::journal {
 
 [[nodiscard]] constexpr bool is_bulk(Table table) {
-    return table == Table::cause_chunks || table == Table::cause_filters;
+    return table == Table::cause_chunks || table == Table::cause_filters ||
+           table == Table::blob_pieces;
 }
 
 }  // namespace starling::journal

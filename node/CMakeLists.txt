@@ -1,4 +1,10 @@
 target_sources(starling_node PRIVATE
+  blobs/blob_answers.cpp
+  blobs/blob_downloads.cpp
+  blobs/blob_owners.cpp
+  blobs/blob_store.cpp
+  blobs/blob_writes.cpp
+  blobs/blobs.cpp
   calls/call.cpp
   calls/tokens.cpp
   client/agent_ctx.cpp
@@ -37,6 +43,7 @@ target_sources(starling_node PRIVATE
   core/core_removals.cpp
   core/core_tick.cpp
   core/frames.cpp
+  core/large_requests.cpp
   core/requests.cpp
   core/rollback_vouching.cpp
   core/token_requests.cpp
@@ -108,6 +115,7 @@ target_sources(starling_node PRIVATE
   services/groups/event_sweeper.cpp
   services/groups/group_changes.cpp
   services/groups/group_deliveries.cpp
+  services/groups/group_large_events.cpp
   services/groups/group_outputs.cpp
   services/groups/group_partition.cpp
   services/groups/group_progress.cpp

@@ -16,7 +16,7 @@ namespace {
 
 // Standard input up to what JSON may need for the longest value, escapes included.
 Result<std::string> read_input() {
-    constexpr std::size_t most = 8 * limits::value_bytes;
+    constexpr std::size_t most = 6 * limits::large_value_bytes + limits::value_bytes;
     std::string text;
     std::array<char, 4096> buffer{};
     while (text.size() <= most && std::cin.read(buffer.data(), buffer.size()).gcount() > 0) {
@@ -25,7 +25,7 @@ Result<std::string> read_input() {
     if (text.size() <= most) return text;
     return failure(ErrorCode::invalid, "value_too_long",
                    fmt::format("standard input has more than {} bytes; the limit for a value is {}",
-                               most, limits::value_bytes),
+                               most, limits::large_value_bytes),
                    "store the data elsewhere and save a reference to it");
 }
 

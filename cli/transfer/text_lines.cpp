@@ -15,7 +15,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::size_t text_line_bytes_max = 1024 * 1024;
+constexpr std::size_t text_line_bytes_max = 97 * 1024 * 1024;  // the JSON of a large value
 constexpr std::size_t text_chunk_bytes = 64 * 1024;
 constexpr std::string_view utf8_order_mark = "\xef\xbb\xbf";
 
@@ -141,7 +141,7 @@ Result<std::optional<std::string>> TextLines::next() {
             return tl::unexpected(appended.error());
         }
     }
-    return failure(ErrorCode::invalid, "file_too_large", "the line is longer than 1 MiB",
+    return failure(ErrorCode::invalid, "file_too_large", "the line is longer than 97 MiB",
                    "put each record on a line of its own");
 }
 

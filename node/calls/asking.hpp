@@ -31,6 +31,7 @@ namespace starling::node {
 
 struct OneAnswerAsk {
     static constexpr Call call{295, Effect::kept};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = AskResult;
 
     std::string skill;
@@ -42,6 +43,7 @@ struct OneAnswerAsk {
 
 struct AllAnswersAsk {
     static constexpr Call call{296, Effect::kept};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = AskAllResult;
 
     std::string skill;

@@ -66,7 +66,7 @@ Bytes with_context(const CallContext& context, Bytes request) {
     if ((traceparent.empty() && agent.empty()) || context_prefix_size(request) != 0) return request;
     const std::size_t size =
         context_header_bytes + traceparent.size() + agent.size() + request.size();
-    if (bearer_prefix_bytes + size > limits::codec_bytes) return request;
+    if (bearer_prefix_bytes + size > limits::call_bytes) return request;
     Bytes bytes;
     bytes.reserve(size);
     bytes.push_back(first_long_number);

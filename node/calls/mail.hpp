@@ -29,6 +29,7 @@ namespace starling::node {
 
 struct MailSendAsk {
     static constexpr Call call{205, Effect::kept};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = Published;
 
     Letter letter;

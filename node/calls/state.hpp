@@ -1,6 +1,6 @@
 // Calls about shared state: write, get, list, watch, history.
 //
-// A value crosses as its canonical bytes (base/value_codec.hpp), at most limits::value_bytes.
+// A value crosses as its canonical bytes (base/value_codec.hpp).
 // Values, thread safe.
 #pragma once
 
@@ -49,6 +49,7 @@ namespace starling::node {
 // further nodes.
 struct WriteAsk {
     static constexpr Call call{140, Effect::kept};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = Written;
 
     std::vector<WriteStep> steps;

@@ -32,6 +32,7 @@ struct ExportAsk {
 
 struct ImportAsk {
     static constexpr Call call{350, Effect::kept};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = ImportProgress;
 
     std::vector<KeyRecord> records;

@@ -56,6 +56,7 @@ namespace starling::node {
 // the program waits.
 struct TaskOfferAsk {
     static constexpr Call call{170, Effect::kept};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = TaskInfo;
 
     TaskOffer task;
@@ -229,6 +230,7 @@ struct DeadLetterDropAsk {
 
 struct BidsAsk {
     static constexpr Call call{182, Effect::none};
+    static constexpr std::size_t value_max = limits::large_value_bytes;
     using Answer = BidTable;
 
     TaskOffer task;

@@ -35,10 +35,18 @@ std::optional<Error> too_many(std::size_t items, bool are_steps) {
 }
 
 std::optional<Error> too_large(std::size_t bytes) {
-    if (bytes <= limits::codec_bytes) return std::nullopt;
+    if (bytes <= limits::call_bytes) return std::nullopt;
     return Error{ErrorCode::invalid, "batch_too_large",
                  "a request has " + std::to_string(bytes) + " bytes",
-                 "split it into requests of at most 128 KiB", Changed::no};
+                 "split it: a request holds 16 MiB of large values and 128 KiB of others", Changed::no};
+}
+
+std::optional<Error> fault_in_step(const WriteStep& step, std::size_t most) {
+    const bool is_event = step.action == WriteAction::publish;
+    auto fault = fault_in(is_event ? step.value["data"] : step.value, most);
+    if (!fault && is_event) fault = fault_in(step.value, most + limits::value_bytes);
+    if (fault) fault->message = step.key + ": " + fault->message;
+    return fault;
 }
 
 Error stream_lagged() {

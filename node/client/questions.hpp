@@ -35,9 +35,12 @@ template <class Ask>
         return limits::value_bytes;
 }
 
-// What no node could read: a list over limits::page_items, and a call over limits::codec_bytes.
+// What no node could read: a list over limits::page_items, and a call over limits::call_bytes.
 [[nodiscard]] std::optional<Error> too_many(std::size_t items, bool are_steps);
 [[nodiscard]] std::optional<Error> too_large(std::size_t bytes);
+
+// The limit applies to the data of an event, which stands beside its attributes.
+[[nodiscard]] std::optional<Error> fault_in_step(const WriteStep& step, std::size_t most);
 
 // The first part of an ask that is too long.
 template <class Part>
@@ -54,11 +57,10 @@ template <class Part>
         for (const auto& each : part) look(each);
     } else if constexpr (IsOptional<Part>::value) {
         if (part) look(*part);
+    } else if constexpr (std::same_as<Part, WriteStep>) {
+        fault = fault_in_step(part, most);
     } else if constexpr (Described<Part>) {
         each_field(part, [&](std::string_view, const auto& field) { look(field); });
-    }
-    if constexpr (std::same_as<Part, WriteStep>) {
-        if (fault) fault->message = part.key + ": " + fault->message;
     }
     return fault;
 }

@@ -96,8 +96,9 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                 .seats = seats_of(quorum.registers())},
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
+      blobs(records, gossip, setup.boot, now.boot_time),
       services(services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls,
-                                 decisions, causes, marks, verifier, records, now},
+                                 decisions, causes, blobs, marks, verifier, records, now},
                            static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     // What the table kept over a restart is no change: tell it once.
@@ -117,6 +118,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
     if (the<RecoveryService>().start(records, turn(now, out))) discard_votes(out);
     settle(now, out);
     withhold_from_removed(out);
+    blobs.end_turn(now.boot_time, out);
 }
 
 std::optional<Route> NodeCore::Parts::route_to(const NodeId& peer) const {
@@ -335,6 +337,9 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
     Reader reader = parts_->decoder.parse(body);
     if (!reader.ok()) return FrameVerdict::malformed;
     if (!is_gossip(header.kind)) parts_->touch();
+    if (!is_gossip(header.kind) && header.kind != Kind::blob_piece) {
+        parts_->blobs.on_frame(from, body);
+    }
     const bool told = STARLING_MUTANT(64, parts_->marks.is_vouched_for(), true);
     const bool early = !told && asks_for_memory(header.kind);
     if (early) STARLING_PROBE(asked_before_vouched_for);
@@ -403,6 +408,7 @@ void NodeCore::Parts::end_call(CallId call) {
     members.on_call_ended(call);
     decisions.on_call_ended(call);
     call_steps.on_call_ended(call);
+    blobs.answers.on_call_ended(call);
     each_service([&](auto& service) { service.on_call_ended(call); });
     std::erase_if(early_offers, [&](const auto& offer) { return offer.first == call; });
 }
@@ -410,7 +416,7 @@ void NodeCore::Parts::end_call(CallId call) {
 void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, Moment now,
                           Effects& out) {
     parts_->touch();
-    bool taken = false;
+    bool taken = parts_->blobs.store.on_fetched(tag, records, out);
     parts_->each_service([&](auto& service) {
         taken = taken || service.on_fetched(tag, records, parts_->turn(now, out));
     });
@@ -429,6 +435,7 @@ void NodeCore::on_health(const DriverHealth& health, Effects& out) {
     parts_->trace_health(health, out);
     parts_->health = health;
     parts_->causes.set_disk_low(health.is_disk_low());
+    parts_->blobs.downloads.set_disk_low(health.is_disk_low());
     parts_->settle_refusals();
     parts_->gossip.set_health(health.oldest_batch, health.last_turn);
     if (parts_->store.on_disk(health.handed, health.durable)) parts_->touch();

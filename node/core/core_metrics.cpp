@@ -23,6 +23,8 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
         {"state_values_staged", store.staged()},
         {"state_log_bytes", store.log_bytes()},
         {"state_batches_waiting", store.waiting()},
+        {"large_values_bytes", blobs.store.stored_bytes()},
+        {"large_values_missing", blobs.downloads.count()},
         {"voters_reachable", quorum.registers().able()},
         {"register_names", voter == nullptr ? 0 : voter->size()},
         {"register_bytes", voter == nullptr ? 0 : voter->bytes()},

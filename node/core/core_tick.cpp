@@ -66,6 +66,7 @@ void NodeCore::Parts::tick_services(Moment now, Effects& out) {
     auctions.on_round_trip(gossip.farthest());
     // A call between services is an input, so every service gets another tick after it.
     for (int round = 1;; ++round) {
+        blobs.on_tick(turn(now, out));
         quorum.on_tick(now, out);
         auctions.on_tick(now, out);
         each_service([&](auto& service) { service.on_tick(turn(now, out)); });
@@ -91,7 +92,7 @@ bool NodeCore::Parts::settle_calls(Moment now, Effects& out) {
 }
 
 bool NodeCore::Parts::is_busy() const {
-    bool busy = false;
+    bool busy = blobs.writes.count() > 0;
     each_service([&](const auto& service) { busy = busy || service.is_busy(); });
     return busy;
 }
@@ -115,6 +116,7 @@ std::optional<BootTime> NodeCore::Parts::services_deadline() const {
     next = earlier(next, quorum.next_deadline());
     next = earlier(next, auctions.next_deadline());
     next = earlier(next, members.next_deadline());
+    next = earlier(next, blobs.next_deadline());
     each_service([&](const auto& service) { next = earlier(next, service.next_deadline()); });
     return next;
 }
@@ -136,6 +138,10 @@ void NodeCore::on_tick(Moment now, Backlog backlog, Effects& out) {
     parts.withhold_from_removed(out);
     parts.decisions.on_answers(out, now.boot_time);
     if (parts.call_steps.on_answers(out, now)) parts.services_touched = true;
+    if (parts.blobs.end_turn(now.boot_time, out)) {
+        parts.services_touched = true;
+        parts.others_due = now.boot_time;
+    }
     // Voters erase their votes when they hear of a recovery, so it must be durable here by then.
     const bool has_recovered = parts.quorum.registers().electorate().is_recovered_by(id());
     if (STARLING_MUTANT(361, has_recovered, false)) out.hold_until_durable(Kind::electorate);

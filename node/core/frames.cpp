@@ -182,6 +182,68 @@ FrameVerdict to_auctions(Parts& parts, const Arrival& arrival, const M& message,
     return verdict == auction::Verdict::crowded ? FrameVerdict::refused : FrameVerdict::handled;
 }
 
+void add_missing_payload(const Parts& parts, const auction::Record& record,
+                         std::vector<BlobRef>& missing) {
+    const auto payload = BlobRef::from_encoded(record.spec.payload);
+    if (payload && !parts.blobs.store.has(*payload)) missing.push_back(*payload);
+}
+
+// A replica takes a new offer only with its payload. It takes a task that was acknowledged before
+// even if nobody has the payload now, so that the task can still end.
+FrameVerdict on_task_record(Parts& parts, const Arrival& arrival,
+                            const auction::RecordTask& message, Effects& out) {
+    using auction::Auctions;
+    std::vector<BlobRef> missing;
+    const auction::Record& record = message.record;
+    add_missing_payload(parts, record, missing);
+    if (missing.empty()) {
+        return to_auctions<auction::RecordTask, &Auctions::on_record>(parts, arrival, message, out);
+    }
+    const bool is_offer = message.epoch == record.first_epoch() && record.home.life == 0 &&
+                          record.home.generation == 1 && arrival.from == record.announcer;
+    auto handle = [&parts, from = arrival.from, message, is_offer](bool has_all, const Turn& turn) {
+        if (has_all || !is_offer) parts.auctions.on_record(from, message, turn.now, turn.out);
+    };
+    parts.blobs.hold_frame({arrival.from, Kind::record, record.id},
+                           {std::move(missing), std::move(handle), arrival.now.boot_time});
+    return FrameVerdict::handled;
+}
+
+// A new voter has copied a task only when it has the payload too.
+FrameVerdict on_task_copies(Parts& parts, const Arrival& arrival,
+                            const auction::TasksGiven& message, Effects& out) {
+    using auction::Auctions;
+    std::vector<BlobRef> missing;
+    for (const auction::TaskCopy& copy : message.tasks) {
+        add_missing_payload(parts, copy.record, missing);
+    }
+    if (missing.empty()) {
+        return to_auctions<auction::TasksGiven, &Auctions::on_tasks_given>(parts, arrival, message,
+                                                                           out);
+    }
+    auto handle = [&parts, from = arrival.from, message](bool /*has_all*/, const Turn& turn) {
+        parts.auctions.on_tasks_given(from, message, turn.now, turn.out);
+    };
+    parts.blobs.hold_frame({arrival.from, Kind::tasks_given, message.tasks.front().record.id},
+                           {std::move(missing), std::move(handle), arrival.now.boot_time});
+    return FrameVerdict::handled;
+}
+
+template <class M>
+FrameVerdict to_blobs(Parts& parts, const Arrival& arrival, const M& message, Effects& out) {
+    Blobs& blobs = parts.blobs;
+    if constexpr (std::same_as<M, BlobWanted>) {
+        blobs.store.on_wanted(arrival.from, message, out);
+    } else if constexpr (std::same_as<M, BlobPiece>) {
+        blobs.downloads.on_piece(arrival.from, message, parts.turn(arrival.now, out));
+    } else if constexpr (std::same_as<M, BlobKeep>) {
+        blobs.writes.on_keep(arrival.from, message, parts.turn(arrival.now, out));
+    } else {
+        blobs.writes.on_kept(arrival.from, message, arrival.now.boot_time);
+    }
+    return FrameVerdict::handled;
+}
+
 template <class M, FrameVerdict (*Handle)(Parts&, const Arrival&, const M&, Effects&)>
 constexpr FrameRow row(std::string_view name, std::size_t body_bytes = limits::body_bytes) {
     return {M::kind, name, body_bytes, decoded_by<M, Handle>};
@@ -213,6 +275,10 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     row<Reject, on_reject>("reject", small_body),
     row<Mark, on_mark>("mark", small_body),
     row<Recalled, on_recalled>("recalled", small_body),
+    row<BlobWanted, to_blobs<BlobWanted>>("blob_wanted", small_body),
+    row<BlobPiece, to_blobs<BlobPiece>>("blob_piece"),
+    row<BlobKeep, to_blobs<BlobKeep>>("blob_keep", small_body),
+    row<BlobKept, to_blobs<BlobKept>>("blob_kept", small_body),
     gossip_row<gossip::Ping, &Gossip::on_ping>("ping", small_body),
     gossip_row<gossip::Pong, &Gossip::on_pong>("pong", small_body),
     {Kind::cells, "cells", limits::body_bytes, open_cells},
@@ -252,7 +318,7 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::Inform, &Auctions::on_inform>("inform"),
     auction_row<auction::Failure, &Auctions::on_failure>("failure"),
     auction_row<auction::Cancel, &Auctions::on_cancel>("cancel"),
-    auction_row<auction::RecordTask, &Auctions::on_record>("record"),
+    row<auction::RecordTask, on_task_record>("record"),
     auction_row<auction::Recorded, &Auctions::on_recorded>("recorded"),
     auction_row<auction::Grant, &Auctions::on_grant>("grant"),
     auction_row<auction::Granted, &Auctions::on_granted>("granted"),
@@ -269,7 +335,7 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::QuoteWanted, &Auctions::on_quote_wanted>("quote_wanted"),
     auction_row<auction::Quotes, &Auctions::on_quotes>("quotes"),
     auction_row<auction::TasksWanted, &Auctions::on_tasks_wanted>("tasks_wanted"),
-    auction_row<auction::TasksGiven, &Auctions::on_tasks_given>("tasks_given"),
+    row<auction::TasksGiven, on_task_copies>("tasks_given"),
     auction_row<auction::TasksEnded, &Auctions::on_tasks_ended>("tasks_ended"),
     auction_row<auction::EndsConfirmed, &Auctions::on_ends_confirmed>("ends_confirmed"),
     auction_row<auction::Progress, &Auctions::on_progress>("progress"),

@@ -11,6 +11,7 @@
 #include "base/hash_index.hpp"
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
+#include "node/blobs/blobs.hpp"
 #include "node/core/call_steps.hpp"
 #include "node/core/core.hpp"
 #include "node/core/services.hpp"
@@ -147,6 +148,7 @@ struct NodeCore::Parts final : AddressBook {
     DecisionMetrics decisions;
     CauseLog causes{{setup.key.id(), setup.boot}, setup.causes_bytes != 0};
     CallSteps call_steps{causes};
+    Blobs blobs;
     Services services;
     Quota quota;
     DriverHealth health;

@@ -2,6 +2,7 @@
 
 #include "node/calls/state.hpp"
 #include "node/core/agent_actions.hpp"
+#include "node/core/large_requests.hpp"
 #include "node/core/token_requests.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
@@ -240,6 +241,23 @@ std::string service_key_in(const Ask& ask) {
     return std::string(name);
 }
 
+// A write waits until its large values are copied, and behind earlier writes of its keys that wait.
+template <class Ask>
+void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>& blobs) {
+    if constexpr (requires { outline_of(ask); }) {
+        const bool may_wait = !blobs.empty() || request.parts.blobs.writes.count() > 0;
+        WriteOutline outline = may_wait ? outline_of(ask) : WriteOutline();
+        if (!blobs.empty() || must_wait(request.parts, outline)) {
+            return hold_write(request.parts, request.call, std::move(outline), blobs, request.turn,
+                              [parts = &request.parts, call = request.call,
+                               held = std::move(ask)](const Turn& later) {
+                                  on(Serving{*parts, call, later}, held);
+                              });
+        }
+    }
+    on(request, std::as_const(ask));
+}
+
 template <class Ask>
 void decode_and_serve(const Serving& request, ByteView bytes) {
     auto ask = request_from<Ask>(request.parts.decoder, bytes);
@@ -257,12 +275,16 @@ void decode_and_serve(const Serving& request, ByteView bytes) {
         refuse_for_lack_of_room(request);
         return;
     }
+    LargeRequest large(request.parts, request.turn);
+    if (auto fault = large.take(*ask, bytes)) {
+        return request.turn.out.answer(request.call, Failed{std::move(*fault)});
+    }
     count_action(request.parts, *ask, request.turn.now.boot_time);
     adopt_cause(*ask, request.turn);
     if constexpr (requires { request.parts.call_steps.expect(request.call, *ask, request.turn); }) {
         request.parts.call_steps.expect(request.call, *ask, request.turn);
     }
-    on(request, std::as_const(*ask));
+    serve_in_order(request, *ask, large.blobs());
 }
 
 template <class Ask>

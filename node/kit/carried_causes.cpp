@@ -1,5 +1,6 @@
 #include "node/kit/carried_causes.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/json_numbers.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/reserved.hpp"
@@ -48,7 +49,8 @@ void append_in_brief(std::string& text, const Value& value) {
     const auto* map = value.as<Value::Map>();
     const auto* list = value.as<Value::List>();
     if (map == nullptr && list == nullptr) {
-        text += json::in_short(value);
+        const auto blob = BlobRef::from_value(value);
+        text += blob ? std::to_string(blob->bytes) + " bytes" : json::in_short(value);
         return;
     }
     text += map != nullptr ? '{' : '[';

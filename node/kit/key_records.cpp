@@ -45,7 +45,7 @@ std::optional<Error> fault_in_record(const KeyRecord& record) {
                                   " bytes, the limit is " + std::to_string(limits::name_bytes),
                               "shorten it");
     }
-    return detail::fault_in(record.value);
+    return detail::fault_in(record.value, limits::large_value_bytes);
 }
 
 std::string stamped_trace(const KeyRecord& record) {

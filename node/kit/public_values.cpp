@@ -55,7 +55,23 @@ bool is_deeper(const Value& value, std::size_t depth) {
                        [&](const auto& entry) { return goes_on(entry.second); });
 }
 
+// As the decoder counts them: a map has two for each entry.
+// NOLINTNEXTLINE(misc-no-recursion): the depth is checked before
+std::size_t items_in(const Value& value) {
+    std::size_t items = 1;
+    if (const auto* list = value.as<Value::List>()) {
+        for (const Value& inner : *list) items += items_in(inner);
+    } else if (const auto* map = value.as<Value::Map>()) {
+        for (const auto& [name, inner] : *map) items += 1 + items_in(inner);
+    }
+    return items;
+}
+
 }  // namespace
+
+bool is_within(const Value& value, const Bytes& bytes, std::size_t most) {
+    return size_of(value, bytes) <= most && bytes.size() <= most + head_bytes;
+}
 
 Result<Bytes> packed(const Value& value, std::size_t most) {
     if (is_deeper(value, levels_max)) {
@@ -66,11 +82,17 @@ Result<Bytes> packed(const Value& value, std::size_t most) {
     }
     Bytes bytes = value_bytes(value);
     const std::size_t size = size_of(value, bytes);
-    if (size > most || bytes.size() > most + head_bytes) {
+    if (!is_within(value, bytes, most)) {
         return failure(ErrorCode::invalid, "value_too_long",
                        "the value has " + std::to_string(size) + " bytes, at most " +
                            std::to_string(most) + " are allowed",
                        "store the data elsewhere and save a reference to it");
+    }
+    if (bytes.size() >= limits::codec_items && items_in(value) >= limits::codec_items) {
+        return failure(ErrorCode::invalid, "value_too_long",
+                       "the value has " + std::to_string(items_in(value)) + " items, at most " +
+                           std::to_string(limits::codec_items - 1) + " are allowed",
+                       "store long lists of numbers as bytes");
     }
     return bytes;
 }

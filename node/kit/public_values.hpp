@@ -40,6 +40,9 @@ struct EpochToken {
 [[nodiscard]] std::optional<Error> fault_in(const Value& value,
                                             std::size_t most = limits::value_bytes);
 
+// Whether a value has at most `most` bytes. `bytes` is its encoding.
+[[nodiscard]] bool is_within(const Value& value, const Bytes& bytes, std::size_t most);
+
 // Canonical bytes.  value_too_long: they are more than `most`; the contents count of a text and of
 // bytes.  value_too_deep: nobody could read it back.
 [[nodiscard]] Result<Bytes> packed(const Value& value, std::size_t most = limits::value_bytes);

@@ -46,6 +46,7 @@ class Auctions;
 
 namespace starling::node {
 
+class Blobs;
 class Marks;
 class StandingRules;
 struct WriteHooks;
@@ -62,6 +63,7 @@ struct Cores {
     ServiceCalls& calls;
     DecisionMetrics& decisions;
     CauseLog& causes;
+    Blobs& blobs;
     const Marks& marks;
     const Verifier& verifier;
     const RecordSource& records;

@@ -1,5 +1,6 @@
 #include "node/policy/standing_rules.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/mutant.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/store.hpp"
@@ -77,7 +78,7 @@ std::optional<Error> StandingRules::foreign_agent(const std::string& agent,
 std::optional<Error> StandingRules::fault_in(Governed what, std::string_view name,
                                              const Value& value) const {
     const std::string* contract = policy_.contract_of(what, name);
-    if (contract == nullptr) return std::nullopt;
+    if (contract == nullptr || BlobRef::from_value(value)) return std::nullopt;
     return contracts_.fault_in(*contract, value, subject_of(what, name));
 }
 

@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   I1  A value breaks no contract where it enters, nor where it is handed to a program.  One whose
-//       contract is not here yet waits or is refused: contract_missing.
+//       contract is not here yet waits or is refused: contract_missing. A large value is checked
+//       only where it enters.
 //
 // Not thread safe; const functions are.
 #pragma once

@@ -95,6 +95,8 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"state_conflicts_settled",
      "Changes that left concurrent values which a policy rule resolves."},
     {"events_kept_bytes", "Size of the events retained on disk."},
+    {"large_values_bytes", "Size of the large values stored on disk."},
+    {"large_values_missing", "Large values that the node has yet to fetch from other nodes."},
     {"state_log_bytes", "Size of the stored state change log."},
     {"state_values", "Values in the replicated state."},
     {"state_values_staged", "Snapshot values that were received but are not installed yet."},

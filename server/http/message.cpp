@@ -11,6 +11,7 @@
 #include <boost/beast/http/string_body.hpp>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 namespace starling::cli {
@@ -131,6 +132,15 @@ void read_target(std::string_view target, HttpRequest& request) {
     }
 }
 
+bool takes_large_values(std::string_view target) {
+    constexpr auto paths = std::to_array<std::string_view>(
+        {"/v1/state", "/v1/events", "/v1/mail", "/v1/tasks", "/v1/ask", "/v1/ask-all", "/v1/bids",
+         "/v1/import"});
+    const std::string_view path = without_host(target.substr(0, target.find('?')));
+    return path.starts_with("/v1/state/") || path.ends_with("/finish") ||
+           std::ranges::find(paths, path) != paths.end();
+}
+
 // A header that a client sends twice stands here once, with a comma between.
 template <class Headers>
 void read_headers(const Headers& fields, HttpRequest& request) {
@@ -157,9 +167,9 @@ struct RequestReader::Parser : http::request_parser<http::string_body> {
     // Most requests have a lower limit than the parser, which has to know it before it reads them.
     [[nodiscard]] bool is_too_large() const {
         const auto target = get().target();
-        const bool ends_task = std::string_view(target.data(), target.size()).ends_with("/finish");
         const std::uint64_t told = content_length().value_or(0);
-        return !ends_task && std::max<std::uint64_t>(told, get().body().size()) > http_body_bytes;
+        return std::max<std::uint64_t>(told, get().body().size()) > http_body_bytes &&
+               !takes_large_values({target.data(), target.size()});
     }
 
     std::size_t headers = 0;

@@ -5,7 +5,7 @@
 //
 // Invariants:
 //   I1  A reader never holds more than its limits: 16 KiB of headers, 1 MiB of a request's body; of
-//       one that finishes a task http_result_bytes, as JSON may take six bytes for one.
+//       one with a large value http_result_bytes, as JSON may take six bytes for one.
 //   I2  Hostile bytes end in a Reading that says why; nothing of such a message is handed out.
 //
 // Not thread safe.

@@ -27,7 +27,7 @@ Error http_error(ErrorCode code, std::string name, std::string message) {
 Error error_of(Reading why) {
     if (why == Reading::body_too_large) {
         return http_error(ErrorCode::invalid, "body_too_large",
-                          "the body is larger than 1 MiB, or 97 MiB with a task's result");
+                          "the body is larger than 1 MiB, or 97 MiB with a large value");
     }
     if (why == Reading::headers_too_large) {
         return http_error(ErrorCode::invalid, "http_malformed",
@@ -364,12 +364,24 @@ void HttpServer::push(Client& client, std::string_view event, std::string_view t
                       std::string_view id) {
     if (client.state != State::streaming) return;
     if (client.output.empty()) client.since = Clock::now();  // it was quiet, not stalled
-    if (client.output.empty() || client.output.size() + text.size() <= http_queued_bytes) {
+    if (client.output.empty()) client.large_bytes = 0;
+    if (text.size() >= http_large_event_bytes &&
+        queued_bytes() + text.size() <= http_all_queued_bytes) {
+        client.large_bytes += text.size();
+    }
+    const std::size_t room = std::min(http_queued_bytes + client.large_bytes, http_all_queued_bytes);
+    if (client.output.empty() || client.output.size() - client.sent + text.size() <= room) {
         client.output += http_event(event, text, id);
         return;
     }
     client.output += http_event("lagged", "{}");  // I2
     client.state = State::last_words;
+}
+
+std::size_t HttpServer::queued_bytes() const {
+    std::size_t bytes = 0;
+    for (const auto& [id, client] : clients_) bytes += client.output.size() - client.sent;
+    return bytes;
 }
 
 // A heartbeat that does not fit into the socket is skipped, so that it never stalls a stream.
@@ -389,11 +401,17 @@ void HttpServer::send_heartbeats() {
 void HttpServer::write_to(Client& client) {
     if (client.output.empty()) return;
     TlsStream* tls = tls_of(client);
-    const auto count =
-        tls != nullptr ? tls->send(client.output) : send_some(client.fd.get(), client.output);
+    const std::string_view rest = std::string_view(client.output).substr(client.sent);
+    const auto count = tls != nullptr ? tls->send(rest) : send_some(client.fd.get(), rest);
     if (!count) client.gone = true;
     if (!count || *count == 0) return;
-    client.output.erase(0, *count);
+    client.sent += *count;
+    if (rest.size() - *count <= std::max(client.sent, http_queued_bytes)) {
+        client.output.erase(0, std::exchange(client.sent, 0));
+    }
+    if (client.output.empty() && client.output.capacity() > 4 * http_queued_bytes) {
+        client.output.shrink_to_fit();
+    }
     client.since = Clock::now();
     if (client.output.empty() && client.state == State::last_words) part_from(client);
     if (client.drained && client.output.size() < http_room_below) {

@@ -11,7 +11,8 @@
 //       Others of this machine can dial a port: one beside a Unix socket has 64 connections in all,
 //       and so never takes the seats of the socket.
 //   I2  At most 1 MiB, or one event, waits for a reader of a stream; past that it gets the event
-//       `lagged` and the end.
+//       `lagged` and the end. Events with large values do not count, as long as at most 1 GiB waits
+//       for all clients together.
 //   I3  A request is handled after the one before it on its connection was answered.
 //   I4  A connection that stalls is closed: 10 s for a request, 60 s idle, 30 s for handling or
 //       writing.  Whoever is refused while it writes has 10 s to read why, if there are not more
@@ -54,6 +55,8 @@ inline constexpr std::size_t http_streams = 1024;
 inline constexpr std::size_t http_port_connections = 64;  // of a port beside a Unix socket
 inline constexpr std::size_t http_parting = 64;           // that were refused and still write
 inline constexpr std::size_t http_queued_bytes = 1024 * 1024;
+inline constexpr std::size_t http_large_event_bytes = 72 * 1024;  // and more
+inline constexpr std::size_t http_all_queued_bytes = 1024 * 1024 * 1024;
 inline constexpr std::size_t http_room_below = http_queued_bytes / 4;  // has_room() of a stream
 
 class HttpServer;
@@ -191,6 +194,8 @@ private:
         RequestReader reader{};
         std::string input{};
         std::string output{};
+        std::size_t sent = 0;         // of a long output, which is not moved after each send
+        std::size_t large_bytes = 0;  // of the large events since the output was last empty
         State state = State::reading;
         bool keep_alive = true;
         Body body = Body::whole;  // what it gets of an answer
@@ -225,6 +230,7 @@ private:
     [[nodiscard]] static Error full(std::string_view what);
     void send(Client& client, const HttpResponse& response);
     void push(Client& client, std::string_view event, std::string_view text, std::string_view id);
+    [[nodiscard]] std::size_t queued_bytes() const;
     void send_heartbeats();
     [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;
     void drop_stalled();

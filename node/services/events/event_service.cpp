@@ -1,5 +1,6 @@
 #include "node/services/events/event_service.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/limits.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
@@ -158,6 +159,8 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
         if (number < reader.next) continue;
         const std::size_t count = reader.page.events.size();
         if (count == reader.query.max || reader.bytes > limits::page_bytes) return;
+        // A large event begins a page, so that the events before it do not wait for its data.
+        if (count > 0 && reader.bytes + referenced_bytes(record.value) > limits::page_bytes) return;
         reader.next = number + 1;
         const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
         if (!event || !fits(reader.query.type, event->type)) continue;
@@ -166,7 +169,7 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
         if (!reader.query.subject.empty() && shown.subject != reader.query.subject) continue;
         reader.page.events.push_back(std::move(shown));
         mark_broken(reader.page.events.back(), rules_);
-        reader.bytes += record.value.size();
+        reader.bytes += whole_size(record.value);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "node/services/events/event_times.hpp"
 
+#include "base/blob_ref.hpp"
 #include "node/services/events/event_values.hpp"
 
 #include <algorithm>
@@ -98,9 +99,18 @@ bool EventTimes::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> re
         if (event) reading.events[slot - event_slots] = event_of(*event, place, turn.now.wall);
     }
     if (reading.awaited > 0) return true;
+    std::size_t large_bytes = 0;
+    auto next = reading.places.begin();
     for (auto& event : reading.events) {
+        const auto place = next++;
         const std::string& subject = reading.query.subject;
         if (!event || (!subject.empty() && event->subject != subject)) continue;
+        large_bytes += BlobRef::from_value(event->data).value_or(BlobRef()).bytes;
+        if (large_bytes > limits::page_bytes && !reading.page.events.empty()) {
+            reading.page.last = to_hex(std::prev(place)->first);
+            reading.page.more = true;
+            break;
+        }
         reading.page.events.push_back(std::move(*event));
     }
     turn.out.answer(reading.call, Ok{std::move(reading.page)});

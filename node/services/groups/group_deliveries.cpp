@@ -137,7 +137,8 @@ void GroupDeliveries::on_event(std::uint64_t id, std::size_t place, std::optiona
     work.events[place] = std::move(event);
     if (--work.missing > 0) return;
     reject_broken(work, turn);
-    deliver(found, turn);
+    if (admit_large_events(work, turn)) return deliver(found, turn);
+    erase(found);
 }
 
 // I2. An event whose contract has not arrived yet waits.

@@ -39,6 +39,8 @@
 
 namespace starling::node {
 
+class Blobs;
+
 // For what a delivery reads from the log: its events, in order.
 [[nodiscard]] constexpr std::uint64_t work_tag(std::uint64_t work, std::size_t place) {
     return static_cast<std::uint64_t>(Table::event_streams) << 56U | work << 8U | place;
@@ -53,6 +55,7 @@ struct GroupContext {
     ServiceCalls& calls;
     DecisionMetrics& decisions;
     CauseLog& causes;
+    Blobs& blobs;
     WriteHooks& hooks;
     NodeId self;
     Boot boot;
@@ -167,6 +170,8 @@ private:
     void deliver(Works::iterator work, const Turn& turn);
     void reject_expired(Works::iterator found, const Turn& turn);
     void reject_broken(Work& work, const Turn& turn);
+    // group_large_events.cpp. Returns false if the delivery must wait for the data of an event.
+    [[nodiscard]] bool admit_large_events(Work& work, const Turn& turn);
     [[nodiscard]] bool time_out(std::uint64_t id, Work& work, const Turn& turn);
     void end_with_consumer(Work& work, const Turn& turn);
     void detach(Work& work, Stage stage, BootTime until);

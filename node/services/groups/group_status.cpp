@@ -1,5 +1,6 @@
 #include "node/services/groups/group_status.hpp"
 
+#include "base/blob_ref.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/state/state_values.hpp"
@@ -87,7 +88,7 @@ void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, W
     if (reading.asked.dead) {
         for (const auto& [group, why] : reading.survey.rejections(event)) {
             reading.asked.dead->events.push_back({group, why, event_of(event, number, now)});
-            reading.bytes += letter_bytes + event.contents.size();
+            reading.bytes += letter_bytes + whole_size(event.contents);
         }
         return;
     }

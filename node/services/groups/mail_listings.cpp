@@ -1,5 +1,6 @@
 #include "node/services/groups/mail_listings.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/limits.hpp"
 
 #include <algorithm>
@@ -86,7 +87,7 @@ void MailListings::take(CallId call, const MailIndex::Messages& messages, const 
         if (message == messages.end() || message->number != row.number) continue;  // it is gone
         if (!listing.query.unread || is_unread(message->mail)) {
             page.messages.push_back(message->mail);
-            listing.bytes += message->event.contents.size() + mail_fields_bytes;
+            listing.bytes += whole_size(message->event.contents) + mail_fields_bytes;
         }
         ++message;
     }

@@ -1,4 +1,5 @@
 // Ladder service: listing escalations, and resolving a conflict by hand.
+#include "base/blob_ref.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -73,7 +74,7 @@ void LadderService::on(CallId call, const EscalationsAsk& ask, const Turn& turn)
         auto record = unpacked_record<LadderRecord>(each.value);
         if (record && record->shown.key.starts_with(query.prefix)) {
             page.escalations.push_back(std::move(record->shown));
-            bytes += value_bytes(each.value).size();
+            bytes += whole_size(value_bytes(each.value));
         }
         page.last = each.name;
         if (bytes <= limits::page_bytes) continue;

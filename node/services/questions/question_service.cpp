@@ -1,5 +1,6 @@
 #include "node/services/questions/question_service.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/characters.hpp"
 #include "base/hash.hpp"
 #include "base/value_codec.hpp"
@@ -30,7 +31,7 @@ void cite_entry(QuestionRequest& request, std::size_t place, const Entry& entry)
     if (cited.version.empty()) cited.version = entry.version;
     if (cited.version != entry.version || !cited.value.is_null()) return;
     Value value = entry.value();
-    const std::size_t bytes = value_bytes(value).size();
+    const std::size_t bytes = whole_size(value_bytes(value));
     if (bytes > cited_value_bytes) return;
     if (encoded(QuestionRecord{request}).size() + bytes > question_bytes_max) return;
     cited.value = std::move(value);

@@ -1,5 +1,6 @@
 #include "node/services/state/history_service.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/limits.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/key_records.hpp"
@@ -201,7 +202,7 @@ void HistoryService::Reading::take_batch(Slot& slot, std::uint64_t tag,
         [&](const crdt::Section& section, const crdt::Operation& operation, const crdt::Dot& dot) {
             if (dot == slot.place.dot) {
                 slot.change = change_of(*batch, section, operation, slot.place, turn.now.wall);
-                slot.has_piece = operation.piece.has_value();
+                slot.has_piece = operation.piece || has_blob_marker(operation.value);
             }
         });
     slot.bytes = records.front().value.size();
@@ -220,13 +221,13 @@ void HistoryService::Reading::take_piece(Slot& slot, std::span<const FetchedReco
         if (view.version == slot.place.dot) value = view.value;
     }
     slot.change->value_gone = !value;
+    slot.change->value = value ? detail::unpacked(*value) : Value();
     if (!value) return;
-    slot.change->value = detail::unpacked(*value);
     if (slot.change->type == KeyType::strict) {
         const auto record = quorum::Record::from(*value);
         slot.change->act = record ? quorum::name_of(record->step) : std::string_view();
     }
-    slot.bytes += value->size();
+    slot.bytes += whole_size(*value);
 }
 
 HistoryPage HistoryService::Reading::page() const {

@@ -1,5 +1,6 @@
 #include "node/services/state/state_operations.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/condition.hpp"
 #include "base/merge_patch.hpp"
 #include "base/value_codec.hpp"
@@ -76,6 +77,13 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
         view = &made;
     }
     const Value here = view == nullptr ? Value() : detail::unpacked(view->value);
+    const bool replaces = step.action != WriteAction::patch || step.value.as<Value::Map>() == nullptr;
+    if (BlobRef::from_value(here) && (step.condition || !replaces)) {
+        return failure(ErrorCode::invalid, "value_too_long",
+                       step.key + ": a patch or a condition needs a value of at most 64 KiB, but "
+                                  "the key holds a larger one",
+                       "read the value, and set the changed one with if_version");
+    }
     if (step.condition) {
         const auto condition = Condition::parse(*step.condition);
         if (!condition) return tl::unexpected(condition.error());

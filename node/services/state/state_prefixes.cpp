@@ -76,7 +76,7 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
         const std::string common = common_prefix_of(key, query);
         const std::size_t count = page.entries.size() + page.prefixes.size();
         for (const crdt::View& view : views) {
-            bytes += common.empty() ? size_of(view) : common.size() + 16;
+            bytes += common.empty() ? listed_size_of(view) : common.size() + 16;
         }
         page.more = count >= max || (count > 0 && bytes > limits::page_bytes);
         if (page.more) break;

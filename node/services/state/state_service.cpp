@@ -1,5 +1,6 @@
 #include "node/services/state/state_service.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
@@ -277,7 +278,7 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
             if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) continue;
             if (has_only_acts(view)) continue;
             const bool new_key = !page.entries.empty() && page.last != view.key;
-            bytes += size_of(view);
+            bytes += listed_size_of(view);
             page.more = new_key && (page.entries.size() >= max || bytes > limits::page_bytes);
             if (page.more) break;
             page.entries.push_back(entry(view, turn));
@@ -314,7 +315,7 @@ void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
             if (view.type != type || !view.conflicted) continue;
             page.contests.push_back(contest_of(view));
             if (hooks_.describe_conflict) hooks_.describe_conflict(page.contests.back(), turn);
-            for (const crdt::Sibling& each : view.siblings) bytes += each.value.size();
+            for (const crdt::Sibling& each : view.siblings) bytes += whole_size(each.value);
         }
     }
     turn.out.answer(call, Ok{std::move(page)});

@@ -1,5 +1,6 @@
 #include "node/services/state/state_values.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
@@ -150,6 +151,12 @@ Contest contest_of(const crdt::View& view) {
 std::size_t size_of(const crdt::View& view) {
     std::size_t size = 256 + view.key.size() + view.author.agent.size() + view.author.reason.size();
     each_value(view, [&](const Bytes& value) { size += value.size() + 8; });
+    return size;
+}
+
+std::size_t listed_size_of(const crdt::View& view) {
+    std::size_t size = size_of(view);
+    each_value(view, [&](const Bytes& value) { size += referenced_bytes(value); });
     return size;
 }
 

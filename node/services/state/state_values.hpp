@@ -43,6 +43,9 @@ template <class Shown>
 // About what its entry takes in an answer.
 [[nodiscard]] std::size_t size_of(const crdt::View& view);
 
+// The same with its large values.
+[[nodiscard]] std::size_t listed_size_of(const crdt::View& view);
+
 // `settled`: what the rules made of the concurrent values that the change left.
 [[nodiscard]] StateChange state_change_of(const crdt::Change& change,
                                           const std::optional<crdt::View>& settled, WallTime now);

@@ -1,5 +1,6 @@
 #include "node/services/state/transfer_service.hpp"
 
+#include "base/blob_ref.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
@@ -63,7 +64,7 @@ std::size_t exported_size(const std::vector<KeyRecord>& records) {
     std::size_t bytes = 0;
     for (const KeyRecord& each : records) {
         bytes += 32 + each.key.size() + each.agent.size() + each.reason.size() + each.trace.size();
-        bytes += value_bytes(each.value).size();
+        bytes += whole_size(value_bytes(each.value));
     }
     return bytes;
 }

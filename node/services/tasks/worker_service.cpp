@@ -3,6 +3,7 @@
 #include "auction/bid_values.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
+#include "node/blobs/blobs.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/tasks/task_values.hpp"
@@ -171,6 +172,7 @@ void WorkerService::on_call_ended(CallId call) {
 
 void WorkerService::on_tick(const Turn& turn) {
     slots_.report_removed(turn);
+    fail_without_payload(turn);
     tell_assignments(turn);
     send_bid_requests(auctions_, slots_, turn);
     tell_settled(turn);
@@ -249,6 +251,9 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
     record_attempt(causes_, assignment, attempt,
                    behind ? here_.lacked(task.spec.position) : std::vector<crdt::Dot>(), turn);
     if (refuses_assignment(assignment, turn)) return;
+    if (const auto payload = BlobRef::from_encoded(task.spec.payload)) {
+        for (const NodeId& replica : task.custodians) blobs_.downloads.hint(*payload, replica);
+    }
     AssignmentNews told;
     told.assignment = {award_text(task.id, assignment.epoch),
                        task.spec.skill,
@@ -265,6 +270,22 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
     if (assignment.price) told.assignment.bid = auction::public_bid(*assignment.price);
     // The custodians have stored the task, so this need not wait for the local disk.
     turn.out.stream(*server, Ok{std::move(told)}, Gate::open);
+}
+
+// The assignment has not reached its worker. Another node may be able to fetch the payload.
+void WorkerService::fail_without_payload(const Turn& turn) {
+    for (const auto& [call, item] : blobs_.answers.take_dropped()) {
+        if (!slots_.is_serving(call)) continue;
+        Decoder decoder;
+        const auto news = answer_from<AssignmentNews>(decoder, item);
+        if (!news || news->bid_request) continue;
+        const auto award = award_of(news->assignment.award);
+        if (!award) continue;
+        const std::string reason = "the worker's node could not fetch the payload";
+        record_failure(*award, reason, turn);
+        auctions_.fail(*award, {reason, true, std::nullopt}, slots_.release(*award), turn.now,
+                       turn.out);
+    }
 }
 
 // I3. Its node did not check it, or had other rules.

@@ -38,6 +38,7 @@ public:
         : auctions_(cores.auctions),
           rules_(cores.rules),
           causes_(cores.causes),
+          blobs_(cores.blobs),
           node_name_(cores.setup.name),
           here_(cores.store),
           slots_(cores.auctions) {}
@@ -90,6 +91,7 @@ private:
     static void report(CallId call, auction::ReportVerdict verdict, const Turn& turn);
     void tell_assignments(const Turn& turn);
     void tell_assignment(const Arrival& arrival, bool behind, const Turn& turn);
+    void fail_without_payload(const Turn& turn);
     void tell_stopped(const Turn& turn);
     void tell_settled(const Turn& turn);
 
@@ -101,6 +103,7 @@ private:
     auction::Auctions& auctions_;
     const StandingRules& rules_;
     CauseLog& causes_;
+    Blobs& blobs_;
     std::string node_name_;
     Position here_;
     Early<Arrival> assignments_;

@@ -1,0 +1,175 @@
+#include "node/blobs/blob_answers.hpp"
+
+#include "node/calls/call.hpp"
+
+#include <algorithm>
+#include <array>
+#include <string>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t blob_bytes_sent_per_turn = 4 * 1024 * 1024;
+
+// The headers of a msgpack string of bytes: that of a reference, and one with 32 bits of length.
+constexpr std::size_t short_bin_header_bytes = 2;
+using LongBinHeader = std::array<std::uint8_t, 5>;
+
+LongBinHeader long_bin_header(std::uint64_t size) {
+    const auto byte = [&](unsigned shift) { return static_cast<std::uint8_t>(size >> shift); };
+    return {0xc6, byte(24), byte(16), byte(8), byte(0)};
+}
+
+Error large_value_unavailable(const BlobRef& blob) {
+    return {ErrorCode::failed, "value_unavailable",
+            "the response contains a large value of " + std::to_string(blob.bytes) +
+                " bytes that this node could not fetch from any reachable node",
+            "retry when the node that wrote it is reachable and this node has free disk space",
+            Changed::unknown};
+}
+
+Error too_many_large_values(std::size_t bytes) {
+    return {ErrorCode::invalid, "entry_too_large",
+            "the large values of the response take " + std::to_string(bytes) +
+                " bytes, but a response holds at most 64 MiB",
+            "write the key again to replace its concurrent values", Changed::no};
+}
+
+}  // namespace
+
+std::size_t BlobAnswers::Held::blob_bytes() const {
+    std::size_t bytes = 0;
+    for (const Gap& gap : gaps) bytes += gap.blob.bytes;
+    return bytes;
+}
+
+void BlobAnswers::Held::fail(const Error& error) {
+    body = encoded(Failed{error});
+    gaps.clear();
+}
+
+// A Value is a field of bytes (base/fields.hpp), and lists do not store their size in bytes. So
+// that field can be replaced without a change to the rest.
+// NOLINTNEXTLINE(misc-no-recursion): the decoder bounds the depth
+void BlobAnswers::find_gaps(Reader& fields, ByteView body, std::vector<Gap>& gaps) const {
+    while (fields.remaining() > 0) {
+        if (fields.shape() == Shape::list) {
+            Reader inner = fields.list(limits::codec_items);
+            find_gaps(inner, body, gaps);
+        } else if (fields.shape() != Shape::bytes) {
+            fields.skip();
+        } else if (const ByteView field = fields.bytes();
+                   const auto blob = BlobRef::from_encoded(field)) {
+            const auto offset = static_cast<std::size_t>(field.data() - body.data());
+            gaps.push_back(
+                {offset - short_bin_header_bytes, field.size() + short_bin_header_bytes, *blob});
+        }
+    }
+}
+
+bool BlobAnswers::takes(const Answer& answer, ByteView body, BootTime now) {
+    if (answer.is_released) return false;
+    std::vector<Gap> gaps;
+    if (has_blob_marker(body)) {
+        Reader fields = decoder_.parse(body);
+        find_gaps(fields, body, gaps);
+    }
+    const auto failure = failures_.extract(answer.call);
+    if (gaps.empty() && !failure && !held_.contains(answer.call)) return false;  // I1
+    Held held{answer, copy_of(body), std::move(gaps), ++last_number_, now};
+    if (failure && decoder_.parse(body).boolean()) held.fail(failure.mapped());
+    if (held.blob_bytes() + body.size() > limits::codec_bytes) {
+        held.fail(too_many_large_values(held.blob_bytes()));
+    }
+    held_[answer.call].push_back(std::move(held));
+    is_due_ = true;
+    return true;
+}
+
+void BlobAnswers::hold(BootTime now, Effects& out) {
+    sent_bytes_ = 0;
+    out.withdraw_answers([&](const Answer& each) { return takes(each, out.view(each.body), now); });
+    // I1. An empty queue has stayed until now, because its last item follows this turn's new ones.
+    std::erase_if(held_, [](const auto& each) { return each.second.empty(); });
+}
+
+void BlobAnswers::on_call_ended(CallId call) {
+    failures_.erase(call);
+    if (held_.erase(call) > 0 && held_.empty()) store_.keep_reads({});
+}
+
+bool BlobAnswers::send(const Held& held, Effects& out) {
+    std::vector<std::shared_ptr<const Bytes>> values;
+    std::vector<LongBinHeader> headers;
+    for (const Gap& gap : held.gaps) {
+        values.push_back(store_.read(gap.blob, out));
+        headers.push_back(long_bin_header(gap.blob.bytes));
+    }
+    if (std::ranges::any_of(values, [](const auto& value) { return !value; })) return false;
+    if (!values.empty() && sent_bytes_ >= blob_bytes_sent_per_turn) {
+        is_due_ = true;
+        return false;
+    }
+    std::vector<ByteView> parts;
+    std::size_t from = 0;
+    for (std::size_t i = 0; i < values.size(); ++i) {
+        const Gap& gap = held.gaps[i];
+        parts.push_back(ByteView(held.body).subspan(from, gap.offset - from));
+        parts.emplace_back(headers[i]);
+        parts.emplace_back(*values[i]);
+        from = gap.offset + gap.size;
+    }
+    parts.push_back(ByteView(held.body).subspan(from));
+    out.release_answer(held.answer, parts);
+    sent_bytes_ += held.blob_bytes();
+    return true;
+}
+
+bool BlobAnswers::advance(Held& held, const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    bool is_here = true;
+    std::optional<BlobRef> lost;
+    for (const Gap& gap : held.gaps) {
+        if (downloads_.await(gap.blob, now) || store_.is_writing(gap.blob)) continue;
+        is_here = false;
+        const bool waits_on = !held.answer.last && store_.is_value_of_key(gap.blob);
+        if (!waits_on && downloads_.is_unavailable(gap.blob, held.since, now)) lost = gap.blob;
+    }
+    if (lost && !held.answer.last) {
+        dropped_.emplace_back(held.answer.call, std::move(held.body));
+        return true;
+    }
+    if (lost) held.fail(large_value_unavailable(*lost));
+    if (held.gaps.empty()) return send(held, turn.out);
+    if (!is_here) return false;
+    if (!held.is_read) {
+        const bool fits = read_bytes_ + held.blob_bytes() <= limits::response_bytes;
+        if (read_bytes_ > 0 && !fits) return false;  // I2
+        held.is_read = true;
+        read_bytes_ += held.blob_bytes();
+    }
+    if (!send(held, turn.out)) return false;
+    is_due_ = true;  // there is room for another read
+    return true;
+}
+
+void BlobAnswers::on_tick(const Turn& turn) {
+    is_due_ = false;
+    if (held_.empty()) return;
+    std::map<std::uint64_t, std::deque<Held>*> oldest_first;
+    read_bytes_ = 0;
+    for (auto& [call, queue] : held_) {
+        if (queue.empty()) continue;
+        oldest_first[queue.front().number] = &queue;
+        if (queue.front().is_read) read_bytes_ += queue.front().blob_bytes();
+    }
+    std::set<BlobRef> wanted;
+    for (const auto& [number, queue] : oldest_first) {
+        while (!queue->empty() && advance(queue->front(), turn)) queue->pop_front();
+        if (queue->empty() || !queue->front().is_read) continue;
+        for (const Gap& gap : queue->front().gaps) wanted.insert(gap.blob);
+    }
+    store_.keep_reads(wanted);
+}
+
+}  // namespace starling::node

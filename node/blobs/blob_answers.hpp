@@ -1,0 +1,89 @@
+// Puts large values back into the responses to local clients. Services respond with references,
+// and such a response is held until its blobs are here and have been read.
+//
+// If no reachable node has a blob for limits::blob_patience:
+//   - a single response becomes the error value_unavailable;
+//   - an item of a stream waits on while a key has that value, and is dropped otherwise.
+//
+// Invariants:
+//   I1  The items of a stream stay in order.
+//   I2  Blobs of at most limits::response_bytes are being read at a time, the oldest first.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/blobs/blob_downloads.hpp"
+#include <starling/error.hpp>
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+
+class BlobAnswers {
+public:
+    // Both outlive this object.
+    BlobAnswers(BlobStore& store, BlobDownloads& downloads)
+        : store_(store), downloads_(downloads) {}
+
+    // The items that the last tick has dropped from streams.
+    [[nodiscard]] std::vector<std::pair<CallId, Bytes>> take_dropped() {
+        return std::exchange(dropped_, {});
+    }
+
+    // If the response to this call is a success, the client gets the error instead.
+    void fail_success(CallId call, Error error) { failures_[call] = std::move(error); }
+
+    // Takes those responses out of a turn that must wait. Call it once, at the end of the turn.
+    void hold(BootTime now, Effects& out);
+
+    void on_call_ended(CallId call);
+    void on_tick(const Turn& turn);
+
+    [[nodiscard]] bool is_idle() const { return held_.empty(); }
+
+    // The next tick has something to do at once.
+    [[nodiscard]] bool is_due() const { return is_due_; }
+
+private:
+    // A field of a response that is a reference, with the header of the field.
+    struct Gap {
+        std::size_t offset = 0;
+        std::size_t size = 0;
+        BlobRef blob;
+    };
+
+    struct Held {
+        Answer answer;
+        Bytes body;
+        std::vector<Gap> gaps{};
+        std::uint64_t number = 0;
+        BootTime since{};
+        bool is_read = false;  // I2: it counts against the limit
+
+        [[nodiscard]] std::size_t blob_bytes() const;
+        void fail(const Error& error);
+    };
+
+    void find_gaps(Reader& fields, ByteView body, std::vector<Gap>& gaps) const;
+    [[nodiscard]] bool takes(const Answer& answer, ByteView body, BootTime now);
+    // Returns whether the response has left or was dropped.
+    [[nodiscard]] bool advance(Held& held, const Turn& turn);
+    [[nodiscard]] bool send(const Held& held, Effects& out);
+
+    BlobStore& store_;
+    BlobDownloads& downloads_;
+    std::vector<std::pair<CallId, Bytes>> dropped_;
+    Decoder decoder_;
+    std::map<CallId, std::deque<Held>> held_;
+    std::map<CallId, Error> failures_;
+    std::uint64_t last_number_ = 0;
+    std::size_t read_bytes_ = 0;
+    std::size_t sent_bytes_ = 0;  // in this turn
+    bool is_due_ = false;
+};
+
+}  // namespace starling::node

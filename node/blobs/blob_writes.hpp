@@ -1,0 +1,76 @@
+// Holds a write back until its blobs are on this node's disk and on other nodes, so that a
+// reference never outlives the only copy of its value.
+//
+//   writer ──BlobKeep, repeated──> a peer downloads and pins the blob ──BlobKept──> the write runs
+//
+// Invariants:
+//   I1  Writes of one key, or of one type of event, run in the order in which they were made.
+//   I2  Every write runs. If too few peers take its blobs, it runs with the copies that there are.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/blobs/blob_downloads.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+
+class BlobWrites {
+public:
+    struct Write {
+        std::vector<std::string> keys;
+        std::vector<BlobRef> blobs;
+        std::size_t copies = 2;  // wanted, with this node's
+        // Gets the number of nodes that have each of the blobs, at least.
+        std::function<void(std::size_t copies, const Turn& turn)> run;
+    };
+
+    // All three outlive this object.
+    BlobWrites(BlobStore& store, BlobDownloads& downloads, const gossip::Gossip& gossip)
+        : store_(store), downloads_(downloads), gossip_(gossip) {}
+
+    [[nodiscard]] std::size_t count() const { return writes_.size(); }
+
+    // Whether a write of this key waits, so that a later one must wait too.
+    [[nodiscard]] bool holds(const std::string& key) const { return keys_.contains(key); }
+
+    void add(Write write);
+
+    void on_keep(const NodeId& from, const BlobKeep& keep, const Turn& turn);
+    void on_kept(const NodeId& from, const BlobKept& kept, BootTime now);
+    void on_tick(const Turn& turn);
+
+    [[nodiscard]] bool is_idle() const { return writes_.empty() && keeping_.empty(); }
+
+private:
+    struct Copying {
+        std::size_t writes = 0;  // that wait for it
+        std::size_t peers = 0;   // wanted
+        std::set<NodeId> stored{};
+        std::map<NodeId, BootTime> asked{};  // and when each was last heard of
+        std::set<NodeId> tried{};
+        BootTime repeat_at{};
+    };
+
+    void copy(const BlobRef& ref, Copying& copying, const Turn& turn);
+    [[nodiscard]] bool is_ready(const Write& write) const;
+    void run(const Write& write, const Turn& turn);
+
+    BlobStore& store_;
+    BlobDownloads& downloads_;
+    const gossip::Gossip& gossip_;
+    std::list<Write> writes_;
+    std::multiset<std::string> keys_;
+    std::map<BlobRef, Copying> copying_;
+    std::map<std::pair<BlobRef, NodeId>, BootTime> keeping_;  // for a peer, which last asked then
+};
+
+}  // namespace starling::node
