@@ -27,6 +27,7 @@ nav:
       - guides/state.md
       - guides/tasks.md
       - guides/bids.md
+      - guides/schedules.md
       - guides/asking.md
       - guides/features.md
       - guides/events.md

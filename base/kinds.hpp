@@ -112,6 +112,9 @@ enum class Kind : std::uint8_t {
     limit_ids = 98,           // the reservation ids that the sender has granted
     limit_slice_stored = 99,  // to the sender itself: the record of a slice is durable
 
+    // schedules
+    voter_time = 121,  // what does your wall clock show? Or the response
+
     // features
     feature_wanted = 104,  // to a node with a server: replace this value
     feature_told = 105,
@@ -185,7 +188,7 @@ enum class Kind : std::uint8_t {
         // features: they name only values that a quorum has stored
         Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,
         // agents and checkups: what is so now
-        Kind::agents_asked, Kind::agents_told, Kind::checkup,
+        Kind::agents_asked, Kind::agents_told, Kind::checkup, Kind::voter_time,
         // causes: no outcome rests on them
         Kind::steps_wanted, Kind::steps_given, Kind::steps_copied,
         // overviews and feeds: figures that are in memory only

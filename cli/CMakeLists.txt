@@ -50,6 +50,7 @@ target_sources(starling_cli PRIVATE
   commands/overview.cpp
   commands/policy.cpp
   commands/remove_all.cpp
+  commands/schedules.cpp
   commands/start.cpp
   commands/state.cpp
   commands/tasks.cpp

@@ -45,6 +45,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> run_commands();          // cli/exec/run.cpp
 [[nodiscard]] std::span<const Command> load_commands();         // load/load.cpp
 [[nodiscard]] std::span<const Command> lease_commands();        // cli/commands/leases.cpp
+[[nodiscard]] std::span<const Command> schedule_commands();     // cli/commands/schedules.cpp
 [[nodiscard]] std::span<const Command> limit_commands();        // cli/commands/limits.cpp
 [[nodiscard]] std::span<const Command> agreement_commands();    // cli/commands/agreement.cpp
 [[nodiscard]] std::span<const Command> vote_commands();         // cli/commands/votes.cpp

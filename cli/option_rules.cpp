@@ -54,6 +54,7 @@ std::vector<OptionRule> command_rules() {
          {"hostfile"},
          OptionRule::excludes,
          {"hosts"}},
+        {{"schedule set"}, {"every"}, OptionRule::excludes, {"cron", "tz"}},
         {{"conflict resolve"}, {"take"}, OptionRule::excludes, {"value"}},
         {{"event publish"}, {"within"}, OptionRule::needs, {"seen-by"}},
         {{"decide ask"}, {"default", "human-within", "to"}, OptionRule::needs, {"human"}},

@@ -217,6 +217,8 @@ std::string task_text(const Value& task) {
         fmt::format("{}  {}  {}{}\n", text_at(task, "id"), printable(text_at(task, "skill")),
                     text_at(task, "state"), why.empty() ? "" : " (" + why + ")");
     text += offered_text(task);
+    const std::string due = text_at(task, "scheduled_at");
+    if (!due.empty()) text += "  scheduled at " + due + "\n";
     if (!text_at(task, "worker").empty()) text += "  worker " + worker_text(task, "winner") + "\n";
     if (!note.empty()) text += "  progress " + note + "\n";
     const auto* map = task.as<Value::Map>();

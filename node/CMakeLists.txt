@@ -30,6 +30,7 @@ target_sources(starling_node PRIVATE
   client/question_calls.cpp
   client/questions.cpp
   client/recovery_calls.cpp
+  client/schedule_calls.cpp
   client/state_calls.cpp
   client/task_calls.cpp
   client/token_calls.cpp
@@ -51,12 +52,14 @@ target_sources(starling_node PRIVATE
   kit/carried_causes.cpp
   kit/cause_log.cpp
   kit/activity.cpp
+  kit/cron.cpp
   kit/decision_metrics.cpp
   kit/departures.cpp
   kit/key_records.cpp
   kit/position.cpp
   kit/public_values.cpp
   kit/reserved.cpp
+  kit/schedule_times.cpp
   kit/service_calls.cpp
   kit/step_bytes.cpp
   kit/step_timers.cpp
@@ -64,6 +67,7 @@ target_sources(starling_node PRIVATE
   kit/token_grant.cpp
   kit/token_records.cpp
   kit/vote_numbers.cpp
+  kit/zone_rule.cpp
   links/envelope.cpp
   links/links.cpp
   links/removal_notices.cpp
@@ -177,6 +181,10 @@ target_sources(starling_node PRIVATE
   services/recovery/gathering.cpp
   services/recovery/recovery_service.cpp
   services/recovery/salvage.cpp
+  services/schedules/schedule_record.cpp
+  services/schedules/schedule_service.cpp
+  services/schedules/schedule_steps.cpp
+  services/schedules/voter_clock.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp

@@ -19,6 +19,7 @@ target_sources(starling_runtime PRIVATE
   api/public_task.cpp
   api/subscription.cpp
   api/task_handling.cpp
+  api/time_zone.cpp
   api/tokens.cpp
   api/trace_scope.cpp
   backend/connected.cpp

@@ -70,6 +70,7 @@ target_sources(starling_server PRIVATE
   routes/routes_policy.cpp
   routes/routes_questions.cpp
   routes/routes_recovery.cpp
+  routes/routes_schedules.cpp
   routes/routes_state.cpp
   routes/routes_tasks.cpp
   routes/routes_tokens.cpp

@@ -457,6 +457,15 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {397, "node/services/overview/event_lag.cpp", "a group without consumers has no lag",
      "node_test"},
     {398, "auction/tally.cpp", "each replica of a task is counted", "node_test"},
+    {470, "node/services/schedules/schedule_record.cpp",
+     "due times are missed while another voter takes over", "node_test"},
+    {471, "node/services/schedules/schedule_steps.cpp", "a pending run has no timer of its own",
+     "node_test"},
+    {472, "node/services/schedules/schedule_steps.cpp", "an unfinished task is not looked for",
+     "node_test"},
+    {473, "node/services/schedules/voter_clock.cpp", "a voter believes its own clock", "node_test"},
+    {474, "node/services/schedules/schedule_steps.cpp",
+     "a pending run is offered again after its task has ended", "node_test"},
 });
 
 }  // namespace starling::sim

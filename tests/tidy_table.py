@@ -37,7 +37,7 @@ LAYERS = {
              ["services/causes"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
-             ["services/listings"],
+             ["services/listings", "services/schedules"],
              ["services/ladder", "services/tokens"], ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],

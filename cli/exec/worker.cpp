@@ -160,6 +160,7 @@ Report Worker::report_on(Run& run) {
         node_variable(client_.path()), socket_variable(client_.path()), traceparent_variable(task)};
     const auto* behind = at(task, "behind").as<bool>();
     if (behind != nullptr && *behind) variables.emplace_back("STARLING_BEHIND=1");
+    variables.push_back("STARLING_SCHEDULED_AT=" + text_at(task, "scheduled_at"));
     std::chrono::milliseconds limit(number_at(task, "run_limit_ms"));
     if (limit.count() == 0 || (work_.limit.count() > 0 && work_.limit < limit)) limit = work_.limit;
     ProgramEnd end =

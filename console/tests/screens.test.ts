@@ -10,6 +10,7 @@ const EMPTY = {
   Inbox: "No question was asked yet",
   Why: "Why did this happen?",
   Tasks: "No task was offered yet",
+  Schedules: "No schedule is set",
   Events: "No consumer group exists",
   Records: "No record was written yet",
   Limits: "No limit is set",

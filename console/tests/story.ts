@@ -111,6 +111,11 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
   const limit = `/v1/limits/${encodeURIComponent(named("goodwill"))}`;
   await mesh.ask(`POST ${limit}`, { amount: 500, unit: "EUR" });
   await mesh.ask(`POST ${limit}/reserve`, { id: "refund-17", amount: 40, agent: named("support") });
+  await mesh.ask(`POST /v1/schedules/${encodeURIComponent(named("stocktaking"))}`, {
+    skill: named("count-stock"),
+    cron: "0 6 29 2 *",
+    tz: "Europe/Berlin",
+  });
   const question = await mesh.question({
     id: "refund-17",
     agent: named("support"),
@@ -133,6 +138,7 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Why", { thing: promise }, "Ann ordered a kettle"),
     view("Tasks", { id: done }, "booked"),
     view("Tasks", { id: dead }, "out of paper"),
+    view("Schedules", {}, "count-stock"),
     view("Events", { group: named("invoicing") }, "no address"),
     view("Records", { prefix: "promise/", key: promise }, "next-day"),
     view("Limits", { name: named("goodwill") }, "support"),

@@ -49,6 +49,7 @@
 #include <starling/removal.hpp>
 #include <starling/request.hpp>
 #include <starling/run_agent.hpp>
+#include <starling/schedule.hpp>
 #include <starling/session.hpp>
 #include <starling/state.hpp>
 #include <starling/status.hpp>

@@ -232,6 +232,9 @@ std::string service_key_in(const Ask& ask) {
         }
     } else if constexpr (std::same_as<Ask, DecideProposeAsk>) {
         name = ask.proposal.name;
+    } else if constexpr (std::same_as<Ask, TaskOfferAsk>) {
+        // A client's task under such a key would take the place of a scheduled one.
+        if (ask.task.key.starts_with(schedule_prefix)) name = ask.task.key;
     } else if constexpr (requires { std::string_view(ask.key); }) {
         name = ask.key;
     } else if constexpr (requires { std::string_view(ask.name); }) {

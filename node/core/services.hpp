@@ -30,6 +30,7 @@
 #include "node/services/overview/overview_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/recovery/recovery_service.hpp"
+#include "node/services/schedules/schedule_service.hpp"
 #include "node/services/state/act_service.hpp"
 #include "node/services/state/contract_service.hpp"
 #include "node/services/state/history_service.hpp"
@@ -45,12 +46,14 @@
 
 namespace starling::node {
 
-using Services = std::tuple<
-    ActivityService, RecoveryService, VoterService, StateService, HistoryService, ContractService,
-    TokenService, TransferService, EventService, EventExchange, EventSweeper, GroupService,
-    SurveyService, MailService, SeenByService, AgreementService, TaskService, TaskSearchService,
-    FindService, WorkerService, AskService, AgentService, ActService, ClaimService, RemovalService,
-    DepartureService, FeatureService, QuestionService, ConsultService, HandlerService, VoteService,
-    LimitService, DoctorService, OverviewService, FeedService, LadderService, CauseService>;
+using Services =
+    std::tuple<ActivityService, RecoveryService, VoterService, StateService, HistoryService,
+               ContractService, TokenService, TransferService, EventService, EventExchange,
+               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
+               AgreementService, TaskService, TaskSearchService, FindService, WorkerService,
+               AskService, AgentService, ActService, ClaimService, RemovalService, DepartureService,
+               FeatureService, QuestionService, ConsultService, HandlerService, VoteService,
+               LimitService, ScheduleService, DoctorService, OverviewService, FeedService,
+               LadderService, CauseService>;
 
 }  // namespace starling::node

@@ -78,10 +78,12 @@ std::optional<Error> fault_in_scope(const std::string& word) {
                                   "use a prefix such as write:price/, or write for all keys");
     }
     const bool is_open = prefix == policy_scope_prefix || prefix == question_scope_prefix ||
-                         prefix.starts_with(contract_scope_prefix);
+                         prefix.starts_with(contract_scope_prefix) ||
+                         prefix.starts_with(schedule_scope_prefix);
     if (is_open || !prefix.starts_with(reserved_prefix)) return std::nullopt;
     return invalid_token_spec(quoted + " names reserved keys",
-                              "use starling/policy, starling/contract/ or starling/question/");
+                              "use starling/policy, starling/contract/, starling/question/ or "
+                              "starling/schedule/");
 }
 
 }  // namespace

@@ -60,6 +60,7 @@ struct HeldToken {
 inline constexpr std::string_view policy_scope_prefix = "starling/policy";
 inline constexpr std::string_view contract_scope_prefix = "starling/contract/";
 inline constexpr std::string_view question_scope_prefix = "starling/question/";
+inline constexpr std::string_view schedule_scope_prefix = "starling/schedule/";
 
 // The error `invalid` for a bad name, scope or lifetime.
 [[nodiscard]] std::optional<Error> fault_in_token_spec(const TokenSpec& spec);

@@ -100,6 +100,7 @@ from .records import Register as Register
 from .records import Status as Status
 from .records import TaskInfo as TaskInfo
 from .records import Vote as Vote
+from .schedules import ScheduleInfo as ScheduleInfo
 from .skills import BlockingTask as BlockingTask
 from .skills import Task as Task
 from .tracing import Trace as Trace

@@ -23,6 +23,7 @@ from .blocking_features import SyncFeatures
 from .blocking_holds import SyncHolds
 from .blocking_listings import SyncListings
 from .blocking_parts import SyncMessage
+from .blocking_questions import SyncQuestions
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
 from .consults import SLOTS
@@ -31,8 +32,7 @@ from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
 from .loop_thread import LoopThread
 from .mesh import Mesh
-from .questions import HumanQuestion
-from .records import Decision, Record, Register, TaskInfo, Vote
+from .records import Decision, Record, Register, TaskInfo
 from .session import GRACE
 from .signatures import (
     BatchHandler,
@@ -93,7 +93,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh(SyncHolds, SyncFeatures, SyncListings):
+class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncQuestions):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -194,36 +194,13 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings):
     answer_question = _blocking(Mesh.answer_question)
     withdraw_question = _blocking(Mesh.withdraw_question)
 
-    def ask_human(
-        self,
-        question: str,
-        options: Iterable[str] = (),
-        *,
-        default: Any = None,
-        within: float = 86400.0,
-        to: str | None = None,
-        id: str | None = None,
-        keys: Iterable[str | Record[Any]] = (),
-        votes: Iterable[Vote | Mapping[str, Any]] = (),
-        details: Any = None,
-        wait: bool = True,
-        returns: TypeOf[T] | None = UNTYPED,
-    ) -> HumanQuestion[T]:
-        """Puts a question into the human inbox, and waits for its end. See Mesh.ask_human."""
-        asking = self._mesh.ask_human(
-            question,
-            options,
-            default=default,
-            within=within,
-            to=to,
-            id=id,
-            keys=keys,
-            votes=votes,
-            details=details,
-            wait=wait,
-            returns=returns,
-        )
-        return self._loop.run(asking)
+    schedule = _blocking(Mesh.schedule)
+    unschedule = _blocking(Mesh.unschedule)
+    schedule_info = _blocking(Mesh.schedule_info)
+    schedules = _blocking(Mesh.schedules)
+    pause_schedule = _blocking(Mesh.pause_schedule)
+    resume_schedule = _blocking(Mesh.resume_schedule)
+    run_schedule = _blocking(Mesh.run_schedule)
 
     register_cas = _blocking(Mesh.register_cas)
     register_delete = _blocking(Mesh.register_delete)

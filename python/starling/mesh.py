@@ -36,6 +36,7 @@ from .policy import Policy
 from .questions import Questions
 from .records import AgentInfo, Member, Status
 from .remote_node import RemoteNode
+from .schedules import Schedules
 from .session import GRACE
 from .signatures import SkillHandler, SkillOptions
 from .skills import Skill
@@ -59,6 +60,7 @@ class Mesh(
     Listings,
     Overviews,
     Questions,
+    Schedules,
     Votes,
     Work,
     Asking,

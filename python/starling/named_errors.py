@@ -347,6 +347,26 @@ class SessionMalformed(Invalid):
     """A session id must be 32 hexadecimal digits."""
 
 
+class ScheduleMalformed(Invalid):
+    """The name, cron expression, interval or payload of a schedule is invalid."""
+
+
+class ScheduleMissing(NotFound):
+    """There is no schedule with this name."""
+
+
+class ScheduleBusy(Conflict):
+    """The schedule's previous task is unfinished, so no further one was offered."""
+
+
+class SchedulesFull(Invalid):
+    """The mesh has its maximum number of schedules."""
+
+
+class ZoneUnknown(Invalid):
+    """The machine's database lacks the time zone, or its clock changes fit no yearly rule."""
+
+
 class QuestionMalformed(Invalid):
     """A question for a human, or its answer, is invalid or too large."""
 

@@ -237,6 +237,11 @@ class TaskInfo:
         return str(self.document.get("note") or "")
 
     @property
+    def scheduled_at(self) -> datetime | None:
+        """The due time, if a schedule made the task."""
+        return time_of(self.document.get("scheduled_at"))
+
+    @property
     def bids(self) -> list[BidEntry]:
         """The latest round of bids, best first. It is empty if the task was assigned by load."""
         return [BidEntry.of(each) for each in self.document.get("bids", ())]

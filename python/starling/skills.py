@@ -15,6 +15,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import aclosing
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias, cast
 
 from .bidding import Bidding
@@ -24,7 +25,7 @@ from .generics import T
 from .handlers import arguments_of
 from .local_node import LocalNode, log
 from .named_errors import FinishUnknown
-from .records import Document, seconds
+from .records import Document, seconds, time_of
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
 from .session import Session
@@ -61,6 +62,11 @@ class Task(Generic[T]):
         """The bid with which this worker won, or None if it does not bid."""
         return Bid.of(self.document.get("bid"))
 
+    @property
+    def scheduled_at(self) -> datetime | None:
+        """The due time, if a schedule made this task."""
+        return time_of(self.document.get("scheduled_at"))
+
     async def progress(self, note: str) -> bool:
         """Reports progress.
 
@@ -91,6 +97,7 @@ class BlockingTask(Generic[T]):
     document: Document
     stopped: str
     bid: Bid | None
+    scheduled_at: datetime | None
 
     def __init__(self, task: Task[T], loop: asyncio.AbstractEventLoop) -> None:
         self._task = task

@@ -187,6 +187,21 @@ def test_reserved_keys_need_their_own_scopes(mesh: TokenMesh) -> None:
     assert not [each for each in listed if each["key"].startswith("starling/token")]
 
 
+def test_changing_a_schedule_needs_a_scope_for_its_name(mesh: TokenMesh) -> None:
+    fields = {"skill": "unserved", "cron": "0 0 29 2 */7"}
+    wide = mesh.agent("ops", "read,write,work,events")
+    ann = mesh.agent("ann", "write:starling/schedule/ann-")
+    assert ann("POST /v1/schedules/ann-1", **fields)["agent"] == "ann"
+    assert ann.refusal("POST /v1/schedules/bob-1", **fields) == NARROW
+    assert wide.refusal("POST /v1/schedules/ann-1", **fields) == NARROW
+    for action in ("pause", "resume", "run"):
+        assert wide.refusal(f"POST /v1/schedules/ann-1/{action}") == NARROW
+    assert wide.refusal("DELETE /v1/schedules/ann-1") == NARROW
+    assert ann("POST /v1/schedules/ann-1/pause")["paused"]
+    assert wide("GET /v1/schedules/ann-1")["paused"]
+    ann("DELETE /v1/schedules/ann-1")
+
+
 def test_the_policy_binds_the_agent_of_a_token(
     mesh: TokenMesh, pair: tuple[Client, Client]
 ) -> None:

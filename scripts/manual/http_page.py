@@ -42,6 +42,7 @@ SECTIONS = {
     "Agents": "agents, session",
     "Tools for language models": "tools",
     "Tasks": "tasks, serve, dead-letters",
+    "Schedules": "schedules",
     "Asks": "ask, ask-all",
     "Votes and questions": "votes, questions, consultations",
     "Features": "features, computations",

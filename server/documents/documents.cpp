@@ -3,6 +3,7 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
+#include <starling/schedule.hpp>
 
 namespace starling::cli {
 namespace {
@@ -75,6 +76,7 @@ Value::Map document_of(const TaskInfo& task) {
     Value::Map document = all_fields(task);
     if (!task.result) document.erase("result");
     if (!task.offer) document.erase("offer");
+    document["scheduled_at"] = time_value(scheduled_ms(task.key));
     return document;
 }
 
@@ -84,6 +86,7 @@ Value::Map document_of(const Task& task) {
             {"skill", task.skill()},
             {"payload", task.payload()},
             {"key", task.key()},
+            {"scheduled_at", time_value(scheduled_ms(task.key()))},
             {"trace", task.trace()},
             {"traceparent", task.traceparent()},
             {"attempt", number_value(task.attempt())},

@@ -110,6 +110,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> group_routes();      // routes_groups.cpp
 [[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
 [[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp
+[[nodiscard]] std::span<const Route> schedule_routes();   // routes_schedules.cpp
 [[nodiscard]] std::span<const Route> listing_routes();    // routes_listings.cpp
 [[nodiscard]] std::span<const Route> ask_routes();        // routes_asks.cpp
 [[nodiscard]] std::span<const Route> bid_routes();        // routes_bids.cpp

@@ -343,6 +343,17 @@ def tasks(ask):
     assert worker("stop")["why"] == "cancelled"
 
 
+def schedules(ask):
+    schedule = "/v1/schedules/{schedule}"
+    made = ask("POST " + schedule, "a/b", skill="rare", payload=TEXT, cron="0 0 29 2 */7")
+    assert ask(f"POST {schedule}/pause", "a/b")["next_at"] is None
+    task = ask(f"POST {schedule}/run", "a/b")
+    assert ask(f"POST {schedule}/resume", "a/b")["next_at"] == made["next_at"]
+    assert ask("GET " + schedule, "a/b")["last_at"] == task["scheduled_at"]
+    assert ask("GET /v1/schedules")["items"][0]["payload"] == TEXT
+    ask("DELETE " + schedule, "a/b")
+
+
 def bids(ask):
     session = "ef" * 16
     worker = ask.stream("GET /v1/serve", skill="paint", bidder="true", session=session)
@@ -421,7 +432,7 @@ def main():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
                 for part in (node, state, events, mail, agreement, limits, tasks, bids, features,
-                             causes, mismatches):
+                             schedules, causes, mismatches):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0

@@ -31,8 +31,9 @@ std::vector<std::vector<std::string>> local_commands() {
 bool asks_a_node(const Command& command) {
     static const std::set<std::string_view> groups{"look", "state", "work", "agreement"};
     static const std::set<std::string_view> asking{"leave", "invite", "mesh admit", "mesh show"};
-    static const std::set<std::string_view> others{"run",  "feature serve",   "new",        "acp",
-                                                   "load", "bench registers", "bench check"};
+    static const std::set<std::string_view> others{
+        "run",  "feature serve",   "new",         "acp",
+        "load", "bench registers", "bench check", "schedule next"};
     return asking.contains(command.name) ||
            (groups.contains(command.group) && !others.contains(command.name));
 }

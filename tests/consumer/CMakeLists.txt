@@ -36,6 +36,7 @@ add_executable(consumer
   calls/mail.cpp
   calls/questions.cpp
   calls/removals.cpp
+  calls/schedules.cpp
   calls/tokens.cpp
   calls/votes.cpp
   main.cpp)

@@ -38,6 +38,7 @@ starling_test(node_test
     position_test.cpp
     questions_test.cpp
     reach_test.cpp
+    schedules_test.cpp
     service_calls_test.cpp
     removals_test.cpp
     voters_test.cpp

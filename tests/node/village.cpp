@@ -153,7 +153,8 @@ void Village::start(std::size_t index) {
     house.boot.value = std::max(house.boot.value + 1, wall_ms(now_.wall));
     house.links.clear();
     Effects out;
-    house.core = std::make_unique<NodeCore>(setup_of(index), verifier_, house.shelf, now_, out);
+    house.core =
+        std::make_unique<NodeCore>(setup_of(index), verifier_, house.shelf, now_at(index), out);
     carry_out(index, out);
 }
 
@@ -188,12 +189,17 @@ bool Village::run_until(const std::function<bool()>& done, Duration limit) {
     return true;
 }
 
+Moment Village::now_at(std::size_t index) const {
+    const auto lead = clock_leads.find(index);
+    return lead == clock_leads.end() ? now_ : Moment{now_.boot_time, now_.wall + lead->second};
+}
+
 void Village::step() {
     now_.boot_time += 1ms;
     now_.wall += 1ms;
     std::vector<Effects> effects(houses_.size());
     for (auto& [index, event] : std::exchange(events_, {})) {
-        if (houses_[index].core) houses_[index].core->on_link(event, now_, effects[index]);
+        if (houses_[index].core) houses_[index].core->on_link(event, now_at(index), effects[index]);
     }
     while (!travelling_.empty() && travelling_.front().due <= now_.boot_time) {
         const Travelling arrived = std::move(travelling_.front());
@@ -203,14 +209,14 @@ void Village::step() {
         if (kind == crdt::Batches::kind && starved.contains(arrived.to)) continue;
         if (lost.contains(kind)) continue;
         if (core && !deaf.contains(arrived.to))
-            core->on_frame(arrived.from, arrived.frame, now_, effects[arrived.to]);
+            core->on_frame(arrived.from, arrived.frame, now_at(arrived.to), effects[arrived.to]);
     }
     for (std::size_t i = 0; i < houses_.size(); ++i) {
         if (!houses_[i].core) continue;
         for (const auto& [tag, records] : std::exchange(houses_[i].read, {})) {
-            houses_[i].core->on_fetched(tag, records, now_, effects[i]);
+            houses_[i].core->on_fetched(tag, records, now_at(i), effects[i]);
         }
-        houses_[i].core->on_tick(now_, Backlog::drained, effects[i]);
+        houses_[i].core->on_tick(now_at(i), Backlog::drained, effects[i]);
         carry_out(i, effects[i]);
     }
 }
@@ -243,7 +249,7 @@ void Village::carry_out(std::size_t index, Effects& out) {
         if (reads_slowly) {
             house.read.emplace_back(fetch.tag, std::move(records));
         } else {
-            house.core->on_fetched(fetch.tag, records, now_, later);
+            house.core->on_fetched(fetch.tag, records, now_at(index), later);
         }
     }
     if (!later.empty()) carry_out(index, later);
@@ -282,7 +288,7 @@ void Village::set_health(std::size_t index, const DriverHealth& health) {
 
 FrameVerdict Village::inject(std::size_t to, std::size_t from, ByteView frame) {
     Effects out;
-    const FrameVerdict verdict = node(to).on_frame(id(from), frame, now_, out);
+    const FrameVerdict verdict = node(to).on_frame(id(from), frame, now_at(to), out);
     carry_out(to, out);
     return verdict;
 }
@@ -295,8 +301,8 @@ LinkId Village::link_between(std::size_t from, std::size_t to) const {
 CallId Village::call_bytes(std::size_t index, ByteView request) {
     const CallId call{++last_call_};
     Effects out;
-    node(index).on_call(call, request, now_, out);
-    node(index).on_tick(now_, Backlog::drained, out);
+    node(index).on_call(call, request, now_at(index), out);
+    node(index).on_tick(now_at(index), Backlog::drained, out);
     carry_out(index, out);
     return call;
 }

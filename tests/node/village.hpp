@@ -91,6 +91,9 @@ public:
     // Batches to these nodes are lost, and all other frames arrive.
     std::set<std::size_t> starved{};
 
+    // The wall clocks of these nodes are ahead by so much.
+    std::map<std::size_t, Duration> clock_leads{};
+
     // Frames of these kinds are lost.
     std::set<Kind> lost{};
 
@@ -149,6 +152,7 @@ private:
 
     [[nodiscard]] std::optional<std::size_t> index_of(const NodeId& id) const;
     [[nodiscard]] Setup setup_of(std::size_t index) const;
+    [[nodiscard]] Moment now_at(std::size_t index) const;
     void step();
     void carry_out(std::size_t index, Effects& out);
     void carry_out_links(std::size_t index, const Effects& out);

@@ -17,6 +17,7 @@
 #include "node/services/listings/task_search.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
+#include "node/services/schedules/voter_clock.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
 #include "tests/node/village.hpp"
@@ -89,7 +90,7 @@ constexpr auto known = messages<
     auction::Piece, auction::QuoteWanted, auction::Quotes, TasksSought, TasksFound,
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
     crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
-    FeatureTold, FeatureClock>();
+    FeatureTold, FeatureClock, VoterTime>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

@@ -10,6 +10,7 @@ import { Nodes } from "../screens/nodes/Nodes";
 import { Overview } from "../screens/overview/Overview";
 import { WindowChoice } from "../screens/overview/WindowChoice";
 import { Records } from "../screens/records/Records";
+import { Schedules } from "../screens/schedules/Schedules";
 import { Simulations } from "../screens/simulations/Simulations";
 import { Tasks } from "../screens/tasks/Tasks";
 import { Why } from "../screens/why/Why";
@@ -51,6 +52,7 @@ export const SCREENS: Screen[] = [
   },
   { path: "why", title: "Why", icon: "why", group: "", view: Why },
   { path: "tasks", title: "Tasks", icon: "tasks", group: WORK, view: Tasks },
+  { path: "schedules", title: "Schedules", icon: "clock", group: WORK, view: Schedules },
   {
     path: "events",
     title: "Events",

@@ -15,6 +15,7 @@
 #include "node/calls/overview.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/questions.hpp"
+#include "node/calls/schedules.hpp"
 #include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/reserved.hpp"
@@ -288,6 +289,17 @@ void token_rule(CallCheck& check, FeatureGetAsk& ask) {
     check.presents({Presented::computation, ask.query.parent});
 }
 
+// A schedule goes on offering tasks after its token has expired, so `work` is not enough.
+void token_rule(CallCheck& check, ScheduleSetAsk& ask) {
+    check.acts_as(ask.spec.agent);
+    check.writes(std::string(schedule_prefix) + ask.spec.name);
+}
+
+template <OneOfAsks<SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk> Ask>
+void token_rule(CallCheck& check, Ask& ask) {
+    check.writes(std::string(schedule_prefix) + ask.name);
+}
+
 // ---- events and messages
 
 // Only a pattern with the reserved prefix matches messages and their receipts.
@@ -410,6 +422,9 @@ std::vector<RightsRow> all_rights_rows() {
     add_ruled<PrefixesAsk, KeyRuleAsk>(rows);
     add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);
     add_ruled<WhyAsk, TraceBeginAsk>(rows);
+    add_scoped<ScheduleListAsk>(rows, scope::read);
+    add_scoped<ScheduleFindAsk>(rows, scope::read | scope::work);
+    add_ruled<ScheduleSetAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
     add_scoped<DiagnoseAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);

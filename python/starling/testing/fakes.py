@@ -47,10 +47,12 @@ class FakeTask(Task[T]):
         run_limit: float | None = None,
         behind: bool = False,
         bid: Bid | None = None,
+        scheduled_at: datetime | None = None,
         stopped: str = "",
     ) -> None:
         id = id or secrets.token_hex(16)
         document: Document = {"id": id, "skill": skill, "bid": bid and asdict(bid)}
+        document["scheduled_at"] = scheduled_at and scheduled_at.isoformat()
         given = (id, skill, data, key or id, agent, attempt, run_limit, behind, document)
         super().__init__(*given, _epoch="", _node=cast(Any, None), stopped=stopped)
         self.notes: list[str] = []  # what the handler has passed to progress()

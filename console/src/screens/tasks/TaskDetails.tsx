@@ -71,6 +71,7 @@ function Details({ task }: { task: Api.Task }) {
         rows={[
           ["Offered by", names.actor(task.agent, task.announcer)],
           ["Offered at", clock(task.offered_at, true)],
+          ["Scheduled for", task.scheduled_at !== null && clock(task.scheduled_at)],
           ["Took", took !== null && duration(took) + deadline],
           ["Deadline", task.deadline_left_ms > 0 && `in ${duration(task.deadline_left_ms)}`],
           ["Attempts", task.attempts.length],

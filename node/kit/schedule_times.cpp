@@ -1,0 +1,136 @@
+#include "node/kit/schedule_times.hpp"
+
+#include "base/characters.hpp"
+#include "node/calls/schedules.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace starling::node {
+namespace {
+
+constexpr std::uint64_t due_time_max = 253'402'300'799'999;
+constexpr std::size_t zone_text_max = 128;
+constexpr std::string_view key_time_form = "0000-00-00T00:00:00.000Z";
+constexpr std::size_t key_fraction_at = key_time_form.find('.');
+
+std::string padded_digits(std::int64_t number, std::size_t width) {
+    const std::string digits = std::to_string(number);
+    return std::string(width - std::min(width, digits.size()), '0') + digits;
+}
+
+}  // namespace
+
+Result<ScheduleTimes> ScheduleTimes::of(const ScheduleSpec& spec) {
+    using std::chrono::seconds;
+    ScheduleTimes times;
+    const bool has_zone = !spec.zone.name.empty() || !spec.zone.rule.empty();
+    if (spec.cron.empty() == (spec.every == Duration{0})) {
+        return schedule_malformed(spec.cron.empty() ? "the schedule has neither cron nor every"
+                                                    : "the schedule has both cron and every",
+                                  "give a cron expression, or an interval of at least 1 s");
+    }
+    if (spec.cron.empty()) {
+        if (spec.every < seconds(1) || spec.every > schedule_duration_max ||
+            spec.every % seconds(1) != Duration{0}) {
+            return schedule_malformed("every is " + std::to_string(count_ms(spec.every)) + " ms",
+                                      "use whole seconds, from 1 s to 366 days");
+        }
+        if (has_zone) {
+            return schedule_malformed("a time zone has no effect on every",
+                                      "use cron for local times, or omit the zone");
+        }
+        times.every_ms_ = static_cast<std::uint64_t>(count_ms(spec.every));
+        return times;
+    }
+    const auto zone = ZoneRule::parse(spec.zone.rule);
+    const bool is_long = std::max(spec.zone.name.size(), spec.zone.rule.size()) > zone_text_max;
+    if (!zone || is_long || (has_zone && spec.zone.rule.empty())) {
+        return schedule_malformed("the time zone '" +
+                                      printable(shortened(spec.zone.name, zone_text_max)) +
+                                      "' has no valid POSIX rule",
+                                  "get the zone from starling::find_time_zone");
+    }
+    const auto cron = Cron::parse(spec.cron);
+    if (!cron) return tl::unexpected(cron.error());
+    times.zone_ = *zone;
+    times.cron_ = *cron;
+    return times;
+}
+
+std::optional<std::uint64_t> ScheduleTimes::next_after(std::uint64_t time) const {
+    if (time >= due_time_max) return std::nullopt;
+    std::uint64_t next = 0;
+    if (cron_) {
+        const auto utc = static_cast<std::int64_t>(time / 1000);
+        auto local = cron_->next_after(utc + zone_.offset_at(utc));
+        // While an hour repeats, its local times have already been due.
+        while (local && zone_.to_utc(*local) <= utc) local = cron_->next_after(*local);
+        if (!local) return std::nullopt;
+        next = static_cast<std::uint64_t>(zone_.to_utc(*local)) * 1000;
+    } else {
+        next = (time / every_ms_ + 1) * every_ms_;
+    }
+    return next <= due_time_max ? std::optional(next) : std::nullopt;
+}
+
+// The latest due time is the earliest time that has no successor in the range.
+std::uint64_t ScheduleTimes::latest(std::uint64_t after, std::uint64_t until) const {
+    std::uint64_t high = until;
+    while (high - after > 1) {
+        const std::uint64_t middle = after + (high - after) / 2;
+        (next_after(middle).value_or(UINT64_MAX) <= until ? after : high) = middle;
+    }
+    return high;
+}
+
+std::uint64_t ScheduleTimes::count(std::uint64_t after, std::uint64_t until) const {
+    if (!cron_) return until / every_ms_ - after / every_ms_;
+    std::uint64_t counted = 0;
+    for (; counted < counted_max; ++counted) {
+        after = next_after(after).value_or(UINT64_MAX);
+        if (after > until) break;
+    }
+    return counted;
+}
+
+std::string scheduled_key(std::string_view name, std::uint64_t time, bool is_manual) {
+    const std::chrono::milliseconds since(static_cast<std::int64_t>(std::min(time, due_time_max)));
+    const auto days = std::chrono::floor<std::chrono::days>(since);
+    const std::chrono::year_month_day date{std::chrono::sys_days(days)};
+    const std::int64_t ms = (since - days).count();
+    std::string key = std::string(schedule_prefix) + std::string(name) + '/';
+    key += padded_digits(static_cast<int>(date.year()), 4) + '-';
+    key += padded_digits(static_cast<unsigned>(date.month()), 2) + '-';
+    key += padded_digits(static_cast<unsigned>(date.day()), 2) + 'T';
+    key += padded_digits(ms / 3'600'000, 2) + ':' + padded_digits(ms / 60'000 % 60, 2) + ':';
+    key += padded_digits(ms / 1000 % 60, 2);
+    if (is_manual) key += '.' + padded_digits(ms % 1000, 3);
+    return key + 'Z';
+}
+
+std::uint64_t due_time_in_key(std::string_view key) {
+    if (!key.starts_with(schedule_prefix)) return 0;
+    std::string time(key.substr(key.rfind('/') + 1));
+    if (time.size() == key_fraction_at + 1) time.insert(key_fraction_at, ".000");
+    if (time.size() != key_time_form.size()) return 0;
+    std::array<int, 8> numbers{};
+    std::size_t place = 0;
+    for (std::size_t at = 0; at < time.size(); ++at) {
+        if (key_time_form[at] != '0') {
+            if (time[at] != key_time_form[at]) return 0;
+            ++place;
+        } else {
+            if (time[at] < '0' || time[at] > '9') return 0;
+            numbers[place] = numbers[place] * 10 + (time[at] - '0');
+        }
+    }
+    const auto date = std::chrono::year(numbers[0]) / numbers[1] / numbers[2];
+    if (!date.ok() || numbers[0] < 1970) return 0;
+    const auto since = std::chrono::sys_days(date).time_since_epoch() +
+                       std::chrono::hours(numbers[3]) + std::chrono::minutes(numbers[4]) +
+                       std::chrono::seconds(numbers[5]) + std::chrono::milliseconds(numbers[6]);
+    return static_cast<std::uint64_t>(since.count());
+}
+
+}  // namespace starling::node

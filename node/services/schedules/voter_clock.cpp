@@ -1,0 +1,91 @@
+#include "node/services/schedules/voter_clock.hpp"
+
+#include "base/mutant.hpp"
+#include "quorum/quorum.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration voter_time_valid = std::chrono::seconds{10};
+constexpr Duration voter_time_repeat = std::chrono::milliseconds{250};
+constexpr Duration voter_time_patience = std::chrono::seconds{2};
+
+std::int64_t lead_over_boot_time(std::uint64_t time_ms, Moment now) {
+    return static_cast<std::int64_t>(std::min<std::uint64_t>(time_ms, INT64_MAX / 2)) -
+           count_ms(now.boot_time.time_since_epoch());
+}
+
+}  // namespace
+
+void VoterClock::read(Then then, const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    if (now < valid_until_) return then(reading(turn.now), turn);
+    waiting_.push_back(std::move(then));
+    if (waiting_.size() > 1) return;
+    leads_ = {{gossip_.id(), lead_over_boot_time(wall_ms(turn.now.wall), turn.now)}};
+    ask_at_ = now;
+    give_up_at_ = now + voter_time_patience;
+    on_tick(turn);
+}
+
+// A delayed response only makes its clock seem slower, so responses need no round number.
+void VoterClock::on(const NodeId& from, const VoterTime& frame, const Turn& turn) {
+    if (!frame.wall_ms) return turn.out.send(from, VoterTime{wall_ms(turn.now.wall)});
+    if (!waiting_.empty()) leads_[from] = lead_over_boot_time(*frame.wall_ms, turn.now);
+}
+
+std::optional<std::int64_t> VoterClock::lead_of_majority() const {
+    std::vector<std::int64_t> leads;
+    for (const NodeId& voter : quorum_.registers().voter_nodes()) {
+        if (const auto found = leads_.find(voter); found != leads_.end())
+            leads.push_back(found->second);
+    }
+    const std::size_t needed = quorum_.registers().needed();
+    if (leads.size() < needed) return std::nullopt;
+    std::ranges::sort(leads);
+    return leads[leads.size() - needed];
+}
+
+std::uint64_t VoterClock::reading(Moment now) const {
+    const std::int64_t own = lead_over_boot_time(wall_ms(now.wall), now);
+    const bool is_close = STARLING_MUTANT(473, std::abs(own - lead_) <= tolerance_ms, true);
+    if (is_close) return wall_ms(now.wall);
+    return static_cast<std::uint64_t>(lead_ + count_ms(now.boot_time.time_since_epoch()));
+}
+
+void VoterClock::on_tick(const Turn& turn) {
+    if (waiting_.empty()) return;
+    const BootTime now = turn.now.boot_time;
+    const auto voters = quorum_.registers().voter_nodes();
+    const auto lead = lead_of_majority();
+    const bool is_confirmed = lead && *lead + tolerance_ms >= leads_.at(gossip_.id());
+    const bool have_all_answered =
+        std::ranges::all_of(voters, [&](const NodeId& voter) { return leads_.contains(voter); });
+    if (!is_confirmed && !have_all_answered && now < give_up_at_) {
+        if (now < ask_at_) return;
+        ask_at_ = now + voter_time_repeat;
+        for (const NodeId& voter : voters) {
+            if (!leads_.contains(voter)) turn.out.send(voter, VoterTime{});
+        }
+        return;
+    }
+    Result<std::uint64_t> time =
+        failure(ErrorCode::no_quorum, "no_quorum", "too few voters responded with their time",
+                "check starling members, and retry later");
+    if (lead) {
+        lead_ = *lead;
+        valid_until_ = now + voter_time_valid;
+        time = reading(turn.now);
+    }
+    for (const Then& then : std::exchange(waiting_, {})) then(time, turn);
+}
+
+std::optional<BootTime> VoterClock::next_deadline() const {
+    return waiting_.empty() ? std::nullopt : std::optional(std::min(ask_at_, give_up_at_));
+}
+
+}  // namespace starling::node

@@ -1,0 +1,67 @@
+// The time of day that a majority of the voters' clocks has reached.
+//
+// A schedule never goes back, so one clock that is a year ahead would silence it for a year. A node
+// therefore compares its clock with those of the voters before it writes a time into a schedule.
+//
+// Invariants:
+//   I1  A reading is at most `tolerance` ahead of the clocks of a majority of the voters.
+//   I2  It sends frames only for a reading, and a comparison serves all readings for 10 s.
+//
+// Error: no_quorum. Not thread safe.
+#pragma once
+
+#include "node/kit/service.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace starling::node {
+
+// A request, or with `wall_ms` the response.
+struct VoterTime {
+    static constexpr Kind kind = Kind::voter_time;
+    static constexpr std::string_view name = "voter_time";
+    static constexpr std::size_t body_bytes = 32;
+
+    std::optional<std::uint64_t> wall_ms{};
+
+    STARLING_FIELDS(wall_ms)
+};
+
+class VoterClock {
+public:
+    using Then = std::function<void(const Result<std::uint64_t>& now_ms, const Turn& turn)>;
+
+    static constexpr std::int64_t tolerance_ms = 1000;
+
+    explicit VoterClock(const Cores& cores) : gossip_(cores.gossip), quorum_(cores.quorum) {}
+
+    // `then` runs once, perhaps inside this call.
+    void read(Then then, const Turn& turn);
+
+    void on(const NodeId& from, const VoterTime& frame, const Turn& turn);
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    // The greatest lead that a majority of the voters has reported or exceeded.
+    [[nodiscard]] std::optional<std::int64_t> lead_of_majority() const;
+    [[nodiscard]] std::uint64_t reading(Moment now) const;
+
+    const gossip::Gossip& gossip_;
+    const quorum::Quorum& quorum_;
+    // A lead is a wall clock minus this node's boot-time clock, in milliseconds.
+    std::map<NodeId, std::int64_t> leads_;
+    std::int64_t lead_ = 0;
+    BootTime valid_until_{};
+    std::vector<Then> waiting_;
+    BootTime ask_at_{};
+    BootTime give_up_at_{};
+};
+
+}  // namespace starling::node
