@@ -28,6 +28,7 @@ nav:
       - guides/tasks.md
       - guides/bids.md
       - guides/schedules.md
+      - guides/large-values.md
       - guides/asking.md
       - guides/features.md
       - guides/events.md
@@ -100,6 +101,7 @@ nav:
           - internals/design/events.md
           - internals/design/causes.md
           - internals/design/contracts.md
+          - internals/design/large-values.md
           - internals/design/disks.md
           - internals/design/simulator.md
   - Project:

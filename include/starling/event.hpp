@@ -21,7 +21,7 @@ namespace starling {
 // What a program tells.
 struct Publication {
     std::string type;       // such as log.raw: 1 to 256 bytes
-    Value data{};           // with all below at most 64 KiB
+    Value data{};           // at most 16 MiB, and all below 64 KiB
     std::string subject{};  // what it is about
     // Publishing the same type and id again within an hour has no second effect, on every node that
     // heard of the first.  Empty: the node gives it one.  An event with the attribute `source`

@@ -29,7 +29,7 @@ namespace starling {
 
 struct Letter {
     std::string to;  // an agent, at most 200 bytes
-    Value data{};    // a text, or any other value of at most 64 KiB
+    Value data{};    // a text, or any other value of at most 16 MiB
     // Sending it again within an hour has no second effect.  Empty: the node gives it one.
     std::string id{};
     std::string reply_to{};  // the id of a message that this one answers

@@ -3,7 +3,8 @@
 //   writer ──WriteStep(s), atomic──> its node (durable) ──spreads──> every node
 //                                                                       └──StateChange──> watchers
 //
-// Keys are paths of 1 to 256 bytes such as stock/sku-42; a value has at most 64 KiB.
+// Keys are paths of 1 to 256 bytes such as stock/sku-42; a value has at most 16 MiB. That of a
+// strict key, an element of a set and a patch have at most 64 KiB.
 // Values, not thread safe; const ones are.
 #pragma once
 

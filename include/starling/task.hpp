@@ -3,7 +3,7 @@
 //   offer ──> acknowledged (kept by a majority of its custodians) ──> done | dead | cancelled
 //   serve ──> Task handed to a handler ──progress..──> finish | fail     (in any thread, later)
 //
-// A payload has at most 64 KiB, a result 16 MiB. Times are nanoseconds. Every call that takes the
+// A payload and a result have at most 16 MiB. Times are nanoseconds. Every call that takes the
 // id of a task also takes the key that the task was offered with. For bids, see bid.hpp.
 #pragma once
 

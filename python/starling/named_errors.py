@@ -106,7 +106,15 @@ class KeyMissing(NotFound):
 
 
 class ValueTooLong(Invalid):
-    """A value exceeds 64 KiB, or a result exceeds 16 MiB."""
+    """A value exceeds 16 MiB, or 64 KiB where large values are not supported."""
+
+
+class ValueUnavailable(Failed):
+    """This node could not fetch a large value from any reachable node."""
+
+
+class LargeValuesFull(Overloaded):
+    """The node stores 16 GiB of large values."""
 
 
 class TextTooLong(Invalid):
@@ -408,7 +416,7 @@ class SkillTooLong(Invalid):
 
 
 class PayloadTooLarge(Invalid):
-    """The payload exceeds 64 KiB."""
+    """The payload exceeds 16 MiB."""
 
 
 class PriorityTooHigh(Invalid):

@@ -93,7 +93,7 @@ class State(StateReads):
         waited_ms: int | None = None,
         derived: bool | None = None,
     ) -> str:
-        """Sets a key to a value of at most 64 KiB.
+        """Sets a key to a value of at most 16 MiB, or 64 KiB if the key is strict.
 
         Args:
             key: The key.

@@ -367,7 +367,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E504", "skill_empty", Exit::usage, "A task needs a skill.", "specify a skill"},
     {"E505", "skill_too_long", Exit::usage, "The skill name is longer than 256 bytes.",
      "use a shorter name"},
-    {"E506", "payload_too_large", Exit::usage, "The payload exceeds 64 KiB.",
+    {"E506", "payload_too_large", Exit::usage, "The payload exceeds 16 MiB.",
      "store the data elsewhere and send a reference to it"},
     {"E507", "priority_too_high", Exit::usage, "The priority is out of range.",
      "use a priority from 0 to 9"},

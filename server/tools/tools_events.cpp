@@ -79,7 +79,7 @@ const std::vector<Tool> event_tool_table{
      Tool::changes,
      publish_tool_event,
      {{"type", "such as order.paid", Field::text, Field::required},
-      {"data", "any JSON up to 64 KiB", Field::value},
+      {"data", "any JSON up to 1 MiB", Field::value},
       {"subject", "what it is about; events with one subject are handled in order"},
       {"id", "idempotency key: publishing the same type and id again has no effect"}},
      "type"},

@@ -278,7 +278,7 @@ const std::vector<Tool> state_tool_table{
      Tool::changes,
      set_value,
      {{"key", "a path of 1 to 256 bytes such as price/sku-1", Field::text, Field::required},
-      {"value", "any JSON up to 64 KiB; pass an object, not a JSON string", Field::value,
+      {"value", "any JSON up to 1 MiB; pass an object, not a JSON string", Field::value,
        Field::required},
       {"if_version", "write only if the key still has this version from state_get"},
       reason_field},

@@ -259,16 +259,19 @@ def limits(place):
     exact = "x" * LIMIT
     place.json("set", "large", "-", given=exact)
     assert value(place, "large") == exact
-    place.refused(2, "value_too_long", "set", "large", "-", given=exact + "x")
-    assert value(place, "large") == exact
+    largest = "x" * (16 * 1024 * 1024)
+    place.json("set", "large", "-", given=largest)
+    place.refused(2, "value_too_long", "set", "large", "-", given=largest + "x")
+    assert value(place, "large") == largest
     place.json("register", "cas", "large", "-", "--if-version", "0", given=exact)
     assert place.json("register", "get", "large")["value"] == exact
     place.refused(2, "value_too_long", "register", "cas", "large", "-", "--if-version", "any",
                   given=exact + "x")
-    place.refused(2, "value_too_long", "task", "offer", "echo", "-", given=exact + "x")
+    place.refused(2, "value_too_long", "task", "offer", "echo", "-", given=largest + "x")
     with worker(place, "echo", "cat"):
-        done = place.json("task", "offer", "echo", "-", "--wait", given=exact)
-        assert done["result"] == exact, (len(str(done["result"])), done["state"])
+        for payload in (exact, 20 * exact):
+            done = place.json("task", "offer", "echo", "-", "--wait", given=payload)
+            assert done["result"] == payload, (len(str(done["result"])), done["state"])
 
 
 def watch(place):

@@ -82,7 +82,7 @@ class HttpTest(NodeTest):
             connection.sock = socket.socket(socket.AF_UNIX)
             with contextlib.closing(connection):
                 connection.sock.connect(self.socket)
-                connection.request("PUT", "/v1/state/big", size * b"x")
+                connection.request("PUT", "/v1/registers/big", size * b"x")
                 answer = connection.getresponse()
                 self.assertEqual((answer.status, json.load(answer)["name"]),
                                  (413, "body_too_large"))

@@ -218,7 +218,7 @@ TEST_CASE("what no node can keep is refused with one name by every way", "[cli][
     for (int i = 0; i < 16; ++i) deep = Value::List{deep};
     for (const Way way : ways) {
         CHECK(node.set(way, "k", deep) == "value_too_deep");
-        CHECK(node.set(way, "k", std::string(65'537, 'x')) == "value_too_long");
+        CHECK(node.set(way, "k", std::string(16 * 1024 * 1024 + 1, 'x')) == "value_too_long");
     }
     deep = deep.as<Value::List>()->front();
     CHECK(node.set(Way::input, "k", deep).empty());

@@ -29,6 +29,7 @@ starling_test(node_test
     history_test.cpp
     holds_test.cpp
     joining_test.cpp
+    large_values_test.cpp
     limits_test.cpp
     links_test.cpp
     listings_test.cpp

@@ -6,6 +6,7 @@
 #include "crdt/messages.hpp"
 #include "crdt/snapshot.hpp"
 #include "gossip/messages.hpp"
+#include "node/blobs/blob_frames.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
 #include "node/services/causes/step_frames.hpp"
@@ -90,7 +91,7 @@ constexpr auto known = messages<
     auction::Piece, auction::QuoteWanted, auction::Quotes, TasksSought, TasksFound,
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
     crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
-    FeatureTold, FeatureClock, VoterTime>();
+    FeatureTold, FeatureClock, VoterTime, BlobWanted, BlobPiece, BlobKeep, BlobKept>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

@@ -104,6 +104,18 @@ TEST_CASE("a body of 1 MiB is read, one byte more is refused before it comes", "
           Reading::malformed);
 }
 
+TEST_CASE("a route that takes large values reads a body of up to 97 MiB", "[cli][http]") {
+    const auto head = [](const std::string& target, std::size_t size) {
+        return "POST " + target + " HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(size) +
+               "\r\n\r\n";
+    };
+    for (const char* target : {"/v1/state/a/b", "/v1/events?x=/y", "http://h/v1/tasks"}) {
+        CHECK(fed(head(target, http_result_bytes)) == Reading::more);
+        CHECK(fed(head(target, http_result_bytes + 1)) == Reading::body_too_large);
+    }
+    CHECK(fed(head("/v1/tasks/1/fail", http_body_bytes + 1)) == Reading::body_too_large);
+}
+
 TEST_CASE("what is no HTTP is refused", "[cli][http]") {
     for (const char* text :
          {"\x16\x03\x01\x02 hello over TLS\r\n\r\n", "GET\r\n\r\n", "GET / HTTP/9.9\r\n\r\n",
