@@ -29,6 +29,7 @@ nav:
       - guides/bids.md
       - guides/schedules.md
       - guides/large-values.md
+      - guides/skill-limits.md
       - guides/asking.md
       - guides/features.md
       - guides/events.md

@@ -2,6 +2,7 @@ target_sources(starling_auction PRIVATE
   announcer.cpp
   announcer_awards.cpp
   announcer_ends.cpp
+  announcer_gates.cpp
   announcer_ledger.cpp
   announcer_quotes.cpp
   announcer_rounds.cpp
@@ -9,6 +10,7 @@ target_sources(starling_auction PRIVATE
   auctions.cpp
   auctions_answers.cpp
   auctions_bids.cpp
+  auctions_gates.cpp
   auctions_seats.cpp
   bid_archive.cpp
   bid_values.cpp

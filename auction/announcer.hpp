@@ -73,6 +73,16 @@ public:
         return market_.take_collected();
     }
 
+    // Skills with a limit or a pause: see Auctions.
+    void set_gated(const std::string& skill, bool is_gated, Moment now, Effects& out);
+    void set_permit(const TaskId& task, Permit permit, Moment now, Effects& out);
+    void set_held_reason(const TaskId& task, WaitReason reason, Effects& out);
+    [[nodiscard]] const Work* work_of(const TaskId& task) const;
+
+    [[nodiscard]] std::vector<TaskId> take_gate_news() { return take(gate_news_); }
+
+    void start_quote_rounds(Moment now, Effects& out) { market_.start_rounds(now, out); }
+
     // Takes a task over.  With a call it is taken over to be cancelled.
     void adopt(const Custody& custody, Moment now, Effects& out);
     void adopt_to_cancel(const Record& record, const Cancellation& asked, Moment now, Effects& out);
@@ -234,6 +244,10 @@ private:
     void enter_market(Work& work, Moment now, Effects& out);
     void award_sales(Moment now, Effects& out);
 
+    // announcer_gates.cpp
+    [[nodiscard]] bool lacks_permit(const Work& work) const;
+    void await_permit(Work& work, BootTime now);
+
     // announcer_awards.cpp
     void award(Work& work, const Bid& bid, Moment now, Effects& out);
     void send_award(const Work& work, BootTime now, Effects& out) const;
@@ -258,6 +272,8 @@ private:
     // Tasks that wait for a worker, by skill, lowest order first.
     std::map<std::string, std::set<std::pair<std::int64_t, TaskId>>, std::less<>> queues_;
     std::map<std::string, std::size_t, std::less<>> collecting_;  // rounds under way, by skill
+    std::set<std::string, std::less<>> gated_;                    // skills
+    std::vector<TaskId> gate_news_;
     bool look_everywhere_ = false;
     std::optional<BootTime> look_at_;
     std::map<TaskId, Concluded> concluded_;  // I7

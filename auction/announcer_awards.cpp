@@ -26,6 +26,7 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     enter(work, Stage::awarded, now.boot_time);
     work.intent = Intent::award;
     work.winner = bid;
+    work.permit = Permit::none;
     work.permille = 0;
     work.note.clear();
     const Attempts earlier = attempts_since(work.attempts, work.record.home.life);

@@ -102,6 +102,7 @@ void Announcer::erase(const TaskId& task) {
     Work& work = works_.at(task);
     leave_queue(work);
     if (work.round) --collecting_[work.record.spec.skill];
+    if (gated_.contains(work.record.spec.skill)) gate_news_.push_back(task);
     timers_.clear(task);
     works_.erase(task);
 }

@@ -29,6 +29,10 @@ void Announcer::award_sales(Moment now, Effects& out) {
             work.reason = WaitReason::all_declined;  // it cannot end in time
             continue;
         }
+        if (starts && lacks_permit(work)) {
+            await_permit(work, now.boot_time);
+            continue;
+        }
         Bid bid{winner.node, winner.boot, 0, winner.standing, sale.task};
         if (starts) bid.chosen = winner.chosen;
         work.excluded.reset();

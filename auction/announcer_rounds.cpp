@@ -35,6 +35,9 @@ void Announcer::open(Work& work, Moment now, Effects& out) {
         return;
     }
     work.rest_until.reset();
+    // An adopted task may be running already, which needs no new permit.
+    const bool may_look = work.intent == Intent::resume || work.permit == Permit::waived;
+    if (!may_look && lacks_permit(work)) return await_permit(work, now.boot_time);
     if (needs_quotes(work, now)) return enter_market(work, now, out);
     queues_[work.record.spec.skill].emplace(work.order, work.record.id);
     if (work.intent == Intent::resume) {
@@ -188,6 +191,10 @@ bool Announcer::use_bid(const Bid& bid, Moment now, Effects& out) {
         if (work == nullptr) return false;
         STARLING_PROBE(bid_used_otherwise);
     }
+    if (lacks_permit(*work)) {
+        await_permit(*work, now.boot_time);
+        return false;
+    }
     work->empty_rounds = 0;
     work->excluded.reset();
     work->runners_up.clear();
@@ -244,6 +251,10 @@ void Announcer::decide(Work& work, Moment now, Effects& out) {
         STARLING_PROBE(round_without_bid);
         decline(work, now, out);
         return;
+    }
+    if (bids.front().standing == Standing::able && lacks_permit(work)) {
+        leave_round(work, out);
+        return await_permit(work, now.boot_time);
     }
     close_round(work);
     work.empty_rounds = 0;

@@ -204,6 +204,28 @@ public:
 
     [[nodiscard]] const Roster& roster() const { return participant_.roster(); }
 
+    // ---- limits and pauses. A task of a gated skill is awarded only with Permit::granted.
+    // All tasks of the skill lose their permits.
+    void set_gated(const std::string& skill, bool is_gated, Moment now, Effects& out);
+    // Does nothing unless the task has been held since its last award.
+    void set_permit(const TaskId& task, Permit permit, Moment now, Effects& out);
+    // Stops the local worker, and hands the task back at no cost to its attempts.
+    void revoke(const Award& award, Moment now, Effects& out);
+
+    void set_held_reason(const TaskId& task, WaitReason reason, Effects& out) {
+        announcer_.set_held_reason(task, reason, out);
+    }
+
+    // Tasks of gated skills that began to await a permit, or that this node no longer runs.
+    [[nodiscard]] std::vector<TaskId> take_gate_news() { return announcer_.take_gate_news(); }
+
+    // Null unless this node is the task's runner.
+    [[nodiscard]] const Work* work_of(const TaskId& task) const { return announcer_.work_of(task); }
+
+    [[nodiscard]] bool has_workers(const std::string& skill) const {
+        return digests_.anybody(skill);
+    }
+
     // ---- time
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;

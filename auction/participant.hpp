@@ -91,6 +91,8 @@ public:
     ReportVerdict fail(const Award& award, const Fault& fault, Afterwards afterwards, Moment now,
                        Effects& out);
     ReportVerdict progress(const Award& award, std::uint32_t permille, std::string note);
+    // Stops the worker, and hands the task back.
+    void revoke(const Award& award, Moment now, Effects& out);
 
     // The agent gets no further tasks.
     void drain_agent(AgentId id, BootTime now);

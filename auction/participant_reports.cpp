@@ -116,6 +116,14 @@ ReportVerdict Participant::progress(const Award& award, std::uint32_t permille, 
     return ReportVerdict::taken;
 }
 
+void Participant::revoke(const Award& award, Moment now, Effects& out) {
+    Job* job = running(award);
+    if (job == nullptr) return;
+    stop_worker(*job, StopReason::lost, now.boot_time);
+    report(award.task, {.result = {}, .reason = FailureReason::stopped, .fault = {"permit lost"}},
+           now, out);
+}
+
 void Participant::drain(Moment now, Effects& out) {
     refuses_new_ = true;
     std::vector<TaskId> tasks;

@@ -61,6 +61,12 @@ std::string_view name_of(WaitReason reason) {
             return "no_match";
         case WaitReason::no_bid:
             return "no_bid";
+        case WaitReason::max_running:
+            return "max_running";
+        case WaitReason::rate:
+            return "rate";
+        case WaitReason::paused:
+            return "paused";
     }
     return "unknown";
 }
@@ -105,7 +111,7 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     view.skill = take_text(in, limits::name_bytes);
     view.key = take_text(in, limits::name_bytes);
     view.state = take_enum<TaskState>(in, 7);
-    view.reason = take_enum<WaitReason>(in, 10);
+    view.reason = take_enum<WaitReason>(in, 13);
     view.source = take_enum<Source>(in, 2);
     view.announcer = in.id<NodeId>();
     view.offered_ms = in.uint();

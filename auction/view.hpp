@@ -29,6 +29,9 @@ enum class WaitReason : std::uint8_t {
     settling,      // an epoch is being granted, or an outcome stored
     no_match,      // no worker meets the task's `require`
     no_bid,        // there is no valid bid, and some bids were late or failed
+    max_running,   // its skill has as many running handlers as the policy allows
+    rate,          // its skill has had as many starts as the policy allows
+    paused,        // its skill is paused
 };
 [[nodiscard]] std::string_view name_of(WaitReason reason);
 

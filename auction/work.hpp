@@ -51,6 +51,14 @@ enum class Intent : std::uint8_t {
     bury,  // make it a dead letter
 };
 
+// Of a task whose skill has a limit or is paused.
+enum class Permit : std::uint8_t {
+    none,
+    awaited,  // the task is held
+    waived,   // it may look for a worker, but is held again instead of awarded
+    granted,  // for one award
+};
+
 struct Work {
     Record record;
     Stage stage{};
@@ -86,6 +94,7 @@ struct Work {
     std::size_t empty_rounds = 0;
     bool awarded_before = false;
     WaitReason reason{};
+    Permit permit{};
     std::uint32_t permille = 0;
     std::string note;
 
@@ -99,6 +108,10 @@ struct Work {
     std::vector<CallId> cancels;
     std::set<std::pair<NodeId, std::uint64_t>>
         watchers;  // nodes whose programs wait; their queries
+
+    [[nodiscard]] bool awaits_permit() const {
+        return stage == Stage::open && permit == Permit::awaited && !rest_until;
+    }
 };
 
 }  // namespace starling::auction

@@ -255,6 +255,15 @@ std::optional<std::string> Condition::unmet_term(const Value& value,
     return std::nullopt;
 }
 
+bool Condition::is_path() const {
+    return terms_.size() == 1 && terms_.front().test == Test::is_true;
+}
+
+Value Condition::field_in(const Value& value) const {
+    const Value* found = field_of(value, terms_.front().path);
+    return found == nullptr ? Value() : *found;
+}
+
 bool Condition::Term::holds(const Value& value) const {
     const Value* found = field_of(value, path);
     const Value here = found == nullptr ? Value() : *found;

@@ -36,6 +36,12 @@ public:
     [[nodiscard]] std::optional<std::string> unmet_term(
         const Value& value, std::optional<std::string_view> skipped = {}) const;
 
+    // Whether it is one path without a comparison, such as .plan.price.
+    [[nodiscard]] bool is_path() const;
+
+    // What the path selects; null if the field is missing. REQUIRES: is_path().
+    [[nodiscard]] Value field_in(const Value& value) const;
+
 private:
     enum class Test : std::uint8_t { is_true, equal, unequal, less, at_most, more, at_least, in };
 

@@ -115,6 +115,10 @@ enum class Kind : std::uint8_t {
     // schedules
     voter_time = 121,  // what does your wall clock show? Or the response
 
+    // limits of skills
+    permits_wanted = 100,  // to the gatekeeper of a skill
+    permits_given = 101,
+
     // features
     feature_wanted = 104,  // to a node with a server: replace this value
     feature_told = 105,
@@ -187,6 +191,8 @@ enum class Kind : std::uint8_t {
         Kind::blob_piece, Kind::blob_keep,
         // features: they name only values that a quorum has stored
         Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,
+        // permits: a request binds no later boot
+        Kind::permits_wanted,
         // agents and checkups: what is so now
         Kind::agents_asked, Kind::agents_told, Kind::checkup, Kind::voter_time,
         // causes: no outcome rests on them

@@ -139,9 +139,9 @@ inline constexpr std::size_t blob_bytes = large_value_bytes + encoded_value_byte
 inline constexpr std::size_t blob_piece_bytes = 128 * 1024;
 inline constexpr std::uint64_t blobs_stored_bytes = 16ULL << 30U;    // then new ones are refused
 inline constexpr std::uint64_t blobs_unwritten_bytes = 1ULL << 30U;  // in memory
-inline constexpr Duration blob_pinned = 10min;  // a new blob, until a record refers to it
-inline constexpr Duration blob_grace = 1min;    // after its last owner or reader
-inline constexpr Duration blob_patience = 10s;  // without a piece; then it is unavailable
+inline constexpr Duration blob_pinned = 10min;        // a new blob, until a record refers to it
+inline constexpr Duration blob_grace = 1min;          // after its last owner or reader
+inline constexpr Duration blob_patience = 10s;        // without a piece; then it is unavailable
 inline constexpr std::uint64_t event_blob_part = 16;  // of its size counts in the events' budget
 
 // Registers

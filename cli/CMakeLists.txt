@@ -48,6 +48,7 @@ target_sources(starling_cli PRIVATE
   commands/offers.cpp
   commands/openapi.cpp
   commands/overview.cpp
+  commands/pauses.cpp
   commands/policy.cpp
   commands/remove_all.cpp
   commands/schedules.cpp

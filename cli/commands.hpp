@@ -41,6 +41,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> offer_commands();        // cli/commands/offers.cpp
 [[nodiscard]] std::span<const Command> task_commands();         // cli/commands/tasks.cpp
 [[nodiscard]] std::span<const Command> listing_commands();      // cli/commands/listings.cpp
+[[nodiscard]] std::span<const Command> pause_commands();        // cli/commands/pauses.cpp
 [[nodiscard]] std::span<const Command> feature_commands();      // cli/commands/features.cpp
 [[nodiscard]] std::span<const Command> run_commands();          // cli/exec/run.cpp
 [[nodiscard]] std::span<const Command> load_commands();         // load/load.cpp

@@ -35,7 +35,7 @@ std::string name_in(const Value& item) {
 // Exactly one line, so that `-o name` prints one for every result and every item of a listing.
 std::string listed_name(const Value& item) {
     std::string name = name_in(item);
-    for (const char* field : {"contract", "lease", "group", "field", "version", "agent"}) {
+    for (const char* field : {"contract", "lease", "group", "field", "version", "skill", "agent"}) {
         if (name.empty()) name = text_at(item, field);
     }
     if (name.empty()) return "-";

@@ -24,6 +24,7 @@ target_sources(starling_node PRIVATE
   client/mail_calls.cpp
   client/member_calls.cpp
   client/overview_calls.cpp
+  client/pause_calls.cpp
   client/removal_calls.cpp
   client/lock_calls.cpp
   client/public_types.cpp
@@ -79,6 +80,7 @@ target_sources(starling_node PRIVATE
   policy/policy.cpp
   policy/policy_prefixes.cpp
   policy/policy_warnings.cpp
+  policy/skill_limits.cpp
   policy/standing_rules.cpp
   policy/voter_rules.cpp
   services/agreement/agreement_service.cpp
@@ -112,6 +114,13 @@ target_sources(starling_node PRIVATE
   services/features/feature_servers.cpp
   services/features/feature_service.cpp
   services/features/feature_store.cpp
+  services/gates/gate_service.cpp
+  services/gates/gatekeeper.cpp
+  services/gates/held_tasks.cpp
+  services/gates/pauses.cpp
+  services/gates/permits.cpp
+  services/gates/skill_gate.cpp
+  services/gates/start_budget.cpp
   services/groups/checkpoints.cpp
   services/groups/consumer_liveness.cpp
   services/groups/dead_letters.cpp
@@ -202,6 +211,7 @@ target_sources(starling_node PRIVATE
   services/tasks/task_waits.cpp
   services/tasks/task_watches.cpp
   services/tasks/worker_bids.cpp
+  services/tasks/worker_permits.cpp
   services/tasks/worker_service.cpp
   services/tasks/worker_slots.cpp
   services/tokens/call_check.cpp

@@ -161,8 +161,9 @@ constexpr std::string_view policy_notes =
     "A prefix may have \"owners\", \"defer\", a \"contract\" (starling help contract push) and "
     "\"conflicts\": {\"merge\": latest, max, min, union, owner or priority, \"negotiate\": TIME, "
     "\"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" may "
-    "have \"contract\", \"keep\", \"notify\" and \"max_lag\". docs/reference/policy.md explains "
-    "each field.";
+    "have \"contract\", \"keep\", \"notify\" and \"max_lag\". A skill under \"skills\" may have "
+    "\"contract\", \"prefer\", \"max_running\", \"rate\" and \"per\". docs/reference/policy.md "
+    "explains each field.";
 
 const std::vector<Command> policy_table{
     {.name = "apply",

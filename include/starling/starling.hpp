@@ -41,6 +41,7 @@
 #include <starling/node.hpp>
 #include <starling/options.hpp>
 #include <starling/overview.hpp>
+#include <starling/pause.hpp>
 #include <starling/pending.hpp>
 #include <starling/policy.hpp>
 #include <starling/question.hpp>

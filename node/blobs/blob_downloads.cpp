@@ -91,7 +91,8 @@ std::optional<NodeId> BlobDownloads::next_source(const BlobRef& ref, Download& d
     std::vector<NodeId> nodes;
     if (const auto hinted = hints_.find(ref); hinted != hints_.end()) nodes = hinted->second;
     nodes.insert(nodes.end(), turn.neighbours.begin(), turn.neighbours.end());
-    if (const auto near = std::ranges::find_if(nodes, is_untried); near != nodes.end()) return *near;
+    if (const auto near = std::ranges::find_if(nodes, is_untried); near != nodes.end())
+        return *near;
     const bool is_awaited = turn.now.boot_time < download.awaited_until;
     if (!is_awaited && download.rests < blob_rests_before_sweep) return std::nullopt;
     nodes = gossip_.ids_after(download.swept, limits::nodes_asked);

@@ -177,6 +177,17 @@ struct TaskFailAsk {
     STARLING_FIELDS(award, reason, retry, retry_after)
 };
 
+struct TaskFailAndPauseAsk {
+    static constexpr Call call{443, Effect::some};
+    using Answer = TaskReport;
+
+    Award award;
+    std::string reason;
+    Duration duration{};
+
+    STARLING_FIELDS(award, reason, duration)
+};
+
 struct TaskProgressAsk {
     static constexpr Call call{177, Effect::some};
     using Answer = TaskReport;
@@ -313,8 +324,8 @@ struct SlotLendAsk {
 using TaskAsks =
     std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, DeadLetterListAsk,
                DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk>;
-using WorkerAsks =
-    std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, BidAnswerAsk,
-               BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk, WorkersDrainAsk, SlotLendAsk>;
+using WorkerAsks = std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk,
+                              BidAnswerAsk, BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk,
+                              WorkersDrainAsk, SlotLendAsk, TaskFailAndPauseAsk>;
 
 }  // namespace starling::node

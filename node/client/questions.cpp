@@ -36,9 +36,9 @@ std::optional<Error> too_many(std::size_t items, bool are_steps) {
 
 std::optional<Error> too_large(std::size_t bytes) {
     if (bytes <= limits::call_bytes) return std::nullopt;
-    return Error{ErrorCode::invalid, "batch_too_large",
-                 "a request has " + std::to_string(bytes) + " bytes",
-                 "split it: a request holds 16 MiB of large values and 128 KiB of others", Changed::no};
+    return Error{
+        ErrorCode::invalid, "batch_too_large", "a request has " + std::to_string(bytes) + " bytes",
+        "split it: a request holds 16 MiB of large values and 128 KiB of others", Changed::no};
 }
 
 std::optional<Error> fault_in_step(const WriteStep& step, std::size_t most) {

@@ -150,6 +150,10 @@ std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& 
     auto bytes = detail::packed(payload, limits::large_value_bytes);
     if (!bytes) return bytes.error();
     if (detail::is_within(payload, *bytes, limits::value_bytes)) return std::nullopt;
+    const SkillLimits* skill_limits = parts_.rules.policy().limits_of(skill);
+    if (skill_limits != nullptr && skill_limits->per) {
+        return fault_in_small_value(skill, payload, "for a skill whose limits have \"per\"");
+    }
     auto reference = store(Governed::tasks, skill, payload, std::move(*bytes));
     if (!reference) return reference.error();
     payload = std::move(*reference);

@@ -149,6 +149,7 @@ struct NodeCore::Parts final : AddressBook {
     CauseLog causes{{setup.key.id(), setup.boot}, setup.causes_bytes != 0};
     CallSteps call_steps{causes};
     Blobs blobs;
+    Permits permits;
     Services services;
     Quota quota;
     DriverHealth health;

@@ -12,6 +12,7 @@
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/events/event_service.hpp"
 #include "node/services/features/feature_service.hpp"
+#include "node/services/gates/gate_service.hpp"
 #include "node/services/groups/event_sweeper.hpp"
 #include "node/services/groups/group_service.hpp"
 #include "node/services/groups/group_status.hpp"
@@ -51,9 +52,9 @@ using Services =
                ContractService, TokenService, TransferService, EventService, EventExchange,
                EventSweeper, GroupService, SurveyService, MailService, SeenByService,
                AgreementService, TaskService, TaskSearchService, FindService, WorkerService,
-               AskService, AgentService, ActService, ClaimService, RemovalService, DepartureService,
-               FeatureService, QuestionService, ConsultService, HandlerService, VoteService,
-               LimitService, ScheduleService, DoctorService, OverviewService, FeedService,
-               LadderService, CauseService>;
+               GateService, AskService, AgentService, ActService, ClaimService, RemovalService,
+               DepartureService, FeatureService, QuestionService, ConsultService, HandlerService,
+               VoteService, LimitService, ScheduleService, DoctorService, OverviewService,
+               FeedService, LadderService, CauseService>;
 
 }  // namespace starling::node

@@ -48,6 +48,7 @@ namespace starling::node {
 
 class Blobs;
 class Marks;
+class Permits;
 class StandingRules;
 struct WriteHooks;
 
@@ -64,6 +65,7 @@ struct Cores {
     DecisionMetrics& decisions;
     CauseLog& causes;
     Blobs& blobs;
+    Permits& permits;
     const Marks& marks;
     const Verifier& verifier;
     const RecordSource& records;

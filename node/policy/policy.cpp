@@ -40,7 +40,7 @@ const Value& field_of(const Value& value, const std::string& field) {
 
 std::vector<std::string> fields_governing(Governed what) {
     std::vector<std::string> fields{"contract"};
-    if (what == Governed::tasks) fields.emplace_back("prefer");
+    if (what == Governed::tasks) fields = {"contract", "prefer", "max_running", "rate", "per"};
     if (what == Governed::events) fields = {"contract", "keep", "max_lag", "notify", "within"};
     return fields;
 }
@@ -170,6 +170,8 @@ private:
                     policy_.governed_[what][name] = contract_at(below(place, field), value);
                 } else if (field == "prefer" && what == Governed::tasks) {
                     take_preference(name, value);
+                } else if (SkillLimits::has_field(field) && what == Governed::tasks) {
+                    take_skill_limit(name, field, rules);
                 } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
                     unknown(below(place, field), fields_governing(what));
                 }
@@ -181,6 +183,11 @@ private:
         const auto preference = auction::preference_of(value);
         if (!preference) return fault(below("skills", skill), preference.error().message);
         policy_.preferences_[skill] = *preference;
+    }
+
+    void take_skill_limit(const std::string& skill, const std::string& field, const Value& rules) {
+        const auto mistake = policy_.skill_limits_[skill].take(field, rules);
+        if (mistake) fault(below(below("skills", skill), field), *mistake);
     }
 
     Duration time_at(const std::string& place, const Value& value) {

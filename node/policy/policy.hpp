@@ -30,6 +30,7 @@
 #include "base/condition.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/policy/contracts.hpp"
+#include "node/policy/skill_limits.hpp"
 #include "node/policy/voter_rules.hpp"
 #include "quorum/record.hpp"
 #include <starling/error.hpp>
@@ -120,6 +121,16 @@ public:
     // The `prefer` for tasks of this skill whose offer has none.
     [[nodiscard]] std::optional<auction::Preference> preference_of(std::string_view skill) const;
 
+    // Null: the skill has no limits.
+    [[nodiscard]] const SkillLimits* limits_of(std::string_view skill) const {
+        const auto found = skill_limits_.find(skill);
+        return found == skill_limits_.end() ? nullptr : &found->second;
+    }
+
+    [[nodiscard]] const std::map<std::string, SkillLimits, std::less<>>& skill_limits() const {
+        return skill_limits_;
+    }
+
     // Nothing: no type has a time of its own.
     [[nodiscard]] std::optional<Duration> longest_keep() const;
 
@@ -164,6 +175,7 @@ private:
     std::map<std::string, Duration, std::less<>> max_lags_;
     std::map<std::string, Notice, std::less<>> notices_;
     std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
+    std::map<std::string, SkillLimits, std::less<>> skill_limits_;
 };
 
 }  // namespace starling::node

@@ -23,6 +23,7 @@ from .blocking_features import SyncFeatures
 from .blocking_holds import SyncHolds
 from .blocking_listings import SyncListings
 from .blocking_parts import SyncMessage
+from .blocking_pauses import SyncPauses
 from .blocking_questions import SyncQuestions
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
@@ -93,7 +94,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncQuestions):
+class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:

@@ -143,12 +143,17 @@ class Lost(Conflict):
 
 
 class Retry(Exception):
-    """Raise this in a handler to retry the task later, in `after` seconds."""
+    """Raise this in a handler to retry the task later, in `after` seconds.
 
-    def __init__(self, why: str = "", *, after: float = 0.0) -> None:
+    With `pause=True`, a skill's handler also pauses its skill for that time, across the mesh. The
+    task then waits with the others until the pause ends.
+    """
+
+    def __init__(self, why: str = "", *, after: float = 0.0, pause: bool = False) -> None:
         super().__init__(why)
         self.why = why
         self.after = after
+        self.pause = pause
 
 
 class Reject(Exception):
@@ -192,6 +197,7 @@ def timeout_of(kind: type[_E], *texts: str, **details: Any) -> _E:
 # Fields of the HTTP API that this package takes under another name.
 _KEYWORDS = {
     "deadline_ms": "within, in milliseconds,",
+    "duration_ms": "seconds, in milliseconds,",
     "expected": "if_version",
     "from": "since",
     "if": "when",

@@ -31,6 +31,7 @@ from .mail import Mail
 from .mail_handler import MailHandlers
 from .named_errors import AgentMismatch
 from .overview import Overviews
+from .pauses import Pauses
 from .places import node_place
 from .policy import Policy
 from .questions import Questions
@@ -59,6 +60,7 @@ class Mesh(
     Limits,
     Listings,
     Overviews,
+    Pauses,
     Questions,
     Schedules,
     Votes,

@@ -42,6 +42,7 @@ class Outcome:
     reason: str = ""
     after_ms: int = 0  # of retry
     error: BaseException | None = None  # of failed and reject
+    pauses: bool = False  # of retry
 
 
 @dataclass(slots=True, eq=False)
@@ -174,7 +175,8 @@ def outcome_of(error: BaseException) -> Outcome:
         if isinstance(after, int | float) and after == after:
             after_ms = round(1000 * min(max(after, 0.0), AFTER_MAX))
             reason = reason_of(getattr(cause, "why", "") or "not now")
-            return Outcome("retry", reason=reason, after_ms=after_ms)
+            pauses = bool(getattr(cause, "pause", False))
+            return Outcome("retry", reason=reason, after_ms=after_ms, pauses=pauses)
         reason = f"invalid Retry(after={after!r}): expected a number of seconds"
         return Outcome("failed", reason=reason_of(reason), error=error)
     reason = f"{type(cause).__name__}: {reason_of(cause)}".removesuffix(": ")

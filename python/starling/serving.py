@@ -44,6 +44,7 @@ class Serving:
     """A registered handler and its runs. Subclasses read the node's stream and report outcomes."""
 
     _expected: tuple[type[Exception], ...] = ()  # a subclass reports these itself
+    _can_pause = False  # whether its handler may raise Retry(pause=True)
 
     def __init__(
         self, session: Session, name: str, handler: Callable[..., Any], slots: int
@@ -211,6 +212,8 @@ class Serving:
             )
             if outcome.end == "failed" and not is_expected:
                 log.error("%s: the handler failed on %s", self.name, run.id, exc_info=error)
+            if outcome.pauses and not self._can_pause:
+                log.error("%s: Retry(pause=True) pauses only a skill; call mesh.pause()", self.name)
         finally:
             run.is_cancellable = False
             keys.release(run)

@@ -130,6 +130,7 @@ class Skill(Serving):
     """A worker: the handler of a skill, and the tasks that it runs."""
 
     _expected = (Decline,)
+    _can_pause = True
 
     def __init__(
         self, session: Session, name: str, slots: int, handler: Callable[..., Any], bidding: Bidding
@@ -267,7 +268,8 @@ def _report_of(outcome: Outcome) -> Report:
             return _unfit(f"it has {size} bytes, at most {RESULT_MAX} are allowed")
         return "finish", {"result": outcome.value}
     if outcome.end == "retry":
-        return "fail", {"reason": outcome.reason, "retry": True, "retry_after_ms": outcome.after_ms}
+        later = {"reason": outcome.reason, "retry": True, "retry_after_ms": outcome.after_ms}
+        return "fail", later | ({"pause": True} if outcome.pauses else {})
     if outcome.end == "stopped":  # the attempt is over already; this frees the slot
         return "fail", {"reason": f"stopped: {outcome.reason}", "retry": True}
     if isinstance(outcome.error, Decline):

@@ -244,7 +244,8 @@ def test_no_field_names_another_agent(mesh: TokenMesh) -> None:
             continue
         fields = {name: samples[schemas[name].get("type", "any")] for name in required}
         fields |= needed.get(route, {}) | names
-        client = mesh.admin("ann") if route in ("POST /v1/contracts/x", "POST /v1/import") else ann
+        needs_admin = route in ("POST /v1/contracts/x", "POST /v1/import", "POST /v1/pauses/x")
+        client = mesh.admin("ann") if needs_admin else ann
         answer = client.send(route.replace("tools/x", "tools/state_set"), **fields)[1]
         assert FOREIGN in json.dumps(answer), (route, answer)
         walked += 1

@@ -41,7 +41,7 @@ SECTIONS = {
     "claims",
     "Agents": "agents, session",
     "Tools for language models": "tools",
-    "Tasks": "tasks, serve, dead-letters",
+    "Tasks": "tasks, serve, dead-letters, pauses",
     "Schedules": "schedules",
     "Asks": "ask, ask-all",
     "Votes and questions": "votes, questions, consultations",

@@ -117,7 +117,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E303", "key_missing", Exit::failed,
      "The key does not exist on this node, or the key file does not exist.",
      "list keys with starling ls; create a key file with starling id new"},
-    {"E304", "value_too_long", Exit::usage, 
+    {"E304", "value_too_long", Exit::usage,
      "A value exceeds 16 MiB, or 64 KiB where large values are not supported.",
      "store the data elsewhere and save a reference to it"},
     {"E305", "text_too_long", Exit::usage,

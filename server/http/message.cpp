@@ -133,9 +133,9 @@ void read_target(std::string_view target, HttpRequest& request) {
 }
 
 bool takes_large_values(std::string_view target) {
-    constexpr auto paths = std::to_array<std::string_view>(
-        {"/v1/state", "/v1/events", "/v1/mail", "/v1/tasks", "/v1/ask", "/v1/ask-all", "/v1/bids",
-         "/v1/import"});
+    constexpr auto paths =
+        std::to_array<std::string_view>({"/v1/state", "/v1/events", "/v1/mail", "/v1/tasks",
+                                         "/v1/ask", "/v1/ask-all", "/v1/bids", "/v1/import"});
     const std::string_view path = without_host(target.substr(0, target.find('?')));
     return path.starts_with("/v1/state/") || path.ends_with("/finish") ||
            std::ranges::find(paths, path) != paths.end();

@@ -369,7 +369,8 @@ void HttpServer::push(Client& client, std::string_view event, std::string_view t
         queued_bytes() + text.size() <= http_all_queued_bytes) {
         client.large_bytes += text.size();
     }
-    const std::size_t room = std::min(http_queued_bytes + client.large_bytes, http_all_queued_bytes);
+    const std::size_t room =
+        std::min(http_queued_bytes + client.large_bytes, http_all_queued_bytes);
     if (client.output.empty() || client.output.size() - client.sent + text.size() <= room) {
         client.output += http_event(event, text, id);
         return;

@@ -186,7 +186,7 @@ std::span<const Route> routes() {
               task_routes(),     bid_routes(),       ask_routes(),      consult_routes(),
               feature_routes(),  agent_routes(),     tool_routes(),     connect_routes(),
               watch_routes(),    endpoint_routes(),  doctor_routes(),   overview_routes(),
-              recovery_routes(), schedule_routes()}) {
+              recovery_routes(), schedule_routes(),  pause_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

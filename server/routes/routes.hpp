@@ -114,6 +114,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> listing_routes();    // routes_listings.cpp
 [[nodiscard]] std::span<const Route> ask_routes();        // routes_asks.cpp
 [[nodiscard]] std::span<const Route> bid_routes();        // routes_bids.cpp
+[[nodiscard]] std::span<const Route> pause_routes();      // routes_pauses.cpp
 [[nodiscard]] std::span<const Route> consult_routes();    // routes_consults.cpp
 [[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
 [[nodiscard]] std::span<const Route> token_routes();      // routes_tokens.cpp

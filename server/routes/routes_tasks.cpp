@@ -4,6 +4,7 @@
 #include "server/routes/fields.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/read_into.hpp"
+#include <starling/pause.hpp>
 #include <starling/trace.hpp>
 
 #include <memory>
@@ -93,12 +94,18 @@ void report_task(Node& node, const HttpRequest& request, const Exchange& exchang
     std::optional<std::chrono::nanoseconds> later;
     if (action == "fail" && in.has("retry_after_ms")) later = in.duration("retry_after_ms", {});
     if (later && !retry) in.fault("retry_after_ms contradicts retry: false");
+    const bool pauses = action == "fail" && in.flag("pause");
+    if (pauses && !later) in.fault("pause needs retry_after_ms, which is the length of the pause");
     const std::string note = action == "progress" ? in.text("note") : "";
     if (const auto error = in.error()) return exchange.fail(*error);
     if (action == "finish")
         return answer_with(node.finish(award, result), exchange, shown_document);
     if (action == "decline")
         return answer_with(node.ask(calls::decline_task(award, reason)), exchange, shown_document);
+    if (pauses && later) {
+        return answer_with(node.ask(calls::fail_and_pause(award, reason, *later)), exchange,
+                           shown_document);
+    }
     if (later) return answer_with(node.fail(award, reason, *later), exchange, shown_document);
     if (action == "fail")
         return answer_with(node.fail(award, reason, retry), exchange, shown_document);
@@ -245,7 +252,8 @@ const std::vector<Route> task_route_table{
       {"retry", "whether to retry; if false, the task is dead-lettered", Field::flag},
       {"retry_after_ms",
        "retry after this delay without using up an attempt; 0 uses the task's backoff",
-       Field::duration}}},
+       Field::duration},
+      {"pause", "also pause the task's skill for retry_after_ms", Field::flag}}},
     {"POST",
      "/v1/tasks/{task}/decline",
      "passes a task on to other workers without using up an attempt",

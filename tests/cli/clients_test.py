@@ -323,6 +323,9 @@ def tasks(ask):
         ask("POST /v1/tasks/{task}/fail", task["id"], epoch=task["epoch"])
         until(lambda: ask("GET /v1/dead-letters")["items"])
 
+    assert ask("POST /v1/pauses/{skill}", TEXT, duration_ms=3_600_000)["until_at"]
+    assert ask("GET /v1/pauses")["items"][0]["skill"] == TEXT
+    assert ask("DELETE /v1/pauses/{skill}", TEXT)["was_paused"]
     done = ask("POST /v1/tasks", skill="echo", payload=TEXT)["id"]
     epoch = worker("task")["epoch"]
     ask("POST /v1/tasks/{task}/progress", done, epoch=epoch)

@@ -34,6 +34,7 @@ add_executable(consumer
   calls/listings.cpp
   calls/locks.cpp
   calls/mail.cpp
+  calls/pauses.cpp
   calls/questions.cpp
   calls/removals.cpp
   calls/schedules.cpp

@@ -45,6 +45,7 @@ starling_test(node_test
     voters_test.cpp
     seen_by_test.cpp
     services_test.cpp
+    skill_limits_test.cpp
     slot_queue_test.cpp
     strict_keys_test.cpp
     tasks_test.cpp

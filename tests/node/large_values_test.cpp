@@ -84,7 +84,8 @@ struct LargeMesh : group_mesh::Mesh {
         starved = {0, 1, 2};
         const CallId writing = call(writer, WriteAsk{{step}});
         run(100ms);
-        const std::size_t keeper = pieces((writer + 1) % 3) > 0 ? (writer + 1) % 3 : (writer + 2) % 3;
+        const std::size_t keeper =
+            pieces((writer + 1) % 3) > 0 ? (writer + 1) % 3 : (writer + 2) % 3;
         lost = {Kind::blob_piece};
         starved.clear();
         run(3s);
@@ -114,7 +115,8 @@ TEST_CASE("a value of 64 KiB needs no blob", "[large]") {
 TEST_CASE("a value above a limit is refused with that limit", "[large]") {
     LargeMesh mesh(1);
     using Map = Value::Map;
-    mesh.apply(Map{{"records", Map{{"stock/", Map{{"strict", true}}}}}});
+    mesh.apply(Map{{"records", Map{{"stock/", Map{{"strict", true}}}}},
+                   {"skills", Map{{"read", Map{{"max_running", 1}, {"per", ".customer"}}}}}});
     const auto message = [&](WriteStep step) {
         const Error error = refusal(mesh.write(0, std::move(step)));
         CHECK(error.name == "value_too_long");
@@ -126,6 +128,8 @@ TEST_CASE("a value above a limit is refused with that limit", "[large]") {
     CHECK_THAT(message(WriteStep::set("stock/1", large('x'))), Contains("in a strict key"));
     CHECK_THAT(message(WriteStep::insert("tags", large('x'))), Contains("element of a set"));
     CHECK_THAT(message(WriteStep::patch("doc", Value::Map{{"a", large('x')}})), Contains("patch"));
+    CHECK_THAT(refusal(mesh.ask<TaskInfo>(0, LargeMesh::offer_of(large('x')))).message,
+               Contains("\"per\""));
     CHECK(mesh.pieces(0) == 0);
 
     must(mesh.write(0, WriteStep::set("doc", Value::Map{{"a", large('x')}})));

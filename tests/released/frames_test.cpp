@@ -13,6 +13,7 @@
 #include "node/services/consults/consult_frames.hpp"
 #include "node/services/events/event_exchange.hpp"
 #include "node/services/features/feature_frames.hpp"
+#include "node/services/gates/permit_frames.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/limits/limit_frames.hpp"
 #include "node/services/listings/task_search.hpp"
@@ -91,7 +92,8 @@ constexpr auto known = messages<
     auction::Piece, auction::QuoteWanted, auction::Quotes, TasksSought, TasksFound,
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
     crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
-    FeatureTold, FeatureClock, VoterTime, BlobWanted, BlobPiece, BlobKeep, BlobKept>();
+    FeatureTold, FeatureClock, VoterTime, BlobWanted, BlobPiece, BlobKeep, BlobKept, PermitsWanted,
+    PermitsGiven>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

@@ -106,8 +106,8 @@ TEST_CASE("a body of 1 MiB is read, one byte more is refused before it comes", "
 
 TEST_CASE("a route that takes large values reads a body of up to 97 MiB", "[cli][http]") {
     const auto head = [](const std::string& target, std::size_t size) {
-        return "POST " + target + " HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(size) +
-               "\r\n\r\n";
+        return "POST " + target +
+               " HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(size) + "\r\n\r\n";
     };
     for (const char* target : {"/v1/state/a/b", "/v1/events?x=/y", "http://h/v1/tasks"}) {
         CHECK(fed(head(target, http_result_bytes)) == Reading::more);

@@ -55,6 +55,7 @@ set(agents_libraries cppzmq ${STARLING_MSGPACK} ${STARLING_HASHES} SQLite::SQLit
 starling_test(sim_agents LABELS sim COMPONENTS agents LIBRARIES ${agents_libraries} SOURCES
   agents_causes_test.cpp
   agents_explore_test.cpp
+  agents_gates_test.cpp
   agents_groups_test.cpp
   agents_locks_test.cpp
   agents_mail_test.cpp

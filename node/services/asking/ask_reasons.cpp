@@ -60,6 +60,12 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
             return bid_refusals(*task, is_named);
         case WaitReason::no_majority:
             return "too few task replicas responded";
+        case WaitReason::max_running:
+            return late + ", because the skill had reached its max_running";
+        case WaitReason::rate:
+            return late + ", because the skill had reached its rate";
+        case WaitReason::paused:
+            return late + ", because the skill was paused";
         case WaitReason::none:
         case WaitReason::recording:
         case WaitReason::backoff:

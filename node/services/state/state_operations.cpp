@@ -77,11 +77,13 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
         view = &made;
     }
     const Value here = view == nullptr ? Value() : detail::unpacked(view->value);
-    const bool replaces = step.action != WriteAction::patch || step.value.as<Value::Map>() == nullptr;
+    const bool replaces =
+        step.action != WriteAction::patch || step.value.as<Value::Map>() == nullptr;
     if (BlobRef::from_value(here) && (step.condition || !replaces)) {
         return failure(ErrorCode::invalid, "value_too_long",
-                       step.key + ": a patch or a condition needs a value of at most 64 KiB, but "
-                                  "the key holds a larger one",
+                       step.key +
+                           ": a patch or a condition needs a value of at most 64 KiB, but "
+                           "the key holds a larger one",
                        "read the value, and set the changed one with if_version");
     }
     if (step.condition) {

@@ -259,6 +259,9 @@ void TaskService::tell_finished(const Turn& turn) {
         ends_.add(finished, copy_of(placed_in(outcome.result).position), outcome.executor,
                   turn.now.boot_time);
     }
+    for (const auto& [finished, behind] : std::exchange(held_ends_, {})) {
+        tell_end(finished, behind, turn);
+    }
     ends_.tell(here_, turn, [&](const auction::Finished& finished, bool behind) {
         tell_end(finished, behind, turn);
     });
@@ -267,6 +270,10 @@ void TaskService::tell_finished(const Turn& turn) {
 void TaskService::tell_end(const auction::Finished& finished, bool behind, const Turn& turn) {
     if (watches_.contains(finished.call)) return on_watched_end(finished.call, turn);
     if (!offers_.contains(finished.call)) return;
+    if (!may_end_wait(finished.call, turn.now.boot_time)) {
+        held_ends_.emplace_back(finished, behind);
+        return;
+    }
     end_wait(finished.call);
     TaskInfo info = finished_info(finished.task, finished.outcome);
     if (const auto missing = missing_result(info, info.why))

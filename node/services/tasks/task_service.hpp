@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   I1  Every call is answered once, an offer that waits twice, and a watch until its task ends.
-//   I2  While an offer made within a task waits, that task lends its slot.
+//   I2  While an offer made within a task waits, that task lends its slot and its permit. It gets
+//       the result of its last wait once it has the permit back.
 //   I3  An offer that waits gets the result once this node has the state that the worker's node had
 //       seen (node/kit/position.hpp).
 //   I4  An offer with a malformed `require` or `prefer`, or a payload that breaks its contract, is
@@ -20,6 +21,7 @@
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/gates/permits.hpp"
 
 #include <cstdint>
 #include <map>
@@ -41,6 +43,7 @@ public:
           calls_(cores.calls),
           decisions_(cores.decisions),
           causes_(cores.causes),
+          permits_(cores.permits),
           here_(cores.store) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
@@ -129,6 +132,7 @@ private:
     // task_waits.cpp
     void begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId& task, const Turn& turn);
     void end_wait(CallId call);
+    [[nodiscard]] bool may_end_wait(CallId call, BootTime now);
     void expire_offers(const Turn& turn);
     void tell_reason(const auction::Shown& shown, const Turn& turn);
 
@@ -137,8 +141,11 @@ private:
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
     CauseLog& causes_;
+    Permits& permits_;
     Position here_;
     Early<auction::Finished> ends_;
+    // Ends whose handler waits for its permit, and whether this node is behind.
+    std::vector<std::pair<auction::Finished, bool>> held_ends_;
     std::map<CallId, Offer> offers_;
     std::map<CallId, Wanted> shows_;
     std::map<CallId, Listing> lists_;

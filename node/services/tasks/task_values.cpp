@@ -63,6 +63,12 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
         case auction::WaitReason::no_match:
             return "no worker for " + skill +
                    " meets its requirement; starling task bids shows why";
+        case auction::WaitReason::max_running:
+            return "it waits for a permit, because the policy limits max_running of " + skill;
+        case auction::WaitReason::rate:
+            return "it waits for a permit, because the policy limits the rate of " + skill;
+        case auction::WaitReason::paused:
+            return "the skill " + skill + " is paused; starling skill pauses shows why";
         case auction::WaitReason::backoff:
             return "it is tried again later" +
                    (view.attempts.empty() ? "" : ", after: " + view.attempts.back().reason);

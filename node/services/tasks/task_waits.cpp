@@ -17,6 +17,14 @@ void TaskService::begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId&
         patience_.emplace(*offer.until, call);
     }
     if (!ask.task.within.empty()) offer.loan = calls_.ask(SlotLendAsk{ask.task.within});
+    // An ask must end within its budget, so it could not wait to get the permit back.
+    const auto parent = ask.transient ? std::nullopt : TaskId::from_hex(ask.task.within);
+    if (parent) permits_.lend(call, *parent);
+}
+
+bool TaskService::may_end_wait(CallId call, BootTime now) {
+    const std::optional<BootTime>& until = offers_.at(call).until;
+    return (until && now >= *until) || permits_.reclaim(call);
 }
 
 void TaskService::end_wait(CallId call) {
@@ -24,6 +32,7 @@ void TaskService::end_wait(CallId call) {
     if (!offer) return;
     if (offer.mapped().until) patience_.erase({*offer.mapped().until, call});
     if (offer.mapped().loan) calls_.end(*offer.mapped().loan);
+    permits_.end_loan(call);
 }
 
 void TaskService::expire_offers(const Turn& turn) {

@@ -177,6 +177,7 @@ void WorkerService::on_tick(const Turn& turn) {
     send_bid_requests(auctions_, slots_, turn);
     tell_settled(turn);
     tell_stopped(turn);
+    if (!permitted_.empty()) follow_permits(turn);
 }
 
 std::optional<BootTime> WorkerService::next_deadline() const {
@@ -232,9 +233,8 @@ void WorkerService::tell_assignments(const Turn& turn) {
         assignments_.add({assignment, turn.now.boot_time}, assignment.record.spec.position,
                          assignment.record.announcer, turn.now.boot_time);
     }
-    assignments_.tell(here_, turn, [&](const Arrival& arrival, bool behind) {
-        tell_assignment(arrival, behind, turn);
-    });
+    assignments_.tell(here_, turn,
+                      [&](const Arrival& arrival, bool behind) { admit(arrival, behind, turn); });
 }
 
 void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const Turn& turn) {
@@ -321,7 +321,7 @@ bool WorkerService::refuses_result(CallId call, const auction::Award& award, con
 void WorkerService::tell_stopped(const Turn& turn) {
     for (const auction::Stopped& stopped : auctions_.take_stopped()) {
         const auto server = slots_.server_of(stopped.worker);
-        if (!server) continue;
+        if (!server || withdraws_unstarted(stopped, turn)) continue;
         const auto early = assignments_.take(
             [&](const Arrival& each) { return each.assignment.worker == stopped.worker; });
         for (const Arrival& each : early) tell_assignment(each, true, turn);

@@ -11,6 +11,7 @@
 //       (node/kit/position.hpp).
 //   I3  A task whose payload breaks its contract reaches no handler, and a result that breaks its
 //       contract fails the attempt.
+//   I4  A handler of a limited skill starts only with a permit, and one of a paused skill never.
 //
 // Not thread safe.
 #pragma once
@@ -21,8 +22,10 @@
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/gates/permits.hpp"
 #include "node/services/tasks/worker_slots.hpp"
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -39,6 +42,8 @@ public:
           rules_(cores.rules),
           causes_(cores.causes),
           blobs_(cores.blobs),
+          calls_(cores.calls),
+          permits_(cores.permits),
           node_name_(cores.setup.name),
           here_(cores.store),
           slots_(cores.auctions) {}
@@ -48,6 +53,7 @@ public:
     void on(CallId call, const BidAnswersAsk& ask, const Turn& turn);
     void on(CallId call, const TaskFinishAsk& ask, const Turn& turn);
     void on(CallId call, const TaskFailAsk& ask, const Turn& turn);
+    void on(CallId call, const TaskFailAndPauseAsk& ask, const Turn& turn);
     void on(CallId call, const TaskDeclineAsk& ask, const Turn& turn);
     void on(CallId call, const TaskHandBackAsk& ask, const Turn& turn);
     void on(CallId call, const TaskProgressAsk& ask, const Turn& turn);
@@ -83,6 +89,13 @@ private:
         BootTime at{};
     };
 
+    struct Permitted {
+        WorkerSlots::Slot slot{};
+        auction::Award award{};
+        std::optional<Arrival> unstarted{};
+        bool behind = false;
+    };
+
     void end_attempt(CallId call, const Award& text, const auction::Fault& fault, const Turn& turn);
     // These record nothing unless a slot runs the award.
     void record_failure(const auction::Award& award, std::string_view reason, const Turn& turn);
@@ -95,6 +108,15 @@ private:
     void tell_stopped(const Turn& turn);
     void tell_settled(const Turn& turn);
 
+    // worker_permits.cpp
+    void admit(const Arrival& arrival, bool behind, const Turn& turn);
+    [[nodiscard]] bool is_gated(const std::string& skill) const;
+    void turn_back(const auction::Award& award, std::string reason, const Turn& turn);
+    // Returns false if the handler has the task, or needs no permit.
+    [[nodiscard]] bool withdraws_unstarted(const auction::Stopped& stopped, const Turn& turn);
+    void follow_permits(const Turn& turn);
+    void release_permits();
+
     // These return true if they ended the attempt.
     [[nodiscard]] bool refuses_assignment(const auction::Assignment& assignment, const Turn& turn);
     [[nodiscard]] bool refuses_result(CallId call, const auction::Award& award, const Value& result,
@@ -104,11 +126,14 @@ private:
     const StandingRules& rules_;
     CauseLog& causes_;
     Blobs& blobs_;
+    ServiceCalls& calls_;
+    Permits& permits_;
     std::string node_name_;
     Position here_;
     Early<Arrival> assignments_;
     WorkerSlots slots_;
     std::vector<Finish> finishes_;  // by `until`
+    std::map<PermitId, Permitted> permitted_;
 };
 
 }  // namespace starling::node

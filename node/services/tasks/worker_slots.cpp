@@ -92,6 +92,11 @@ const AttemptStep& WorkerSlots::occupy(Slot slot, const auction::Award& award,
     return busy.attempt;
 }
 
+bool WorkerSlots::runs(Slot slot, const auction::Award& award) const {
+    const auto busy = busy_.find(slot);
+    return busy != busy_.end() && busy->second.award == award;
+}
+
 const AttemptStep* WorkerSlots::attempt_of(const auction::Award& award) const {
     const auto busy = slot_of(award);
     return busy == busy_.end() ? nullptr : &busy->second.attempt;

@@ -53,6 +53,7 @@ public:
     // Returns the attempt, whose step is `own`. REQUIRES: server_of(slot).
     const AttemptStep& occupy(Slot slot, const auction::Award& award, const std::string& skill,
                               std::optional<BootTime> deadline, const Cause& own);
+    [[nodiscard]] bool runs(Slot slot, const auction::Award& award) const;
     // Null if no slot runs this award.
     [[nodiscard]] const AttemptStep* attempt_of(const auction::Award& award) const;
     // Empty if the task has no deadline, or does not run here.

@@ -13,6 +13,7 @@
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/overview.hpp"
+#include "node/calls/pauses.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/questions.hpp"
 #include "node/calls/schedules.hpp"
@@ -244,11 +245,17 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.begins_session(ask.options.session);
 }
 
-template <
-    OneOfAsks<TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk, TaskHandBackAsk> Ask>
+template <OneOfAsks<TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk, TaskHandBackAsk,
+                    TaskFailAndPauseAsk>
+              Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
+}
+
+void token_rule(CallCheck& check, SkillPauseAsk& ask) {
+    check.needs(scope::admin);
+    check.acts_as(ask.options.agent);
 }
 
 void token_rule(CallCheck& check, BidAnswerAsk& ask) {
@@ -442,6 +449,8 @@ std::vector<RightsRow> all_rights_rows() {
     add_ruled<AgentAttachAsk, TaskOfferAsk, BidsAsk, OneAnswerAsk, AllAnswersAsk, TaskCancelAsk,
               TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk,
               TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
+    add_ruled<TaskFailAndPauseAsk, SkillPauseAsk>(rows);
+    add_scoped<SkillPausesAsk>(rows, scope::read | scope::work);
     add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,
               FeatureGetAsk, FeatureDrainAsk>(rows);
     add_ruled<EventsAsk, GroupServeAsk, GroupReportAsk, GroupDrainAsk, MailSendAsk, MailFindAsk,

@@ -18,10 +18,13 @@ export const TASK_LOOKS: Record<Api.Task["state"], Look> = {
 const WAIT_REASONS: Record<string, string> = {
   all_declined: "all workers declined it",
   backoff: "an attempt failed, and it is retried after a delay",
+  max_running: "it waits for a permit: the policy limits how many tasks of its skill run at once",
   no_bid: "no valid bid arrived in time",
   no_majority: "too few of its replicas are reachable",
   no_match: "no worker meets its condition",
   no_worker: "all workers with the skill are busy",
+  paused: "its skill is paused",
+  rate: "it waits for a permit: the policy limits how often tasks of its skill start",
   recording: "it is being replicated",
   settling: "its replicas are storing a change",
 };
