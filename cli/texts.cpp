@@ -124,7 +124,11 @@ std::string history_text(const Value& page) {
         const std::string action = text_at(change, "action");
         std::string what = action;
         if (action == "add") what += fmt::format(" {}", number_at(change, "amount"));
-        if (action != "add" && action != "del") what += " " + cut(value_line(at(change, "value")));
+        if (flag_at(change, "value_gone")) {
+            what += " (a value that is no longer stored)";
+        } else if (action != "add" && action != "del") {
+            what += " " + cut(value_line(at(change, "value")));
+        }
         const std::string reason = printable(text_at(change, "reason"));
         rows.push_back(
             {text_at(change, "written_at"), what, agent_of(change), reason.empty() ? "-" : reason});

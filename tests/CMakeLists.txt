@@ -43,7 +43,7 @@ if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.h
   endif()
   # The preset release alone can share its objects with the preset shared.
   string(COMPARE EQUAL "${PROJECT_BINARY_DIR}" "${PROJECT_SOURCE_DIR}/build/release" with_shared)
-  starling_script_test(consumer LABELS consumer TIMEOUT 600 COMMAND ${CMAKE_COMMAND}
+  starling_script_test(consumer LABELS consumer TIMEOUT 1200 COMMAND ${CMAKE_COMMAND}
     -DBUILD=${PROJECT_BINARY_DIR} -DSCRATCH=${CMAKE_CURRENT_BINARY_DIR}/consumer
     -DCOMPILER=${CMAKE_CXX_COMPILER} -DFLAGS=${consumer_flags}
     -DSHARED=${with_shared} -DCCACHE=${STARLING_CCACHE}

@@ -51,7 +51,7 @@ void BlobAnswers::Held::fail(const Error& error) {
 // A Value is a field of bytes (base/fields.hpp), and lists do not store their size in bytes. So
 // that field can be replaced without a change to the rest.
 // NOLINTNEXTLINE(misc-no-recursion): the decoder bounds the depth
-void BlobAnswers::find_gaps(Reader& fields, ByteView body, std::vector<Gap>& gaps) const {
+void BlobAnswers::find_gaps(Reader& fields, ByteView body, std::vector<Gap>& gaps) {
     while (fields.remaining() > 0) {
         if (fields.shape() == Shape::list) {
             Reader inner = fields.list(limits::codec_items);
@@ -125,15 +125,20 @@ bool BlobAnswers::send(const Held& held, Effects& out) {
     return true;
 }
 
-bool BlobAnswers::advance(Held& held, const Turn& turn) {
+bool BlobAnswers::advance(Held& held, std::size_t queued, const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     bool is_here = true;
     std::optional<BlobRef> lost;
     for (const Gap& gap : held.gaps) {
         if (downloads_.await(gap.blob, now) || store_.is_writing(gap.blob)) continue;
         is_here = false;
-        const bool waits_on = !held.answer.last && store_.is_value_of_key(gap.blob);
-        if (!waits_on && downloads_.is_unavailable(gap.blob, held.since, now)) lost = gap.blob;
+        const bool waits_on = !held.answer.last && store_.is_value_of_key(gap.blob) &&
+                              queued <= limits::events_undelivered;
+        // An item that has waited behind others does not wait that long again.
+        const bool is_overdue = !held.answer.last && now >= held.since + limits::blob_patience;
+        const bool is_lost = (is_overdue && downloads_.is_absent(gap.blob)) ||
+                             downloads_.is_unavailable(gap.blob, held.since, now);
+        if (is_lost && !waits_on) lost = gap.blob;
     }
     if (lost && !held.answer.last) {
         dropped_.emplace_back(held.answer.call, std::move(held.body));
@@ -165,7 +170,9 @@ void BlobAnswers::on_tick(const Turn& turn) {
     }
     std::set<BlobRef> wanted;
     for (const auto& [number, queue] : oldest_first) {
-        while (!queue->empty() && advance(queue->front(), turn)) queue->pop_front();
+        while (!queue->empty() && advance(queue->front(), queue->size(), turn)) {
+            queue->pop_front();
+        }
         if (queue->empty() || !queue->front().is_read) continue;
         for (const Gap& gap : queue->front().gaps) wanted.insert(gap.blob);
     }

@@ -3,7 +3,8 @@
 //
 // If no reachable node has a blob for limits::blob_patience:
 //   - a single response becomes the error value_unavailable;
-//   - an item of a stream waits on while a key has that value, and is dropped otherwise.
+//   - an item of a stream waits on while a key has that value and fewer than
+//     limits::events_undelivered items wait behind it. Otherwise it is dropped.
 //
 // Invariants:
 //   I1  The items of a stream stay in order.
@@ -68,10 +69,10 @@ private:
         void fail(const Error& error);
     };
 
-    void find_gaps(Reader& fields, ByteView body, std::vector<Gap>& gaps) const;
+    static void find_gaps(Reader& fields, ByteView body, std::vector<Gap>& gaps);
     [[nodiscard]] bool takes(const Answer& answer, ByteView body, BootTime now);
     // Returns whether the response has left or was dropped.
-    [[nodiscard]] bool advance(Held& held, const Turn& turn);
+    [[nodiscard]] bool advance(Held& held, std::size_t queued, const Turn& turn);
     [[nodiscard]] bool send(const Held& held, Effects& out);
 
     BlobStore& store_;

@@ -111,7 +111,7 @@ void BlobDownloads::request(Downloads::iterator found, const Turn& turn) {
         download.stage = Stage::requested;
         download.due = now + blob_piece_within + 2 * gossip_.farthest();
         ++requested_;
-        turn.out.send(*source, BlobWanted{ref, download.next});
+        turn.out.send(*source, BlobWanted{ref, store_.next_piece(ref)});
     } else {
         const Duration rest = blob_rest_min * (1U << std::min(download.rests++, 12U));
         const bool is_awaited = now < download.awaited_until;
@@ -127,7 +127,7 @@ void BlobDownloads::request(Downloads::iterator found, const Turn& turn) {
 void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const Turn& turn) {
     const BlobRef& ref = piece.blob;
     const auto found = downloads_.find(ref);
-    if (found == downloads_.end() || is_over(ref) || piece.number != found->second.next) return;
+    if (found == downloads_.end() || is_over(ref) || piece.number != store_.next_piece(ref)) return;
     Download& download = found->second;
     const bool is_whole = piece.content.size() == ref.piece_size(piece.number);
     if (!is_whole && (download.stage != Stage::requested || from != download.source)) return;
@@ -141,7 +141,7 @@ void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const T
     download.hasher->add(ByteView(piece.content));
     store_.add_piece(ref, piece.number, piece.content, turn.out);
     download.source = from;
-    if (++download.next < ref.pieces()) {
+    if (piece.number + 1 < ref.pieces()) {
         download.failed.clear();
         download.failing_since.reset();
         download.rests = 0;
@@ -149,7 +149,7 @@ void BlobDownloads::on_piece(const NodeId& from, const BlobPiece& piece, const T
         store_.complete(ref, turn.out);
         downloads_.erase(found);
     } else {
-        download.next = 0;
+        store_.discard(ref, turn.out);
         download.failed.insert(from);
     }
 }

@@ -48,7 +48,12 @@ public:
     // Every node that was asked has failed to give the next piece.
     [[nodiscard]] bool is_failing(const BlobRef& ref) const;
 
-    // That has been so for limits::blob_patience, counted from `since` at the earliest.
+    // They have not even given the first one.
+    [[nodiscard]] bool is_absent(const BlobRef& ref) const {
+        return is_failing(ref) && store_.next_piece(ref) == 0;
+    }
+
+    // The download has failed for limits::blob_patience, counted from `since` at the earliest.
     [[nodiscard]] bool is_unavailable(const BlobRef& ref, BootTime since, BootTime now) const;
 
     // Without room on the disk, every download fails.
@@ -65,9 +70,8 @@ private:
 
     struct Download {
         Stage stage{};
-        BootTime due{};  // of the answer, or of the end of the rest
-        std::uint64_t next = 0;
-        std::unique_ptr<Hasher> hasher{};
+        BootTime due{};                    // of the answer, or of the end of the rest
+        std::unique_ptr<Hasher> hasher{};  // of the pieces in the store
         NodeId source{};
         std::set<NodeId> failed{};      // since the last piece or rest
         std::optional<NodeId> swept{};  // the members up to this one were asked in earlier rounds

@@ -54,6 +54,11 @@ bool BlobStore::has(const BlobRef& ref) const {
     return blob != blobs_.end() && blob->second.place.is_complete;
 }
 
+std::uint64_t BlobStore::next_piece(const BlobRef& ref) const {
+    const auto blob = blobs_.find(ref);
+    return blob == blobs_.end() ? 0 : blob->second.pieces;
+}
+
 bool BlobStore::is_value_of_key(const BlobRef& ref) const {
     const auto blob = blobs_.find(ref);
     return blob != blobs_.end() && blob->second.keys > 0;
@@ -105,6 +110,7 @@ void BlobStore::add_piece(const BlobRef& ref, std::uint64_t number, ByteView pie
         out.persist(Table::blobs, ref.key(), blob.place);
     }
     out.persist(Table::blob_pieces, piece_key(blob.place, number), piece);
+    blob.pieces = number + 1;
 }
 
 void BlobStore::complete(const BlobRef& ref, Effects& out) {
@@ -119,6 +125,7 @@ void BlobStore::erase_pieces(const BlobRef& ref, Blob& blob, Effects& out) {
     out.erase(Table::blobs, ref.key());
     stored_bytes_ -= ref.bytes;
     blob.place = {};
+    blob.pieces = 0;
     reading_.erase(ref);
 }
 
@@ -235,7 +242,7 @@ void BlobStore::on_piece_read(const Fetching& fetching, ByteView piece, Effects&
     Reading& reading = found->second;
     // The reader then downloads the blob again.
     if (piece.size() != ref.piece_size(fetching.piece.number)) {
-        return erase_pieces(ref, blobs_.at(ref), out);
+        return discard(ref, out);
     }
     // The journal answers fetches in their order.
     append(*reading.value, piece);

@@ -46,6 +46,12 @@ public:
     void add_piece(const BlobRef& ref, std::uint64_t number, ByteView piece, Effects& out);
     void complete(const BlobRef& ref, Effects& out);
 
+    // The number of the next piece of an incomplete blob.
+    [[nodiscard]] std::uint64_t next_piece(const BlobRef& ref) const;
+
+    // Erases the pieces of a blob whose hash is wrong.
+    void discard(const BlobRef& ref, Effects& out) { erase_pieces(ref, blobs_.at(ref), out); }
+
     // All pieces are among the stored records.
     [[nodiscard]] bool has(const BlobRef& ref) const;
 
@@ -93,6 +99,7 @@ private:
 
     struct Blob {
         Place place{};
+        std::uint64_t pieces = 0;  // stored since this start
         std::uint32_t owners = 0;
         std::uint32_t keys = 0;  // those of the owners that are values of keys
         BootTime until{};

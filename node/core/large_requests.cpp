@@ -202,8 +202,7 @@ bool must_wait(const NodeCore::Parts& parts, const WriteOutline& outline) {
         outline.keys, [&](const std::string& key) { return parts.blobs.writes.holds(key); });
 }
 
-void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline,
-                std::vector<BlobRef> blobs, const Turn& turn,
+void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const Turn& turn,
                 std::function<void(const Turn& later)> run) {
     if (parts.blobs.writes.count() >= held_writes_max) {
         return turn.out.answer(
@@ -221,7 +220,7 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline,
         }
         run({later.links, later.neighbours, later.now, later.out, &context});
     };
-    parts.blobs.writes.add({std::move(outline.keys), std::move(blobs),
+    parts.blobs.writes.add({std::move(outline.keys), std::move(outline.blobs),
                             std::max<std::size_t>(promised, 2), std::move(then)});
 }
 

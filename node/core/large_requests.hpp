@@ -15,6 +15,7 @@
 #include "node/calls/work.hpp"
 #include "node/core/parts.hpp"
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -73,6 +74,7 @@ struct WriteOutline {
     std::vector<std::string> keys;  // and types of events
     std::uint32_t copies = 1;       // that the client has asked for
     bool has_event = false;
+    std::vector<BlobRef> blobs{};
 };
 
 [[nodiscard]] WriteOutline outline_of(const WriteAsk& ask);
@@ -83,8 +85,7 @@ struct WriteOutline {
 [[nodiscard]] bool must_wait(const NodeCore::Parts& parts, const WriteOutline& outline);
 
 // Calls `run` when the blobs are copied, in a turn with the context of this one.
-void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline,
-                std::vector<BlobRef> blobs, const Turn& turn,
+void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const Turn& turn,
                 std::function<void(const Turn& later)> run);
 
 }  // namespace starling::node

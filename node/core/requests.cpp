@@ -251,7 +251,8 @@ void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>
         const bool may_wait = !blobs.empty() || request.parts.blobs.writes.count() > 0;
         WriteOutline outline = may_wait ? outline_of(ask) : WriteOutline();
         if (!blobs.empty() || must_wait(request.parts, outline)) {
-            return hold_write(request.parts, request.call, std::move(outline), blobs, request.turn,
+            outline.blobs = blobs;
+            return hold_write(request.parts, request.call, std::move(outline), request.turn,
                               [parts = &request.parts, call = request.call,
                                held = std::move(ask)](const Turn& later) {
                                   on(Serving{*parts, call, later}, held);

@@ -16,6 +16,7 @@ from .errors import Failed, Invalid
 T = TypeVar("T")
 
 CLOSE_WITHIN = 5.0  # seconds; a coroutine that ignores its cancellation keeps the thread alive
+SIGNAL_WITHIN = 0.5  # seconds until the main thread handles a signal that did not wake it
 
 
 class LoopThread:
@@ -76,6 +77,10 @@ class LoopThread:
 
         self._loop.call_soon_threadsafe(start, context=copy_context())
         try:
+            # Python misses a signal that arrives just before a wait, or at another thread.
+            while threading.current_thread() is threading.main_thread() and not answer.done():
+                with suppress(TimeoutError):
+                    answer.exception(SIGNAL_WITHIN)
             return answer.result()
         except BaseException:
             if not answer.done():

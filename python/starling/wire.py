@@ -225,6 +225,7 @@ class EventStream(asyncio.Protocol):
         "_loop",
         "_lost",
         "_over",
+        "_parts",
         "_status",
         "_transport",
         "_wake",
@@ -238,6 +239,7 @@ class EventStream(asyncio.Protocol):
         self._lost = lost
         self._transport: asyncio.Transport | None = None
         self._input = b""
+        self._parts: list[bytes] = []  # of a long line, which are joined once
         self._status = 0
         self._events: deque[Event] = deque()
         self._over: Exception | None = None
@@ -264,7 +266,7 @@ class EventStream(asyncio.Protocol):
             self._wake = self._loop.create_future()
             await self._wake
         event = self._events.popleft()
-        if len(self._events) == EVENTS_MAX // 2 and self._over is None:
+        if len(self._events) in (0, EVENTS_MAX // 2) and self._over is None:
             cast(asyncio.Transport, self._transport).resume_reading()
         return event
 
@@ -276,14 +278,19 @@ class EventStream(asyncio.Protocol):
         self._transport = _with_small_reads(transport)
 
     def data_received(self, data: bytes) -> None:
-        self._input += data
+        if self._status == 200 and b"\n" not in data:
+            self._parts.append(data)
+            return
+        is_large = len(self._parts) > 1
+        self._input = b"".join((self._input, *self._parts, data))
+        self._parts.clear()
         if not self._status and not self._read_head():
             return
         if self._status != 200:
             return  # the body of an error: it is whole when the connection ends
         *events, self._input = self._input.split(b"\n\n")
         self._events.extend(map(_event_in, events))
-        if len(self._events) >= EVENTS_MAX:
+        if len(self._events) >= EVENTS_MAX or (is_large and self._events):
             cast(asyncio.Transport, self._transport).pause_reading()
         self._wake_up()
 

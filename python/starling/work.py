@@ -208,7 +208,8 @@ class Work(Session):
             fields = {**fields, "within": parent}
         waits = math.inf if within is None else within + node.timeout
         until = asyncio.get_running_loop().time() + waits
-        if self._waiting < WAITING_MAX:
+        is_queued = self._waiting >= WAITING_MAX
+        if not is_queued:
             self._waiting += 1
             try:
                 waiting = {**fields, "wait": True}
@@ -235,6 +236,10 @@ class Work(Session):
                     code="E203",
                     changed="yes",
                 )
+            # Only a waiting call lends the parent's slot and permit, which the task may need.
+            if parent and is_queued and self._waiting < WAITING_MAX:
+                left = until - asyncio.get_running_loop().time() - node.timeout
+                return await self._ended(fields, None if within is None else max(left, 0))
             await asyncio.sleep(pause)
             pause = min(2 * pause, LOOK_LAST)
             try:

@@ -34,7 +34,9 @@ async def test_a_large_value_reaches_another_node_in_every_form(
 
         assert await ann.offer(name, value) is True
         await ann.set(name, value, copies=3)
-        assert await bob.get(name) == value
+        record = await bob.get(name)
+        assert record
+        assert record.value == value
         await ann.publish(name, value)
         assert await asyncio.wait_for(handled.get(), 60) == value
         await ann.send(name, value)
@@ -66,4 +68,6 @@ async def test_update_changes_a_large_value(dev: PrivateMesh) -> None:
     async with starling.connect("ann") as mesh:
         await mesh.set("large-update", {"text": "x" * 100_000, "n": 1})
         await mesh.update("large-update", lambda old: {**old, "n": old["n"] + 1})
-        assert await mesh.get("large-update") == {"text": "x" * 100_000, "n": 2}
+        record = await mesh.get("large-update")
+        assert record
+        assert record.value == {"text": "x" * 100_000, "n": 2}

@@ -54,6 +54,12 @@ def test_a_paused_schedule_runs_on_request_but_not_twice_at_once(dev: PrivateMes
         mesh.unschedule("rare")
 
 
+async def test_a_reserved_name_is_refused(dev: PrivateMesh) -> None:
+    async with starling.connect() as mesh:
+        with pytest.raises(starling.ScheduleMalformed, match="reserved"):
+            await mesh.schedule("starling/schedule/x", "report", every=60)
+
+
 @pytest.mark.parametrize(
     ("options", "error", "text"),
     [

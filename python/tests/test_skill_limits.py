@@ -16,6 +16,7 @@ POLICY = {
     "skills": {
         "sync": {"max_running": 2, "per": ".customer"},
         "tree": {"max_running": 1},
+        "fan": {"max_running": 1},
         "daily": {"rate": "2/1d"},
     }
 }
@@ -71,6 +72,19 @@ async def test_a_handler_that_waits_for_its_subtask_does_not_count(limited: Priv
             return depth and 1 + await mesh.offer("tree", depth - 1)
 
         assert await mesh.offer("tree", 3) == 3
+
+
+async def test_a_handler_lends_its_permit_to_more_subtasks_than_can_wait(
+    limited: PrivateMesh, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("starling.work.WAITING_MAX", 2)
+    async with limited.connect("ann") as ann, limited.connect("bob") as bob:
+
+        @bob.skill("fan")
+        async def fan(count: int) -> int:
+            return 1 + sum(await asyncio.gather(*(bob.offer("fan", 0) for _ in range(count))))
+
+        assert await ann.offer("fan", 6) == 7
 
 
 async def test_a_task_beyond_the_rate_waits_and_says_why(limited: PrivateMesh) -> None:

@@ -111,3 +111,11 @@ def test_ctrl_c_ends_an_agent_quietly(dev: PrivateMesh, form: str) -> None:
         finally:
             agent.kill()
     assert (agent.returncode, out, err) == (0, "end 1\n", "")
+
+
+def test_ctrl_c_ends_a_call_that_the_signal_did_not_wake(dev: PrivateMesh) -> None:
+    interrupt = "    time.sleep(0.2); import signal; signal.raise_signal(signal.SIGINT)\n"
+    program = TELL + interrupt + PROGRAMS["sync, not closed"]
+    words = [sys.executable, "-c", program]
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert (done.returncode, done.stdout) == (0, "ready\nend 1\n")

@@ -219,8 +219,10 @@ void EventStream::on_ready() {
         if (reading != Reading::more && reading != Reading::complete)
             return fail(malformed_answer(path_));
     }
+    const std::size_t searched = text_.size();  // a long event is not searched again with each read
     if (reader_->has_head()) text_ += reader_->take_body();
-    if (reader_->has_head() && reader_->status() == 200) take_events();
+    const bool ends_line = text_.find('\n', searched) != std::string::npos;
+    if (ends_line && reader_->status() == 200) take_events();
     const bool refused = reader_->has_head() && reader_->status() >= first_error;
     const bool whole = refused && reading == Reading::complete;  // the connection may stay open
     if ((state == Wire::State::open && !whole) || !wire_.is_open()) return;

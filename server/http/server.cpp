@@ -27,7 +27,8 @@ Error http_error(ErrorCode code, std::string name, std::string message) {
 Error error_of(Reading why) {
     if (why == Reading::body_too_large) {
         return http_error(ErrorCode::invalid, "body_too_large",
-                          "the body is larger than 1 MiB, or 97 MiB with a large value");
+                          "the body is larger than 1 MiB; only requests that write keys, events, "
+                          "messages and tasks may have up to 97 MiB");
     }
     if (why == Reading::headers_too_large) {
         return http_error(ErrorCode::invalid, "http_malformed",

@@ -176,6 +176,7 @@ public:
         node_.events(query_).then([self = shared_from_this()](Result<EventPage> page) {
             if (!self->exchange_.is_open()) return;
             if (page) return self->take(std::move(*page));
+            if (page.error().name == "value_unavailable") return self->ask();
             self->exchange_.end_stream(page.error());
         });
     }

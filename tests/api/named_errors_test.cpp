@@ -6,6 +6,7 @@
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 #include <starling/run_agent.hpp>
+#include <starling/schedule.hpp>
 #include <starling/text_file.hpp>
 #include <starling/token.hpp>
 
@@ -140,6 +141,12 @@ TEST_CASE("external calls that end badly", "[api][errors]") {
     CHECK(agent.ends.at("external_threw") == 1);
     CHECK(agent.ends.at("externals_waiting") >= 1);
     CHECK(agent.ends.at("nothing") >= 63);
+}
+
+TEST_CASE("a time zone that the system lacks is unknown", "[api][errors]") {
+    const auto zone = find_time_zone("No/Such_Zone");
+    REQUIRE_FALSE(zone);
+    CHECK(zone.error().name == "zone_unknown");
 }
 
 }  // namespace

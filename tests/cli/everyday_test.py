@@ -263,6 +263,8 @@ def limits(place):
     place.json("set", "large", "-", given=largest)
     place.refused(2, "value_too_long", "set", "large", "-", given=largest + "x")
     assert value(place, "large") == largest
+    place.json("set", "large", "1")
+    assert "no longer stored" in place.run("history", "large").stdout
     place.json("register", "cas", "large", "-", "--if-version", "0", given=exact)
     assert place.json("register", "get", "large")["value"] == exact
     place.refused(2, "value_too_long", "register", "cas", "large", "-", "--if-version", "any",

@@ -39,8 +39,9 @@ class PutBack(unittest.TestCase):
             shutil.copytree(node.directory, copy)
             node.start().wait_ready()
             mesh.wait_alive()
-            write(node, 2)
-            time.sleep(1.0)
+            for _ in range(2):       # the node may not vote yet just after its start
+                write(node, 2)
+                time.sleep(1.0)
             put_back(mesh, node, copy)
             await_true(lambda: node.lines(TOLD), "the node told that its disk was put back")
             write(other, 3)

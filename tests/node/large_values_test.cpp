@@ -237,6 +237,35 @@ TEST_CASE("a read of a value that nobody gives fails, and a watch waits for it",
     CHECK(must(mesh.answer<StateChange>(watch, 2)).entry.key == "later");
 }
 
+TEST_CASE("a watch passes all overwritten values that are missing after one wait", "[large]") {
+    LargeMesh mesh(3);
+    const std::size_t reader = mesh.strand(0, WriteStep::set("doc", large('a')));
+    const CallId watch = mesh.call(reader, WatchAsk{"doc", true});
+    for (const char letter : {'b', 'c', 'd'}) {
+        mesh.call(0, WriteAsk{{WriteStep::set("doc", large(letter))}});
+    }
+    must(mesh.write(0, WriteStep::del("doc")));
+    mesh.run(12s);
+    REQUIRE(mesh.answers(watch).size() == 1);
+    CHECK(must(mesh.answer<StateChange>(watch)).removed);
+}
+
+TEST_CASE("a download begins again after its first pieces have expired", "[large]") {
+    LargeMesh mesh(3);
+    const WriteAsk write{{WriteStep::set("doc", large('x'))}, {.copies = 3}};
+    mesh.call(0, write);
+    REQUIRE(mesh.run_until([&] { return mesh.pieces(1) == 1; }));
+    mesh.kill(0);
+    mesh.run(15s);
+    mesh.skip(11min);
+    REQUIRE(mesh.pieces(1) == 0);
+    mesh.start(0);
+    REQUIRE(mesh.is_ready_soon(0));
+    mesh.run(3s);
+    must(mesh.ask<Written>(0, write));
+    CHECK(mesh.pieces(1) == 3);
+}
+
 TEST_CASE("a node fetches a blob again if its own pieces are gone or a peer's are wrong",
           "[large]") {
     LargeMesh mesh(3);
@@ -324,7 +353,7 @@ TEST_CASE("an event whose data is missing holds up only its subject", "[large]")
     const std::size_t node = mesh.strand(0, WriteStep::publish({"raw", large('x'), "s"}));
     mesh.publish(node, "s", 1);
     mesh.publish(node, "t", 2);
-    auto consumer = mesh.join(node, {.since_ms = 0});
+    auto consumer = mesh.join(node, {.batch = GENERATE(1U, 10U), .since_ms = 0});
     const GroupWork other = mesh.next(consumer);
     CHECK(other.events.at(0).subject == "t");
     mesh.finish(consumer, other);
@@ -335,7 +364,21 @@ TEST_CASE("an event whose data is missing holds up only its subject", "[large]")
     CHECK((late.events.at(0).data == large('x')));
     CHECK(late.attempt == 1);
     mesh.finish(consumer, late);
+    const GroupWork last = late.events.size() > 1 ? late : mesh.next(consumer);
+    CHECK(last.events.back().data == Value(1));
+}
+
+TEST_CASE("an event whose data stays missing becomes a dead letter without data", "[large]") {
+    LargeMesh mesh(3);
+    const std::size_t node = mesh.strand(0, WriteStep::publish({"raw", large('x'), "s"}));
+    mesh.publish(node, "s", 1);
+    mesh.skip(11min);
+    mesh.run(3s);
+    auto consumer = mesh.join(node, {.since_ms = 0});
     CHECK(mesh.next(consumer).events.at(0).data == Value(1));
+    mesh.run(2s);
+    const auto dead = must(mesh.ask<DeadEventsAsk::Answer>(node, DeadEventsAsk{}));
+    CHECK(dead.events.at(0).event.data.is_null());
 }
 
 TEST_CASE("an acknowledged task keeps its large payload when its node dies", "[large]") {

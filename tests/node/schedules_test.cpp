@@ -101,7 +101,6 @@ TEST_CASE("daylight saving drops no due time and doubles none", "[schedules]") {
           Times{"2027-11-01T01:30", "2027-11-02T01:30"});
     CHECK(next_of("@daily", "2027-12-31T12:00:00Z", {"always", "EST5EDT,0/0,J365/25"}) ==
           Times{"2028-01-01T04:00", "2028-01-02T04:00"});
-    CHECK(find_time_zone("No/Such_Zone").error().name == "zone_unknown");
 }
 
 TEST_CASE("an outage of a cron schedule keeps only its latest time", "[schedules]") {

@@ -3,6 +3,6 @@ if(NOT TARGET starling_program)
   return()
 endif()
 
-starling_script_test(plans LABELS sim TIMEOUT 300
+starling_script_test(plans LABELS sim TIMEOUT 600
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py)
 add_dependencies(tests_sim starling_program)

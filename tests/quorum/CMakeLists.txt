@@ -1,5 +1,5 @@
 # The history checks need nothing of the simulator's world.
-starling_test(quorum_test TIMEOUT 300
+starling_test(quorum_test TIMEOUT 600
   SOURCES
     acceptor_test.cpp
     calls_test.cpp

@@ -126,11 +126,13 @@ sim::Scenario rolling_faults(std::uint64_t seed) {
         const std::uint64_t node = seed + turn;
         const std::string own = number(node % 3 + 1);
         const std::string others = number((node + 1) % 3 + 1) + ',' + number((node + 2) % 3 + 1);
-        const std::string faults[] = {"partition {" + own + "} | {" + others + '}',
-                                      "crash node " + own, "pause node " + own};
-        scenario.plan += "[at " + number(3000 + turn * 28'000 + random.below(4000)) + "ms] " +
-                         faults[(seed / 3 + turn) % 3] + " for " + number(6 + random.below(16)) +
-                         "s\n";
+        std::string partition = "partition {" + own;
+        partition.append("} | {").append(others).append("}");
+        const std::string faults[] = {partition, "crash node " + own, "pause node " + own};
+        const std::uint64_t lasts = 6 + random.below(16);
+        const std::uint64_t begins = 3000 + turn * 28'000 + random.below(4000);
+        scenario.plan += "[at " + number(begins) + "ms] " + faults[(seed / 3 + turn) % 3] +
+                         " for " + number(lasts) + "s\n";
     }
     return scenario;
 }

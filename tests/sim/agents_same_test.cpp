@@ -42,7 +42,7 @@ struct Tourist : Agent {
     }
 
     void two(Ctx& c) {
-        c.put("t/b", std::string(70'000, 'x'), [this, &c](const auto& put) {
+        c.put("t/b", std::string(16 * 1024 * 1024 + 1, 'x'), [this, &c](const auto& put) {
             c.note("log", outcome("too long", put));
             c.add("t/n", 4, [this, &c](const auto&) { three(c); });
         });

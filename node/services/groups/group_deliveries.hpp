@@ -172,6 +172,7 @@ private:
     void reject_broken(Work& work, const Turn& turn);
     // group_large_events.cpp. Returns false if the delivery must wait for the data of an event.
     [[nodiscard]] bool admit_large_events(Work& work, const Turn& turn);
+    void reject_without_data(Work& work, const Turn& turn);
     [[nodiscard]] bool time_out(std::uint64_t id, Work& work, const Turn& turn);
     void end_with_consumer(Work& work, const Turn& turn);
     void detach(Work& work, Stage stage, BootTime until);

@@ -2,6 +2,7 @@
 // is on this node. Until then it holds up its own subject, and uses no attempt.
 #include "node/blobs/blobs.hpp"
 #include "node/services/groups/group_deliveries.hpp"
+#include "node/services/groups/mail.hpp"
 
 #include <algorithm>
 
@@ -23,19 +24,11 @@ bool GroupDeliveries::admit_large_events(Work& work, const Turn& turn) {
         const auto blob = event ? BlobRef::from_value(event->data) : std::nullopt;
         if (!event || !blob) continue;
         bytes += blob->bytes;
-        const bool is_here = downloads.await(*blob, now);
-        if (is_here && bytes <= limits::blob_bytes) continue;
-        // The batch ends before this event.
-        SlotQueue& queue = partitions_[work.slot].queue;
+        if (downloads.await(*blob, now) && bytes <= limits::blob_bytes) continue;
         const bool is_missing = downloads.is_unavailable(*blob, BootTime{}, now);
         const bool is_lost = is_missing && event->age > missing_data_awaited;
-        const Duration pause = is_here      ? Duration{}
-                               : is_missing ? missing_data_poll
-                                            : coming_data_poll;
-        if (place == 0 && !is_lost) {
-            put_back(work, now + pause);
-            return false;
-        }
+        // The batch ends before this event, or is left with this event alone.
+        SlotQueue& queue = partitions_[work.slot].queue;
         const std::size_t kept = std::max<std::size_t>(place, 1);
         for (std::size_t later = kept; later < work.keys.size(); ++later) {
             if (work.is_announced) queue.tries_of(work.keys[later]).in_flight = false;
@@ -44,10 +37,25 @@ bool GroupDeliveries::admit_large_events(Work& work, const Turn& turn) {
         work.keys.resize(kept);
         work.events.resize(kept);
         if (place > 0) return true;
-        dead_letter(work.slot, work.keys, "no reachable node has the data of the event", turn);
+        if (is_lost) {
+            reject_without_data(work, turn);
+        } else {
+            put_back(work, now + (is_missing ? missing_data_poll : coming_data_poll));
+        }
         return false;
     }
     return true;
+}
+
+// A mailbox has no dead letters: the sender gets the receipt `undeliverable`.
+void GroupDeliveries::reject_without_data(Work& work, const Turn& turn) {
+    WorkReport report;
+    report.end = WorkEnd::reject;
+    report.reason = "no reachable node has its data";
+    if (!is_mail(consumers_.at(work.consumer).options.type)) {
+        return dead_letter(work.slot, work.keys, report.reason, turn);
+    }
+    partitions_[work.slot].settle(settled_by(work, report, turn.now.wall), turn.now.boot_time);
 }
 
 }  // namespace starling::node

@@ -1,6 +1,7 @@
 #include "node/services/groups/group_status.hpp"
 
 #include "base/blob_ref.hpp"
+#include "node/blobs/blobs.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/state/state_values.hpp"
@@ -87,7 +88,12 @@ void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, W
     Reading& reading = *reading_;
     if (reading.asked.dead) {
         for (const auto& [group, why] : reading.survey.rejections(event)) {
-            reading.asked.dead->events.push_back({group, why, event_of(event, number, now)});
+            CloudEvent shown = event_of(event, number, now);
+            // The list must not fail for data that is missing, or that many groups have rejected.
+            const auto blob = BlobRef::from_value(shown.data);
+            const bool is_full = reading.bytes > limits::response_bytes / 2;
+            if (blob && (is_full || !blobs_.store.has(*blob))) shown.data = {};
+            reading.asked.dead->events.push_back({group, why, std::move(shown)});
             reading.bytes += letter_bytes + whole_size(event.contents);
         }
         return;

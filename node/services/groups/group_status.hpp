@@ -27,7 +27,7 @@ public:
     using Asks = std::tuple<GroupsAsk, DeadEventsAsk>;
 
     explicit SurveyService(const Cores& cores)
-        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules) {}
+        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), blobs_(cores.blobs) {}
 
     void on(CallId call, const GroupsAsk& ask, const Turn& turn);
     void on(CallId call, const DeadEventsAsk& ask, const Turn& turn);
@@ -56,6 +56,7 @@ private:
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
+    const Blobs& blobs_;
     std::deque<Asked> asked_;
     std::optional<Reading> reading_;
     std::uint64_t imprint_ = 0;  // I2: of the last survey

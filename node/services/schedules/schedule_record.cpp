@@ -3,6 +3,7 @@
 #include "base/characters.hpp"
 #include "base/mutant.hpp"
 #include "crdt/operation.hpp"
+#include "node/kit/reserved.hpp"
 #include "node/kit/schedule_times.hpp"
 #include "node/services/tasks/task_values.hpp"
 
@@ -121,6 +122,11 @@ TaskOffer scheduled_offer(const ScheduleSpec& spec, const std::string& key) {
 }
 
 std::optional<Error> fault_in_schedule_name(const std::string& name) {
+    if (name.starts_with(reserved_prefix)) {
+        return schedule_malformed("schedule names that begin with starling/ are reserved",
+                                  "use the name alone, such as nightly")
+            .value();
+    }
     const bool is_text = first_broken(name) == std::string::npos;
     if (name.size() <= schedule_name_bytes && crdt::is_key(name) && is_text) return std::nullopt;
     return schedule_malformed(

@@ -50,6 +50,12 @@ void each_value(const crdt::View& view, const Visit& visit) {
     }
 }
 
+// A large value that a change has removed or displaced may be gone from every node, and the change
+// must not wait for it.
+Value former_value(const Bytes& bytes) {
+    return has_blob_marker(bytes) ? Value() : detail::unpacked(bytes);
+}
+
 quorum::Record notes_in(const Bytes& record) {
     return quorum::Record::without_value(record).value_or(quorum::Record());
 }
@@ -170,7 +176,7 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     if (settled) {
         told.entry = entry_of(*settled, now);
         for (const crdt::Sibling& each : settled->siblings) {
-            if (each.version != settled->version) told.lost.push_back(detail::unpacked(each.value));
+            if (each.version != settled->version) told.lost.push_back(former_value(each.value));
         }
         return told;
     }
@@ -178,7 +184,7 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     told.entry.key = change.key;
     told.entry.type = key_type_of(change.type);
     told.entry.conflicted = change.conflicted;
-    told.lost = detail::unpacked(change.lost);
+    for (const Bytes& each : change.lost) told.lost.push_back(former_value(each));
     if (change.type == crdt::Type::agreed && change.after) {
         const quorum::Record record = notes_in(*change.after);
         show_value_version(told.entry, record);
@@ -190,7 +196,7 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     } else if (change.contest) {
         told.entry.values = entry_of(*change.contest, now).values;
     } else if (value) {
-        told.entry.values.push_back(detail::unpacked(*value));
+        told.entry.values.push_back(told.removed ? former_value(*value) : detail::unpacked(*value));
     }
     return told;
 }
