@@ -26,24 +26,51 @@ bool GivenSnapshots::Given::covers(const Dot& dot) const {
 
 void GivenSnapshots::on_wanted(const NodeId& from, const SnapshotWanted& wanted, Moment now,
                                Effects& out) {
-    auto place = given_.find(from);
     if (wanted.part == 0) {
-        std::uint64_t& begun = begun_[from];
-        if (STARLING_MUTANT(153, wanted.number <= begun, false)) return;  // I4
-        if (place == given_.end() && given_.size() >= limits::snapshots_given) return;
-        begun = wanted.number;
-        Given fresh;
-        fresh.number = wanted.number;
-        fresh.moment = origins_.all();
-        fresh.next.emplace();
-        place = given_.insert_or_assign(from, std::move(fresh)).first;
+        Request& request = requests_[from];
+        if (STARLING_MUTANT(153, wanted.number <= request.number, false)) return;  // I4
+        request = {wanted.number, now.boot_time + limits::snapshot_patience};
+        given_.erase(from);
+        return;
     }
+    const auto place = given_.find(from);
     if (place == given_.end()) return;
-    Given& given = place->second;
-    if (given.number != wanted.number || given.part != wanted.part) return;
+    const Given& given = place->second;
+    if (given.number == wanted.number && given.part == wanted.part) send_part(from, now, out);
+}
+
+// I5.
+std::optional<NodeId> GivenSnapshots::next_to_start() const {
+    if (given_.size() >= limits::snapshots_given) return std::nullopt;
+    std::optional<NodeId> next;
+    BootTime earliest{};
+    for (const auto& [taker, request] : requests_) {
+        if (!request.waits_until || (next && earliest <= *request.waits_until)) continue;
+        next = taker;
+        earliest = *request.waits_until;
+    }
+    return next;
+}
+
+void GivenSnapshots::start_waiting(Moment now, Effects& out) {
+    while (const auto taker = next_to_start()) {
+        Request& request = requests_.at(*taker);
+        const bool has_expired = request.waits_until <= now.boot_time;
+        request.waits_until.reset();
+        if (has_expired) continue;
+        Given& given = given_[*taker];
+        given.number = request.number;
+        given.moment = origins_.all();
+        given.next.emplace();
+        send_part(*taker, now, out);
+    }
+}
+
+void GivenSnapshots::send_part(const NodeId& taker, Moment now, Effects& out) {
+    Given& given = given_.at(taker);
     given.expires = now.boot_time + limits::snapshot_patience;
 
-    Snapshot part{wanted.number, given.part++, false, {}, {}};
+    Snapshot part{given.number, given.part++, false, {}, {}};
     std::vector<Bytes> slots;
     if (!given.heads_told) {
         given.add_heads(part);
@@ -53,8 +80,8 @@ void GivenSnapshots::on_wanted(const NodeId& from, const SnapshotWanted& wanted,
         part.is_last = !given.next && given.ready.empty();
     }
     part.slots.assign(slots.begin(), slots.end());
-    out.send(from, part);
-    if (part.is_last) given_.erase(place);
+    out.send(taker, part);
+    if (part.is_last) given_.erase(taker);
 }
 
 void GivenSnapshots::Given::add_heads(Snapshot& part) {

@@ -11,6 +11,8 @@
 //   I3  One snapshot a taker, snapshots_given in all; one that nobody reads on ends after
 //       snapshot_patience.
 //   I4  A snapshot has one moment: the first question for it counts once, however often it comes.
+//   I5  A request that cannot start at once waits, in order of arrival, for as long as its sender
+//       does: snapshot_patience.
 //
 // Not thread safe.
 #pragma once
@@ -34,14 +36,21 @@ public:
     GivenSnapshots(const Origins& origins, const Values& values)
         : origins_(origins), values_(values) {}
 
-    // Answers with the next part; not at all when the question fits to no snapshot.
+    // Answers with the next part; not at all when the question fits to no snapshot.  A request
+    // for the first part waits for start_waiting().
     void on_wanted(const NodeId& from, const SnapshotWanted& wanted, Moment now, Effects& out);
+
+    // Whether a request waits and a place is free.
+    [[nodiscard]] bool can_start() const { return next_to_start().has_value(); }
+
+    // Sends the first part for as many waiting requests as there are free places.
+    void start_waiting(Moment now, Effects& out);
 
     void on_row_gone(const SlotKey& key, const Row& row) override;
 
     void on_peer_lost(const NodeId& peer) {
         given_.erase(peer);
-        begun_.erase(peer);
+        requests_.erase(peer);
     }
 
     void on_tick(BootTime now);
@@ -73,10 +82,18 @@ private:
         [[nodiscard]] std::vector<Bytes> take_slots();
     };
 
+    struct Request {
+        std::uint64_t number = 0;             // a taker's numbers rise
+        std::optional<BootTime> waits_until;  // nothing: it has started or expired
+    };
+
+    [[nodiscard]] std::optional<NodeId> next_to_start() const;
+    void send_part(const NodeId& taker, Moment now, Effects& out);
+
     const Origins& origins_;
     const Values& values_;
     std::map<NodeId, Given> given_;
-    std::map<NodeId, std::uint64_t> begun_;  // the highest number; a taker's numbers rise
+    std::map<NodeId, Request> requests_;  // the latest of each taker
 };
 
 }  // namespace starling::crdt

@@ -34,8 +34,8 @@ public:
     void want(const Origin& origin, std::uint64_t to, const NodeId& holder);
     // The origin is at `counter` now.
     void moved(const Origin& origin, std::uint64_t counter);
-    // What was asked for came, and waits for another origin: the question is answered, its place
-    // free.
+    // What was asked for came and waits for another origin, or has left the peer's log: the
+    // question is answered, its place free.
     void parked(const Origin& origin);
     void forget(const Origin& origin);
 
@@ -70,7 +70,7 @@ private:
     std::map<std::uint64_t, Origin> idle_;  // goals that are not asked for, by turn (I4)
     std::uint64_t turns_ = 0;
     std::set<Origin> asked_;
-    std::set<Origin> resting_;  // answered, but what came waits: asked again once the origin moves
+    std::set<Origin> resting_;  // answered without progress: asked again once the origin moves
     std::map<NodeId, std::size_t> asked_of_;
 };
 

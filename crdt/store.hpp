@@ -380,6 +380,7 @@ private:
     void join(const SlotKey& key, Effects& out);
     void join_key(std::string_view key, Effects& out);
     void join_some(Effects& out);
+    [[nodiscard]] bool can_start_snapshot() const;
 
     SigningKey key_;
     Origin own_;

@@ -48,19 +48,23 @@ void Store::keep_to_budget(Moment now, Effects& out) {
 void Store::on_log_gone(const NodeId& from, const LogGone& message, Moment now, Effects& out) {
     const bool is_asked = pulls_.wants(message.origin) && !origins_.is_frozen(message.origin) &&
                           !origins_.is_retired(message.origin);
-    if (!is_asked || taken_.is_copying() || taken_.is_joining()) return;
-    taken_.begin(from, now, out);
+    if (!is_asked) return;
+    if (!taken_.is_copying() && !taken_.is_joining()) taken_.begin(from, now, out);
+    pulls_.parked(message.origin);
+    ask_on(now, out);
 }
 
 void Store::on_snapshot_wanted(const NodeId& from, const SnapshotWanted& message, Moment now,
                                Effects& out) {
     seal(out);
-    if (message.part == 0) {
-        // Rows and vector must go together.  Whoever gets no answer asks again, here or elsewhere.
-        if (taken_.staged() <= limits::slots_joined_per_turn) join_some(out);
-        if (STARLING_MUTANT(234, taken_.is_joining(), false)) return;
-    }
+    if (message.part == 0 && taken_.staged() <= limits::slots_joined_per_turn) join_some(out);
     given_.on_wanted(from, message, now, out);
+    if (can_start_snapshot()) given_.start_waiting(now, out);
+}
+
+// Rows and vector must go together, so requests wait while a snapshot is being joined.
+bool Store::can_start_snapshot() const {
+    return !STARLING_MUTANT(234, taken_.is_joining(), false) && given_.can_start();
 }
 
 bool Store::on_snapshot(const NodeId& from, const Snapshot& message, std::span<const NodeId> links,

@@ -115,7 +115,7 @@ TEST_CASE("a disk that is behind gets only slots that are used", "[crdt][pace]")
     CHECK(world.store(bob).staged() == staged - 1);
 }
 
-TEST_CASE("a node gives no snapshot while it has much of one to join", "[crdt][pace]") {
+TEST_CASE("a node gives a snapshot only after it has joined the one it took", "[crdt][pace]") {
     Behind world(short_log);
     world.run_until_joining_is(true);
     const std::size_t staged = world.store(bob).staged();
@@ -126,7 +126,8 @@ TEST_CASE("a node gives no snapshot while it has much of one to join", "[crdt][p
     CHECK(world.traced(eve, Event::snapshot_came) == 0);
     world.run_until_joining_is(false);
     world.sync();
-    world.advance(limits::snapshot_patience);
+    world.run();
+    CHECK(world.traced(eve, Event::snapshot_came) == 1);  // without a second request
     REQUIRE(world.settle());
     CHECK(world.shown(eve) == world.shown(ann));
 }

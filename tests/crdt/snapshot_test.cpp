@@ -3,7 +3,12 @@
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
+#include <chrono>
+#include <iterator>
 #include <string>
+#include <utility>
+#include <vector>
 
 namespace starling::crdt::snapshot_test {
 namespace {
@@ -227,6 +232,101 @@ TEST_CASE("a question that comes twice moves no snapshot that has begun", "[crdt
     REQUIRE(world.settle());
     CHECK(world.traced(bob, Event::snapshot_came) > 0);
     CHECK(world.shown(bob) == world.shown(ann));
+}
+
+// Every snapshot place of ann is in use, and two more nodes have asked her: `first`, then `second`.
+struct Crowd : World {
+    static constexpr std::size_t second = limits::snapshots_given + 1;
+    static constexpr std::size_t first = second + 1;
+
+    Crowd() : World(first + 1, budget) {
+        cut_off(*this, ann);
+        write_much(*this, ann);
+        heal();
+        ticks = false;
+        for (std::size_t node = 1; node <= limits::snapshots_given; ++node) ask(node);
+        advance(limits::snapshot_patience / 2);
+        ask(first);
+        advance(std::chrono::milliseconds{1});
+        ask(second);
+    }
+
+    // Ann's response goes to `held`.
+    void ask(std::size_t node) {
+        step(node,
+             [&](Store& store, Effects& out) { store.on_reconcile(id(ann), now(node), out); });
+        while (!flying().empty() && flying().front().kind != Kind::snapshot) deliver(0);
+        REQUIRE(traced(node, Event::snapshot_begun) == 1);
+        std::ranges::copy(std::exchange(flying(), {}), std::back_inserter(held));
+    }
+
+    void lose(std::size_t node) { store(ann).on_peer_lost(id(node)); }
+
+    // Ticks ann if she is due, and returns the nodes that she has sent a part to.
+    std::vector<std::size_t> served() {
+        const auto due = store(ann).next_deadline();
+        if (due && *due <= now(ann).boot_time) tick(*this, ann);
+        std::vector<std::size_t> nodes;
+        for (const Flight& flight : flying()) {
+            if (flight.kind == Kind::snapshot) nodes.push_back(flight.to);
+        }
+        return nodes;
+    }
+
+    std::vector<Flight> held;
+};
+
+TEST_CASE("a request for a snapshot waits for a free place", "[crdt][snapshot]") {
+    Crowd world;
+    REQUIRE(world.held.size() == limits::snapshots_given);
+    REQUIRE(world.served().empty());
+    SECTION("until a transfer completes") {
+        world.flying().push_back(world.held.front());
+        world.deliver_all();
+        CHECK(world.traced(Crowd::first, Event::snapshot_came) == 1);
+        CHECK(world.traced(Crowd::second, Event::snapshot_came) == 1);
+        CHECK(world.shown(Crowd::second) == world.shown(ann));
+    }
+    SECTION("until a taker is lost, in order of arrival") {
+        world.lose(bob);
+        CHECK(world.served() == std::vector{Crowd::first});
+    }
+    SECTION("until transfers time out") {
+        world.advance(limits::snapshot_patience / 2);
+        CHECK(world.served() == std::vector{Crowd::first, Crowd::second});
+    }
+    SECTION("unless its sender is lost") {
+        world.lose(Crowd::first);
+        world.lose(bob);
+        CHECK(world.served() == std::vector{Crowd::second});
+    }
+    SECTION("unless its sender has given up") {
+        world.advance(limits::snapshot_patience);
+        CHECK(world.served().empty());
+        CHECK_FALSE(world.store(ann).next_deadline());
+    }
+}
+
+TEST_CASE("ranges that left a peer's log delay no other range", "[crdt][snapshot]") {
+    World world(2, budget);
+    world.cut(ann, bob);
+    const std::size_t origins = 2 * limits::pulls;
+    for (std::size_t i = 0; i < origins; ++i) {
+        world.restart(ann);
+        world.must_write(ann, Operation::assign(key_of(i), text("old")));
+    }
+    write_much(world, ann);
+    world.heal();
+    world.step(bob, [&](Store& store, Effects& out) {
+        store.on_reconcile(world.id(ann), world.now(bob), out);
+    });
+    while (!world.flying().empty()) {
+        world.deliver(0);
+        std::erase_if(world.flying(),
+                      [](const Flight& each) { return each.kind == Kind::snapshot; });
+    }
+    CHECK(world.traced(bob, Event::snapshot_begun) == 1);
+    CHECK(world.traced(bob, Event::range_wanted) == origins);  // each of them once
 }
 
 TEST_CASE("a giver that starts anew costs time and nothing else", "[crdt][snapshot]") {
