@@ -1,17 +1,22 @@
 target_sources(starling_auction PRIVATE
+  alarms.cpp
   announcer.cpp
   announcer_awards.cpp
   announcer_ends.cpp
   announcer_gates.cpp
   announcer_ledger.cpp
+  announcer_moves.cpp
   announcer_quotes.cpp
   announcer_rounds.cpp
   announcer_seats.cpp
+  announcer_steps.cpp
   auctions.cpp
   auctions_answers.cpp
   auctions_bids.cpp
   auctions_gates.cpp
+  auctions_news.cpp
   auctions_seats.cpp
+  auctions_steps.cpp
   bid_archive.cpp
   bid_values.cpp
   bids.cpp
@@ -19,12 +24,18 @@ target_sources(starling_auction PRIVATE
   custodian.cpp
   custodian_contents.cpp
   custodian_copies.cpp
+  custodian_steps.cpp
   custodian_upkeep.cpp
+  custodian_waits.cpp
   digest_messages.cpp
   digests.cpp
+  dormant_tasks.cpp
   finished_tasks.cpp
   late_answers.cpp
   ledger.cpp
+  log_messages.cpp
+  log_reads.cpp
+  log_writer.cpp
   long_results.cpp
   market.cpp
   market_rounds.cpp
@@ -32,6 +43,7 @@ target_sources(starling_auction PRIVATE
   messages.cpp
   participant.cpp
   participant_reports.cpp
+  participant_steps.cpp
   participant_workers.cpp
   pickups.cpp
   piece_list.cpp
@@ -44,6 +56,7 @@ target_sources(starling_auction PRIVATE
   round.cpp
   search.cpp
   seat_messages.cpp
+  step_log.cpp
   tally.cpp
   task.cpp
   timing.cpp

@@ -38,6 +38,7 @@ TaskState state_of(const Work& work) {
         case Stage::recording:
         case Stage::joining:
         case Stage::granting:
+        case Stage::writing:
         case Stage::open:
             return TaskState::waiting;
         case Stage::collecting:
@@ -58,7 +59,7 @@ WaitReason reason_of(const Work& work) {
     }
     // The asker of a transient task reports why it was waiting when its time ran out.
     if (work.record.spec.transient && work.intent == Intent::bury) return work.reason;
-    if (work.stage == Stage::granting) return WaitReason::settling;
+    if (work.stage == Stage::granting || work.stage == Stage::writing) return WaitReason::settling;
     return work.stage == Stage::open ? work.reason : WaitReason::none;
 }
 
@@ -78,6 +79,9 @@ TaskView show(const Work& work) {
     if (attempt != nullptr) view.worker = attempt->worker.agent;
     view.permille = work.permille;
     view.text = work.note;
+    if (work.stage != Stage::running) return view;
+    view.is_stuck = work.is_stuck;
+    view.waits = work.handler_waits;
     return view;
 }
 
@@ -99,10 +103,10 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
         join_calls(*known, call, now.boot_time);
         return {OfferVerdict::taken, SpecFault::none, task};
     }
-    if (works_.size() >= limits::auctions_open) return {OfferVerdict::overloaded, {}, {}};
+    if (works_.size() - woken_ >= limits::auctions_open) return {OfferVerdict::overloaded, {}, {}};
     ++offered_;
     const HomeTag home{1, self, boot, terms_ + 1, life_after(task)};
-    Record record{task, spec, self, wall_ms(now.wall), home, {}, {}};
+    Record record{task, spec, self, wall_ms(now.wall), home, {}, {}, home.life};
     if (spec.key.empty()) record.custodians = shared_.members.custodians(task, limits::custodians);
     Work& work = begin(record, now);
     work.epoch = record.first_epoch();
@@ -163,9 +167,14 @@ void Announcer::forget(CallId call) {
     }
 }
 
-void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
-    if (find(custody.record.id) != nullptr) return;
-    if (works_.size() >= limits::auctions_open) return;  // the custodian asks again later
+void Announcer::forget(CallId call, const TaskId& task) {
+    Work* work = find(task);
+    if (work == nullptr) return;
+    std::erase(work->offers, call);
+    std::erase(work->waits, call);
+}
+
+Work& Announcer::take_over(const Custody& custody, Moment now) {
     Work& work = begin(custody.record, now);
     work.epoch = custody.highest;
     work.attempts = custody.attempts;
@@ -173,6 +182,13 @@ void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
     work.rest_until = rest_left(attempts_since(custody.attempts, custody.record.home.life), now);
     work.acknowledged = now.boot_time;
     work.awarded_before = true;
+    return work;
+}
+
+void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
+    if (find(custody.record.id) != nullptr) return;
+    if (works_.size() - woken_ >= limits::auctions_open) return;  // the custodian asks again later
+    Work& work = take_over(custody, now);
     ++shared_.counters.adopted;
     out.trace(Event::task_adopted, work.record.id.prefix(), work.epoch.round,
               work.epoch.granter.prefix());
@@ -244,6 +260,7 @@ void Announcer::act(Work& work, Moment now, Effects& out) {
         case Stage::recording:
         case Stage::joining:
         case Stage::granting:
+        case Stage::writing:
         case Stage::storing:
             send_ledger(work, now, out);
             if (!work.rivals.empty()) judge_rivals(work, now, out);
@@ -296,7 +313,7 @@ void Announcer::conclude(Work& work, const Outcome& outcome, Moment now, Effects
     }
     note_finished(work, now.boot_time);
     // A client that sees the letter may try it again at once, anywhere.
-    if (outcome.ending == Ending::dead) notes_at_ = now.boot_time;
+    if (outcome.ending == Ending::dead || work.is_awaited) notes_at_ = now.boot_time;
     report_end(work, outcome);
     tell_participants(work, outcome, out);
     answer_calls(work, outcome);

@@ -16,6 +16,8 @@
 //   I8  A result of which a majority of the custodians finds no pieces is given up, and the task
 //       done again, unless one of them shows the result under the next epoch.
 //   I9  The votes of a majority on a task with a key are all of one electorate.
+//  I10  A task with a step log is awarded only after a majority has stored its greatest head under
+//       the epoch of the award.
 //
 // Not thread safe.
 #pragma once
@@ -58,6 +60,7 @@ public:
     // True when this node runs the task: `call` gets a CancelAnswer.
     bool cancel(const TaskId& task, const Cancellation& asked, Moment now, Effects& out);
     void forget(CallId call);
+    void forget(CallId call, const TaskId& task);
     // A program at another node waits for the task: its query is answered again at the end.
     void watch(const NodeId& from, const Query& query);
 
@@ -87,6 +90,10 @@ public:
     void adopt(const Custody& custody, Moment now, Effects& out);
     void adopt_to_cancel(const Record& record, const Cancellation& asked, Moment now, Effects& out);
 
+    // Takes a suspended task over. Returns false if this node is still busy with it.
+    bool wake(const Custody& custody, Wakeup wakeup, Moment now, Effects& out);
+
+    Verdict on_log_written(const NodeId& from, const LogWritten& message, Moment now, Effects& out);
     Verdict on_granted(const NodeId& from, const GrantAnswer& message, Moment now, Effects& out);
     Verdict on_stored(const NodeId& from, const StoredResult& message, Moment now, Effects& out);
     Verdict on_propose(const NodeId& from, const Propose& message, Moment now, Effects& out);
@@ -140,6 +147,8 @@ public:
 
     [[nodiscard]] std::size_t open_count() const { return works_.size(); }
 
+    [[nodiscard]] std::size_t woken_count() const { return woken_; }
+
     [[nodiscard]] std::size_t waiting_count() const;
     [[nodiscard]] std::optional<TaskView> view(const TaskId& task, BootTime now) const;
     [[nodiscard]] std::vector<TaskView> views_after(const TaskId& after, ListFilter filter,
@@ -159,6 +168,7 @@ private:
     // announcer.cpp
     [[nodiscard]] Work* find(const TaskId& task);
     Work& begin(const Record& record, Moment now);
+    Work& take_over(const Custody& custody, Moment now);
     Work& begin_again(const DeadLetter& letter, Moment now);
     [[nodiscard]] std::uint32_t life_after(const TaskId& ended) const;
     void join_calls(Work& work, CallId call, BootTime now);
@@ -186,6 +196,7 @@ private:
     [[nodiscard]] bool is_own(const Epoch& epoch) const;
     [[nodiscard]] Epoch next_epoch(const Work& work) const;
     void ask(Work& work, Intent intent, Moment now, Effects& out);
+    void take_next_epoch(Work& work, Intent intent, BootTime now, Effects& out);
     void send_ledger(Work& work, Moment now, Effects& out);
     [[nodiscard]] std::vector<NodeId> audience(const Work& work, BootTime now) const;
     void widen(Work& work, Moment now, Effects& out);
@@ -219,6 +230,13 @@ private:
     void on_unknown(Work& work, const NodeId& from, BootTime now, Effects& out);
     void on_forgotten(Work& work, const Epoch& ended, Moment now, Effects& out);
     void begin_next_life(Work& work, const Epoch& ended, Moment now, Effects& out);
+
+    // announcer_steps.cpp
+    static void note_head(Work& work, const HeadPtr& head);
+    [[nodiscard]] static Attempts counted_attempts(const Work& work);
+    [[nodiscard]] bool store_head(Work& work, Moment now, Effects& out);
+    void on_head_stored(Work& work, Moment now, Effects& out);
+    void leave_suspended(Work& work, Effects& out);
 
     // announcer_rounds.cpp
     void open(Work& work, Moment now, Effects& out);
@@ -268,6 +286,7 @@ private:
     std::uint64_t offered_ = 0;
     std::uint64_t terms_ = 0;
     std::map<TaskId, Work> works_;
+    std::size_t woken_ = 0;  // of these
     Timers<TaskId> timers_;
     // Tasks that wait for a worker, by skill, lowest order first.
     std::map<std::string, std::set<std::pair<std::int64_t, TaskId>>, std::less<>> queues_;

@@ -29,7 +29,9 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     work.permit = Permit::none;
     work.permille = 0;
     work.note.clear();
-    const Attempts earlier = attempts_since(work.attempts, work.record.home.life);
+    work.is_stuck = false;
+    work.handler_waits.clear();
+    const Attempts earlier = counted_attempts(work);
     Attempt& attempt = attempt_of(work.attempts, work.epoch, bid.node);
     attempt.failures_before = static_cast<std::uint32_t>(failures_in(earlier));
     attempt.lost_before = static_cast<std::uint32_t>(lost_in(earlier));
@@ -52,7 +54,7 @@ void Announcer::send_award(const Work& work, BootTime now, Effects& out) const {
     out.send(work.winner->node,
              AcceptProposal{work.record, work.epoch, work.winner->boot, shared_.timing.lease,
                             work.winner->task, left_until(work.deadline, now),
-                            runs_in(work.attempts) + 1, work.winner->chosen});
+                            runs_in(work.attempts) + 1, work.winner->chosen, work.head});
 }
 
 bool Announcer::is_winner(const Work& work, const NodeId& from, const Epoch& epoch) {
@@ -103,6 +105,8 @@ std::optional<Verdict> Announcer::on_renew(const NodeId& from, const Renew& mess
         if (work->stage == Stage::awarded) run(*work, now, out);  // its agree was lost
         work->permille = message.permille;
         work->note = message.note;
+        work->is_stuck = message.is_stuck;
+        work->handler_waits = message.waits;
         work->lease_until = now.boot_time + shared_.timing.lease_judged();
         work->act_at = std::min(work->lease_until, work->run_until);
         arm(*work);
@@ -158,9 +162,9 @@ void Announcer::lose(Work& work, AttemptEnd end, Moment now, Effects& out) {
 
 void Announcer::try_again(Work& work, Moment now, Effects& out) {
     work.runners_up.clear();
-    const Attempts tried = attempts_since(work.attempts, work.record.home.life);
-    if (auto reason = given_up(tried, work.record.spec.attempts_max)) {
+    if (auto reason = given_up(counted_attempts(work), work.record.spec.attempts_max)) {
         bury(work, std::move(*reason), now, out);
+        work.is_out_of_attempts = true;
     } else {
         ask(work, Intent::award, now, out);
     }
@@ -196,6 +200,9 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
         case FailureReason::stopped:
             lose(*work, AttemptEnd::stopped, now, out);
             return Verdict::done;
+        case FailureReason::suspended:
+            leave_suspended(*work, out);
+            return Verdict::done;
         case FailureReason::failed:
             end_attempt(*work, message.retry_after ? AttemptEnd::postponed : AttemptEnd::failed,
                         message.text, now);
@@ -220,7 +227,7 @@ Verdict Announcer::on_failure(const NodeId& from, const Failure& message, Moment
 void Announcer::rest(Work& work, Attempt& failed, std::optional<Duration> asked, BootTime now) {
     const TaskSpec& spec = work.record.spec;
     const bool says_when = asked && *asked > Duration{0};
-    const std::size_t rests = rests_in(attempts_since(work.attempts, work.record.home.life));
+    const std::size_t rests = rests_in(counted_attempts(work));
     failed.rest = says_when ? *asked
                             : rest_after_failure(rng_, shared_.timing, rests,
                                                  {spec.backoff_min, spec.backoff_max});
@@ -237,7 +244,7 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
     if (shared_.digests.on_told(from, work->record.spec.skill, message.free)) {
         look_everywhere_ = true;
     }
-    if (!may_report(*work, from, message.epoch)) {
+    if (!may_report(*work, from, message.epoch) || !work->record.spec.check.empty()) {
         answer(InformVerdict::stale);
         return Verdict::not_invited;
     }
@@ -257,7 +264,8 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
     }
     // Late, but nobody else was awarded it yet: not run again.
     const bool unawarded = work->stage == Stage::open || work->stage == Stage::collecting;
-    const bool asking = work->stage == Stage::granting && !work->outcome;
+    const bool is_asked = work->stage == Stage::granting || work->stage == Stage::writing;
+    const bool asking = is_asked && !work->outcome;
     if (message.epoch < work->epoch && work->intent != Intent::cancel && (unawarded || asking)) {
         note_run(work->attempts, message.epoch, from);
         leave_round(*work, out);

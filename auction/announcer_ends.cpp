@@ -103,6 +103,7 @@ void Announcer::erase(const TaskId& task) {
     leave_queue(work);
     if (work.round) --collecting_[work.record.spec.skill];
     if (gated_.contains(work.record.spec.skill)) gate_news_.push_back(task);
+    if (work.is_woken) --woken_;
     timers_.clear(task);
     works_.erase(task);
 }
@@ -125,7 +126,23 @@ void Announcer::flush_notes(Effects& out) {
     }
 }
 
+// A custodian knows that the outcome was accepted: those that missed the news are told, and those
+// that took the record from this node just now.
+void Announcer::spread_accepted(const Work& work, const Held& held, Effects& out) const {
+    const StoreResult news{work.record.id, work.record.home, held, true, work.attempts};
+    for (const NodeId& node : work.record.custodians) {
+        if (shared_.members.is_alive(node)) out.send(node, news);
+    }
+}
+
 // ----------------------------------------------------------------------------------- dead letters
+
+void Announcer::bury(Work& work, std::string reason, Moment now, Effects& out) {
+    work.is_out_of_attempts = false;
+    work.reason_given = cut_text(std::move(reason));
+    if (const auto shown = view(work.record.id, now.boot_time)) work.reason = shown->reason;
+    ask(work, Intent::bury, now, out);
+}
 
 // The asker of a transient task needs to know which agent it should not ask again.
 Outcome Announcer::given_up_outcome(const Work& work) const {
@@ -139,7 +156,7 @@ Outcome Announcer::given_up_outcome(const Work& work) const {
 // Custodians may not have heard yet that the task is a dead letter.
 std::uint32_t Announcer::life_after(const TaskId& ended) const {
     const auto known = concluded_.find(ended);
-    if (known == concluded_.end()) return 0;
+    if (known == concluded_.end() || parent_in(known->second.view.key)) return 0;
     const Outcome& outcome = known->second.news.held.outcome;
     return outcome.ending == Ending::dead ? outcome.origin.next_life() : 0;
 }

@@ -42,6 +42,11 @@ Epoch Announcer::next_epoch(const Work& work) const {
 
 // A fresh epoch, above every one seen: whatever was awarded before counts no longer.
 void Announcer::ask(Work& work, Intent intent, Moment now, Effects& out) {
+    take_next_epoch(work, intent, now.boot_time, out);
+    send_ledger(work, now, out);
+}
+
+void Announcer::take_next_epoch(Work& work, Intent intent, BootTime now, Effects& out) {
     leave_round(work, out);
     const bool ends = intent == Intent::cancel || intent == Intent::bury;
     if (ends && work.winner && work.intent == Intent::award) {
@@ -51,8 +56,8 @@ void Announcer::ask(Work& work, Intent intent, Moment now, Effects& out) {
     work.intent = intent;
     work.epoch = next_epoch(work);
     work.found.reset();
-    enter(work, Stage::granting, now.boot_time);
-    send_ledger(work, now, out);
+    work.head.reset();
+    enter(work, Stage::granting, now);
 }
 
 // Everything still unanswered in this stage, and again after a while.
@@ -103,6 +108,8 @@ void Announcer::send_one(const Work& work, const NodeId& to, BootTime now, Effec
     const TaskId task = work.record.id;
     if (work.stage == Stage::granting) {
         out.send(to, Grant{task, work.record.home, work.epoch, work.attempts});
+    } else if (work.stage == Stage::writing) {
+        out.send(to, LogWrite{task, work.head, work.segment});
     } else if (work.stage == Stage::storing) {
         STARLING_ASSERT(work.outcome.has_value());
         const Held held{work.epoch, *work.outcome};
@@ -138,6 +145,7 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
         on_ended(*work, message, now, out);
         return Verdict::done;
     }
+    if (work->stage == Stage::writing) return Verdict::too_late;
     if (message.verdict == GrantVerdict::granted) {
         // Whoever held a rival holds it no more.
         work->rivals.erase(from);
@@ -147,7 +155,7 @@ Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Mo
 }
 
 // A key protects from doing a thing twice, not from doing it at all: when it is offered again its
-// dead letter is retried.
+// dead letter is retried. A parent offers its subtasks again in every run, which retries nothing.
 void Announcer::on_ended(Work& work, const GrantAnswer& message, Moment now, Effects& out) {
     const Outcome& outcome = message.held->outcome;
     const bool fresh = work.stage == Stage::recording && !work.acknowledged;
@@ -161,7 +169,7 @@ void Announcer::on_ended(Work& work, const GrantAnswer& message, Moment now, Eff
     if (message.record && is_other_work(work.record.spec, message.record->spec)) {
         answer_offers(work, AckVerdict::other_work);
     } else if (outcome.ending == Ending::dead && !work.offers.empty() &&
-               outcome.origin.life() < Epoch::last_life) {
+               outcome.origin.life() < Epoch::last_life && !parent_in(work.record.spec.key)) {
         return begin_next_life(work, outcome.origin, now, out);
     }
     answer_calls(work, outcome);
@@ -177,6 +185,7 @@ Verdict Announcer::on_grant_verdict(Work& work, const NodeId& from, const GrantA
                 break;
             }
             work.acks.insert(from);
+            note_head(work, message.head);
             if (message.held && message.held->epoch.life() >= work.record.home.life &&
                 (!work.found || work.found->epoch < message.held->epoch)) {
                 work.found = message.held;
@@ -241,6 +250,8 @@ void Announcer::on_majority(Work& work, Moment now, Effects& out) {
         store(work, work.found->outcome, now, out);  // never another one
     } else if (work.outcome) {
         store(work, *work.outcome, now, out);
+    } else if (work.stage == Stage::writing) {
+        on_head_stored(work, now, out);
     } else {
         follow_intent(work, now, out);
     }
@@ -248,6 +259,12 @@ void Announcer::on_majority(Work& work, Moment now, Effects& out) {
 
 void Announcer::follow_intent(Work& work, Moment now, Effects& out) {
     const NodeId& self = shared_.members.self();
+    if (work.intent == Intent::bury && work.is_out_of_attempts &&
+        !given_up(counted_attempts(work), work.record.spec.attempts_max)) {
+        work.intent = Intent::award;
+    }
+    const bool runs = work.intent == Intent::award || work.intent == Intent::resume;
+    if (runs && store_head(work, now, out)) return;
     switch (work.intent) {
         case Intent::award:
             if (work.runners_up.empty()) {
@@ -306,7 +323,7 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
         const TaskSpec spec = work.record.spec;
         std::vector<CallId> offers;
         const bool can_offer = !spec.key.empty() && fault_of(spec) == SpecFault::none &&
-                               works_.size() <= limits::auctions_open;
+                               works_.size() - woken_ <= limits::auctions_open;
         if (!work.is_held && can_offer) offers.swap(work.offers);
         hand_over(work);
         for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out));
@@ -314,7 +331,12 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
     }
     if (!own && !late) work.previous = highest;
     work.epoch = highest;
-    ask(work, work.intent, now, out);
+    if (gone || own || late || work.contests++ == 0) return ask(work, work.intent, now, out);
+    // The other node may be cancelling too. Without a pause, neither could store its outcome.
+    take_next_epoch(work, work.intent, now.boot_time, out);
+    const Duration longest = resend_after(rng_, shared_.timing, work.contests - 2);
+    work.act_at = now.boot_time + rng_.between(longest / 4, longest);
+    arm(work);
 }
 
 // Several nodes were offered one key.
@@ -373,19 +395,6 @@ void Announcer::join(Work& work, const Record& record, Moment now, Effects& out)
     send_ledger(work, now, out);
 }
 
-// The task lives with other custodians now.
-void Announcer::move(Work& work, const Record& record, Moment now, Effects& out) {
-    if (record.id != work.record.id || !record.home.replaces(work.record.home)) return;
-    moved_.push_back(record);
-    if (work.intent != Intent::cancel) {
-        ++shared_.counters.superseded;
-        hand_over(work);
-        return;
-    }
-    take_record(work, record, now.boot_time);
-    ask(work, work.intent, now, out);
-}
-
 void Announcer::count_refusal(Work& work, const NodeId& from, Effects& out) {
     work.refusals.insert(from);
     const std::size_t left = work.record.custodians.size() - work.refusals.size();
@@ -420,6 +429,7 @@ Verdict Announcer::on_stored(const NodeId& from, const StoredResult& message, Mo
         case StoreVerdict::stored:
             work->acks.insert(from);
             work->refusals.erase(from);
+            work->is_awaited = work->is_awaited || message.is_awaited;
             on_majority(*work, now, out);
             break;
         case StoreVerdict::lacking:
@@ -459,41 +469,6 @@ void Announcer::lose_result(Work& work, const NodeId& from, Moment now, Effects&
     report_lost(work, attempt);
     work.outcome.reset();
     try_again(work, now, out);
-}
-
-void Announcer::bury(Work& work, std::string reason, Moment now, Effects& out) {
-    work.reason_given = cut_text(std::move(reason));
-    if (const auto shown = view(work.record.id, now.boot_time)) work.reason = shown->reason;
-    ask(work, Intent::bury, now, out);
-}
-
-// Too few of the custodians have been there for long: the task moves to others.  From now on, and
-// only now, a second acceptance is possible: by the old majority, should it come back unheard.
-void Announcer::rehome(Work& work, Moment now, Effects& out) {
-    leave_round(work, out);
-    Record& record = work.record;
-    record.before = record.custodians;
-    record.custodians = shared_.members.custodians(record.id, limits::custodians);
-    record.home = {record.home.generation + 1, shared_.members.self(), shared_.members.boot(),
-                   work.term, record.home.life};
-    work.epoch = next_epoch(work);
-    work.homeless_since.reset();
-    STARLING_PROBE(task_rehomed);
-    ++shared_.counters.rehomed;
-    out.trace(Event::task_rehomed, record.id.prefix(), record.home.generation,
-              record.custodians.size());
-    enter(work, Stage::recording, now.boot_time);
-    judge_majority(work, now.boot_time);
-    send_ledger(work, now, out);
-}
-
-// A custodian knows that the outcome was accepted: those that missed the news are told, and those
-// that took the record from this node just now.
-void Announcer::spread_accepted(const Work& work, const Held& held, Effects& out) const {
-    const StoreResult news{work.record.id, work.record.home, held, true, work.attempts};
-    for (const NodeId& node : work.record.custodians) {
-        if (shared_.members.is_alive(node)) out.send(node, news);
-    }
 }
 
 }  // namespace starling::auction

@@ -52,6 +52,8 @@ void Announcer::on_forgotten(Work& work, const Epoch& ended, Moment now, Effects
 
 void Announcer::begin_next_life(Work& work, const Epoch& ended, Moment now, Effects& out) {
     work.record.home.life = ended.next_life();
+    work.record.first_life = work.record.home.life;
+    work.head.reset();
     work.epoch = work.record.first_epoch();
     enter(work, Stage::recording, now.boot_time);
     send_ledger(work, now, out);

@@ -27,10 +27,12 @@ Auctions::Auctions(Setup setup, const RecordSource& records, Moment now)
                setup.seats),
       digests_(members_, timing_),
       long_results_(members_, timing_, counters_),
-      custodian_(members_, timing_, counters_, long_results_, setup.random_seed),
+      log_reads_(members_, timing_, setup.random_seed),
+      custodian_(members_, timing_, counters_, {long_results_, log_reads_}, setup.random_seed),
       copying_(members_, timing_, custodian_, long_results_, setup.random_seed),
       announcer_({members_, timing_, counters_, digests_}, setup.random_seed),
-      participant_({members_, timing_, counters_, digests_}, long_results_, setup.random_seed),
+      participant_({members_, timing_, counters_, digests_}, long_results_, log_reads_,
+                   setup.random_seed),
       ledger_(members_, timing_, setup.random_seed),
       pickups_(long_results_) {
     if (setup.may_have_forgotten) custodian_.forgot();
@@ -45,8 +47,10 @@ void Auctions::route(Moment now, Effects& out) {
     for (const Record& record : announcer_.take_moved())
         custodian_.on_moved(record, now.boot_time, out);
     for (const auto& [call, task] : announcer_.take_handed_over()) {
-        ledger_.inquire(Ledger::Purpose::watch, call, task, now, out);
+        ledger_.keep_watching(call, task, now, out);
     }
+    for (const TaskId& task : custodian_.take_resumed_ends())
+        ledger_.look_again(task, now.boot_time);
     for (const auto& [asked, record] : ledger_.take_to_cancel()) {
         announcer_.adopt_to_cancel(record, asked, now, out);
     }
@@ -62,9 +66,10 @@ void Auctions::route(Moment now, Effects& out) {
 
 Verdict Auctions::on_record(const NodeId& from, const RecordTask& message, Moment now,
                             Effects& out) {
+    if (const auto awaited = unless_dormant(message.record.id, from, message, out)) return *awaited;
     return step(now, out, [&] {
         if (custodian_.must_copy(message))
-            return copying_.request(from, message, now.boot_time, out);
+            return copying_.request(message.record.id, Waiting{from, message}, now.boot_time, out);
         return custodian_.on_record(from, message, now, out);
     });
 }
@@ -75,6 +80,7 @@ Verdict Auctions::on_recorded(const NodeId& from, const Recorded& message, Momen
 }
 
 Verdict Auctions::on_grant(const NodeId& from, const Grant& message, Moment now, Effects& out) {
+    if (const auto awaited = unless_dormant(message.task, from, message, out)) return *awaited;
     return step(now, out, [&] { return custodian_.on_grant(from, message, now, out); });
 }
 
@@ -84,6 +90,7 @@ Verdict Auctions::on_granted(const NodeId& from, const Granted& message, Moment 
 
 Verdict Auctions::on_store_result(const NodeId& from, const StoreResult& message, Moment now,
                                   Effects& out) {
+    if (const auto awaited = unless_dormant(message.task, from, message, out)) return *awaited;
     return step(now, out, [&] { return custodian_.on_store(from, message, now, out); });
 }
 
@@ -123,6 +130,7 @@ Verdict Auctions::on_failure(const NodeId& from, const Failure& message, Moment 
 }
 
 Verdict Auctions::on_inform(const NodeId& from, const Inform& message, Moment now, Effects& out) {
+    if (const auto awaited = unless_dormant(message.task, from, message, out)) return *awaited;
     return step(now, out, [&] {
         const auto verdict = announcer_.on_inform(from, message, now, out);
         return verdict ? *verdict : custodian_.on_inform(from, message, now, out);
@@ -162,7 +170,9 @@ Verdict Auctions::on_progress(const NodeId& from, const Progress& message, Momen
         Progress answer;
         Verdict verdict = Verdict::repeated;
         for (const Duty& duty : message.duties) {
-            if (duty.note == DutyNote::asked) {
+            if (compare_suspended(duty, answer, now.boot_time, out)) {
+                verdict = Verdict::done;
+            } else if (duty.note == DutyNote::asked) {
                 const bool told = announcer_.tell_outcome(from, duty.task, out);
                 if (!told) answer.duties.push_back(announcer_.duty_of(duty));
                 verdict = Verdict::done;
@@ -176,6 +186,10 @@ Verdict Auctions::on_progress(const NodeId& from, const Progress& message, Momen
 }
 
 Verdict Auctions::on_query(const NodeId& from, const Query& message, Moment now, Effects& out) {
+    // A watch asks again and again, and needs only the state.
+    if (message.task && !message.watches) {
+        if (const auto awaited = unless_dormant(*message.task, from, message, out)) return *awaited;
+    }
     return step(now, out, [&] {
         if (const auto awaited = custodian_.await_contents(from, message, out)) return *awaited;
         if (message.task) {
@@ -229,7 +243,12 @@ Verdict Auctions::on_digest(const NodeId&, const DigestNews& message, Moment now
 
 bool Auctions::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now,
                           Effects& out) {
-    if (archive_.on_fetched(tag, stored, out)) return true;
+    if (archive_.on_fetched(tag, stored, out) || log_reads_.on_fetched(tag, stored, out))
+        return true;
+    if (custodian_.on_dormant_read(tag, stored, now.boot_time, out)) {
+        use_log_reads(now, out);
+        return true;
+    }
     if (LongResults::is_own(tag)) {
         step(now, out, [&] { long_results_.on_fetched(tag, stored, out); });
         use_collected(now, out);
@@ -261,6 +280,10 @@ void Auctions::ask_again(const TaskId& task, const Waiting& asked, Moment now, E
             on_query(asked.from, question, now, out);
         else if constexpr (std::same_as<Question, TasksWanted>)
             on_tasks_wanted(asked.from, question, now, out);
+        else if constexpr (std::same_as<Question, TasksGiven>)
+            on_tasks_given(asked.from, question, now, out);
+        else if constexpr (std::same_as<Question, LogWrite>)
+            on_log_write(asked.from, question, now, out);
         else
             step(now, out, [&] { custodian_.tell_moved(task, asked.from, out); });
     };
@@ -398,7 +421,7 @@ ReportVerdict Auctions::progress(const Award& award, std::uint32_t permille, std
     return participant_.progress(award, permille, std::move(note));
 }
 
-// ------------------------------------------------------------------------------------ time, news
+// ------------------------------------------------------------------------------------------ time
 
 void Auctions::on_tick(Moment now, Effects& out) {
     step(now, out, [&] {
@@ -410,8 +433,10 @@ void Auctions::on_tick(Moment now, Effects& out) {
         digests_.on_tick(now.boot_time, out);
         long_results_.on_tick(now.boot_time, out);
         copying_.on_tick(now.boot_time, out);
+        log_reads_.on_tick(now.boot_time, out);
     });
     use_collected(now, out);
+    use_log_reads(now, out);
 }
 
 std::optional<BootTime> Auctions::next_deadline() const {
@@ -420,49 +445,8 @@ std::optional<BootTime> Auctions::next_deadline() const {
     next = earlier(next, ledger_.next_deadline());
     next = earlier(next, copying_.next_deadline());
     next = earlier(next, long_results_.next_deadline());
+    next = earlier(next, log_reads_.next_deadline());
     return earlier(next, digests_.next_deadline());
-}
-
-std::vector<Acknowledged> Auctions::take_acknowledged() {
-    return announcer_.take_acknowledged();
-}
-
-std::vector<Finished> Auctions::take_finished() {
-    return pickups_.take<Finished>();
-}
-
-std::vector<CancelAnswer> Auctions::take_cancelled() {
-    return pickups_.take<CancelAnswer>();
-}
-
-std::vector<Awarded> Auctions::take_awarded() {
-    return announcer_.take_awarded();
-}
-
-std::vector<Shown> Auctions::take_shown() {
-    return pickups_.take<Shown>();
-}
-
-std::vector<Listed> Auctions::take_listed() {
-    return ledger_.take_listed();
-}
-
-std::vector<Assignment> Auctions::take_assignments() {
-    return participant_.take_assignments();
-}
-
-std::vector<Stopped> Auctions::take_stopped() {
-    return participant_.take_stopped();
-}
-
-std::vector<Settled> Auctions::take_settled() {
-    return participant_.take_settled();
-}
-
-Gauges Auctions::gauges() const {
-    return {announcer_.open_count(),       announcer_.waiting_count(),
-            participant_.running_count(),  participant_.reporting_count(),
-            custodian_.unfinished_count(), custodian_.finished_count()};
 }
 
 }  // namespace starling::auction

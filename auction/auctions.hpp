@@ -66,6 +66,7 @@ struct Gauges {
     std::size_t results_offered = 0;  // not settled yet
     std::size_t custody_unfinished = 0;
     std::size_t custody_finished = 0;
+    std::size_t custody_dormant = 0;  // suspended, and only on the disk
 };
 
 class Auctions {
@@ -115,6 +116,16 @@ public:
     Verdict on_tasks_ended(const NodeId& from, const TasksEnded& message, Moment now, Effects& out);
     Verdict on_ends_confirmed(const NodeId& from, const EndsConfirmed& message, Moment now,
                               Effects& out);
+    Verdict on_log_write(const NodeId& from, const LogWrite& message, Moment now, Effects& out);
+    Verdict on_log_written(const NodeId& from, const LogWritten& message, Moment now, Effects& out);
+
+    // The node could not fetch the blobs that the message refers to.
+    void refuse_log_write(const NodeId& from, const LogWrite& message, Effects& out) const {
+        custodian_.answer_write(from, message, LogVerdict::lacking, out);
+    }
+
+    Verdict on_log_wanted(const NodeId& from, const LogWanted& message, Moment now, Effects& out);
+    Verdict on_log_given(const NodeId& from, const LogGiven& message, Moment now, Effects& out);
 
     // Records of the journal that this folder asked for.  False: the tag is none of its own.
     bool on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now, Effects& out);
@@ -134,7 +145,12 @@ public:
     // the same turn, with the same number and memory.
     void recover(const Seats& seats, SalvagedTasks salvaged, Moment now, Effects& out);
 
-    // Writes the records of the tasks with a key again.
+    // Whether this node lacks something that the salvaged task has.
+    [[nodiscard]] bool is_behind(const SalvagedTask& task) const {
+        return custodian_.is_behind(task);
+    }
+
+    // Writes the records of the tasks with a key again, except those of dormant ones.
     void store_keyed(BootTime now, Effects& out) const { custodian_.store_keyed(now, out); }
 
     [[nodiscard]] const Seats& seats() const { return members_.seats(); }
@@ -186,6 +202,8 @@ public:
     bool collect_bids(CallId call, const TaskSpec& spec, Moment now, Effects& out);
     // The caller is gone.
     void forget(CallId call);
+    // The same in constant time, for a call that has only offered this task and waited for it.
+    void forget_offer(CallId call, const TaskId& task);
 
     // ---- local workers (participant.hpp)
     WorkerVerdict worker_waiting(const std::string& skill, WorkerId worker, Moment now,
@@ -203,6 +221,85 @@ public:
     void drain_agent(AgentId id, Moment now) { participant_.drain_agent(id, now.boot_time); }
 
     [[nodiscard]] const Roster& roster() const { return participant_.roster(); }
+
+    // ---- the steps of a local worker's run
+    // Nothing: the run is over. Otherwise take_log_news() reports on it from now on.
+    [[nodiscard]] std::optional<RunState> follow_run(const Award& award) {
+        return participant_.follow_run(award);
+    }
+
+    [[nodiscard]] bool has_check(const Award& award) const { return participant_.has_check(award); }
+
+    // Returns the number of the change, for LogNews. Zero: the run is over, or its task has no key.
+    std::uint64_t write_log(const Award& award, LogChange change, BootTime now) {
+        return participant_.write_log(award, std::move(change), now);
+    }
+
+    // Ends the run. A Settled says whether a majority has confirmed the waits of `change`.
+    // REQUIRES: the task has a key.
+    ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,
+                          Effects& out);
+
+    // The handler has started. It is stuck if it neither waits nor makes progress for so long.
+    void expect_progress(const Award& award, Duration within, BootTime now) {
+        participant_.expect_progress(award, within, now);
+    }
+
+    // What the handler of this task waits for in one call. Without waits, that call has ended.
+    void set_waits(const TaskId& task, CallId call, std::vector<Wait> waits, BootTime now) {
+        participant_.set_waits(task, call, std::move(waits), now);
+    }
+
+    [[nodiscard]] std::vector<LogNews> take_log_news() { return participant_.take_log_news(); }
+
+    [[nodiscard]] bool has_log_news() const { return participant_.has_log_news(); }
+
+    [[nodiscard]] std::vector<StuckRun> take_stuck() { return participant_.take_stuck(); }
+
+    // For showing a task. Returns the number of a StepsRead. REQUIRES: the tip has segments.
+    [[nodiscard]] std::uint64_t read_last_steps(const TaskId& task, const LogTip& tip);
+
+    [[nodiscard]] std::vector<StepsRead> take_steps_read() {
+        return std::exchange(steps_read_, {});
+    }
+
+    // ---- the duties of a voter
+    // Up to `room` tasks whose waits may have ended, whose parent may have ended, or that have
+    // ended and may have open questions. The node decides which it is.
+    [[nodiscard]] std::vector<Custody> take_due(std::size_t room, Moment now, Effects& out) {
+        return custodian_.take_due(room_for_wakeups(room), now, out);
+    }
+
+    [[nodiscard]] std::optional<BootTime> next_due(std::size_t room) const {
+        return custodian_.next_due(room_for_wakeups(room));
+    }
+
+    // Makes the tasks due that wait for this topic (step_log.hpp).
+    void notify(std::uint64_t topic, BootTime now) { custodian_.alarms().notify(topic, now); }
+
+    void look_again(const TaskId& task, BootTime time) { custodian_.alarms().look_at(task, time); }
+
+    // Does nothing if the task has changed since take_due() gave `custody`.
+    void wake(const Custody& custody, Wakeup wakeup, Moment now, Effects& out);
+
+    // Nothing: this node does not have the parent.
+    [[nodiscard]] std::optional<bool> has_ended(const Parent& parent) const {
+        return custodian_.has_ended(parent);
+    }
+
+    [[nodiscard]] bool is_dormant(const TaskId& task) const {
+        return custodian_.dormant().contains(task);
+    }
+
+    // Whether this node is a custodian of the task, and will hear of its end.
+    [[nodiscard]] bool has_unfinished(const TaskId& task) const {
+        return is_dormant(task) || custodian_.unfinished().contains(task);
+    }
+
+    // Asks the other voters for a task with a key that this one lacks. Does nothing elsewhere.
+    void copy_task(const TaskId& task, Moment now, Effects& out) {
+        if (votes()) copying_.request(task, std::nullopt, now.boot_time, out);
+    }
 
     // ---- limits and pauses. A task of a gated skill is awarded only with Permit::granted.
     // All tasks of the skill lose their permits.
@@ -279,6 +376,19 @@ private:
     void route(Moment now, Effects& out);
     void ask_again(const TaskId& task, const Waiting& asked, Moment now, Effects& out);
     void use_collected(Moment now, Effects& out);
+
+    // Nothing: the task is not dormant. Otherwise the message comes again when it has been read.
+    template <class Question>
+    std::optional<Verdict> unless_dormant(const TaskId& task, const NodeId& from,
+                                          const Question& message, Effects& out) {
+        if (!is_dormant(task)) return std::nullopt;
+        const bool waits = custodian_.retry_later(task, {from, message}, out);
+        return waits ? Verdict::later : Verdict::crowded;
+    }
+
+    void use_log_reads(Moment now, Effects& out);
+    bool compare_suspended(const Duty& duty, Progress& answer, BootTime now, Effects& out);
+    [[nodiscard]] std::size_t room_for_wakeups(std::size_t wanted) const;
     [[nodiscard]] QueryAnswer page_of(const Query& query, BootTime now) const;
     [[nodiscard]] QueryAnswer answer_of(const Query& query, BootTime now) const;
 
@@ -289,6 +399,7 @@ private:
     Members members_;
     Digests digests_;
     LongResults long_results_;
+    LogReads log_reads_;
     Custodian custodian_;
     Copying copying_;
     Announcer announcer_;
@@ -296,6 +407,7 @@ private:
     Ledger ledger_;
     Pickups pickups_;
     BidArchive archive_;
+    std::vector<StepsRead> steps_read_;
 };
 
 }  // namespace starling::auction

@@ -11,7 +11,8 @@ namespace {
 
 std::size_t size_of(const TaskView& view) {
     return 256 + view.skill.size() + view.key.size() + view.text.size() + view.agent.size() +
-           view.trace.size() + view.worker.size() + view.custodians.size() * 40;
+           view.trace.size() + view.worker.size() + view.custodians.size() * 40 +
+           view.after.size() * 20;
 }
 
 }  // namespace
@@ -51,9 +52,7 @@ QueryAnswer Auctions::page_of(const Query& query, BootTime now) const {
             answer.more = true;
             break;
         }
-        view.attempts.clear();
-        view.result.clear();
-        view.bids.clear();
+        shorten_for_listing(view);
         answer.views.push_back(std::move(view));
     }
     return answer;

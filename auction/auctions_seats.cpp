@@ -19,6 +19,9 @@ void Auctions::on_seats(Seats seats, Moment now, Effects& out) {
 
 Verdict Auctions::on_tasks_wanted(const NodeId& from, const TasksWanted& message, Moment now,
                                   Effects& out) {
+    if (!message.is_page) {
+        if (const auto awaited = unless_dormant(message.task, from, message, out)) return *awaited;
+    }
     return step(now, out, [&] { return custodian_.on_wanted(from, message, now.boot_time, out); });
 }
 

@@ -124,7 +124,8 @@ void Copying::finish(Effects& out) {
     memory_.copied_in = members_.seats().number;
     out.persist(Table::meta, starling::view_of(task_memory_key), memory_);  // I4
     out.trace(Event::keys_copied, memory_.copied_in,
-              custodian_.unfinished_count() + custodian_.finished_count());
+              custodian_.unfinished_count() + custodian_.finished_count() +
+                  custodian_.dormant().rows().size());
     begun_in_.reset();
     sources_.clear();
     custodian_.sort_finished();
@@ -139,9 +140,8 @@ std::optional<BootTime> Copying::next_deadline() const {
     return next;
 }
 
-Verdict Copying::request(const NodeId& from, const RecordTask& message, BootTime now,
+Verdict Copying::request(const TaskId& task, std::optional<Waiting> asked, BootTime now,
                          Effects& out) {
-    const TaskId& task = message.record.id;
     if (!requests_.contains(task)) {
         if (requests_.size() >= limits::tasks_in_custody) return Verdict::crowded;
         const Seats& seats = members_.seats();
@@ -152,7 +152,8 @@ Verdict Copying::request(const NodeId& from, const RecordTask& message, BootTime
             out.send(node, TasksWanted{last_request_, seats.number, task, false});
         }
     }
-    if (waiting_.size() < records_waiting) waiting_.insert_or_assign(task, Waiting{from, message});
+    if (asked && waiting_.size() < records_waiting)
+        waiting_.insert_or_assign(task, std::move(*asked));
     return Verdict::later;
 }
 
@@ -176,12 +177,15 @@ Verdict Copying::on_given(const NodeId& from, const TasksGiven& message, Moment 
     return Verdict::done;
 }
 
-// Returns false if a task has to wait for the pieces of its result.
+// Returns false if a task has to wait for the pieces of its result, or for a read. After a read
+// the message comes again.
 bool Copying::merge_all(const NodeId& from, const TasksGiven& message, Moment now, Effects& out) {
     for (const Tombstone& each : message.ended) custodian_.take_tombstone(each, now.boot_time, out);
     bool has_all = true;
     for (const TaskCopy& each : message.tasks) {
-        has_all = custodian_.take_copy(from, each, now, out) && has_all;
+        if (custodian_.take_copy(from, each, now, out)) continue;
+        if (std::exchange(has_all, false))
+            custodian_.retry_later(each.record.id, {from, message}, out);
     }
     return has_all;
 }
@@ -193,7 +197,8 @@ void Copying::on_page(Source& source, const TasksGiven& message) const {
     source.ask_at = {};
     for (const auto& [task, life] : message.large) {
         const Custody* known = custodian_.find(task);
-        const bool has_result = known != nullptr && known->accepted && known->contents;
+        const bool has_result =
+            known != nullptr && known->accepted && known->contents && known->contents->is_result;
         if (!has_result || known->record.home.life < life) source.large.insert(task);
     }
 }

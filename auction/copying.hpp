@@ -51,8 +51,8 @@ public:
     // After a forced recovery, the stored tasks belong to the memory that the next seats name.
     void begin_complete(const JournalId& memory, std::uint64_t electorate, Effects& out);
 
-    // I3.  The record comes back through take_ready() when the task is here.
-    Verdict request(const NodeId& from, const RecordTask& message, BootTime now, Effects& out);
+    // I3.  The message comes back through take_ready() when the task is here.
+    Verdict request(const TaskId& task, std::optional<Waiting> asked, BootTime now, Effects& out);
 
     Verdict on_given(const NodeId& from, const TasksGiven& message, Moment now, Effects& out);
 

@@ -10,20 +10,14 @@
 namespace starling::auction {
 namespace {
 
-constexpr std::uint32_t round_jump = 1U << 20U;
-
 std::optional<BootTime> deadline_from(BootTime now, Duration left) {
     if (left <= Duration{0}) return std::nullopt;
     return now + left;
 }
 
-bool is_jump(const Epoch& from, const Epoch& to) {
-    return to.round > from.round && to.round - from.round > round_jump;
-}
-
 // Nothing was granted but by storing the record, and nothing came of it yet.
 bool is_unused(const Custody& entry) {
-    return entry.highest == entry.record.first_epoch() && !entry.held;
+    return entry.highest == entry.record.first_epoch() && !entry.held && entry.head == nullptr;
 }
 
 template <class Answer>
@@ -53,13 +47,20 @@ Verdict verdict_of(GrantVerdict verdict) {
 }  // namespace
 
 Custodian::Custodian(const Members& members, const Timing& timing, Counters& counters,
-                     LongResults& long_results, std::uint64_t seed)
+                     TaskBulk bulk, std::uint64_t seed)
     : members_(members),
       timing_(timing),
       counters_(counters),
-      long_results_(long_results),
+      long_results_(bulk.long_results),
+      log_reads_(bulk.log_reads),
       rng_(seed, 1),
-      tombstones_(members, timing, seed) {}
+      tombstones_(members, timing, seed),
+      alarms_(members, timing) {}
+
+bool Custodian::is_full() const {
+    return refuses_new_ || unfinished_.size() >= limits::tasks_in_custody ||
+           dormant_.rows().size() >= limits::tasks_suspended;
+}
 
 // ------------------------------------------------------------------------------------- the ballot
 
@@ -105,9 +106,7 @@ GrantVerdict Custodian::record(const NodeId& from, const RecordTask& message, Mo
                                Effects& out) {
     const auto known = entries_.find(message.record.id);
     if (known == entries_.end()) {
-        if (refuses_new_ || unfinished_.size() >= limits::tasks_in_custody) {
-            return GrantVerdict::overloaded;
-        }
+        if (is_full()) return GrantVerdict::overloaded;
         if (may_have_known(message)) {  // I9
             STARLING_PROBE(forgotten_record_refused);
             return GrantVerdict::overloaded;
@@ -160,8 +159,7 @@ GrantVerdict Custodian::revive(const NodeId& from, const RecordTask& message, Mo
         return GrantVerdict::exists;
     }
     if (message.epoch < entry.highest) return GrantVerdict::lower;
-    const bool full = refuses_new_ || unfinished_.size() >= limits::tasks_in_custody;
-    if (full && entry.accepted) return GrantVerdict::overloaded;
+    if (is_full() && entry.accepted) return GrantVerdict::overloaded;
     begin_life(entry, out);
     entry.shared = from != message.epoch.granter;
     move_home(entry, message, now, out);
@@ -176,6 +174,7 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
     std::erase(dead_, task);
     std::erase_if(finished_, [&](const Finished& each) { return each.task == task; });
     rehomed_.erase(task);
+    look_at_subtasks(task, {});  // this custodian may have missed the end of their life
     unfinished_.insert(task);
     entry.held.reset();
     entry.accepted = false;
@@ -260,6 +259,7 @@ GrantAnswer Custodian::answer_of(const TaskId& task, const Epoch& epoch) const {
     if (entry == nullptr) return answer;
     answer.highest = entry->highest;
     answer.held = entry->held;  // I2
+    if (!entry->held) answer.head = entry->head;
     answer.accepted = entry->accepted;
     answer.attempts = entry->attempts;
     return answer;
@@ -304,6 +304,7 @@ Verdict Custodian::on_store(const NodeId& from, const StoreResult& message, Mome
         if (lacks) collect(wish_for(entry, from, outcome), std::nullopt, now.boot_time, out);
     }
     if (answer.verdict == StoreVerdict::stale && entry.accepted) answer.accepted = entry.held;
+    answer.is_awaited = !message.accepted && is_awaited(entry);
     out.send(from, answer);
     return answer.verdict == StoreVerdict::stored ? Verdict::done : Verdict::stale;
 }
@@ -362,7 +363,8 @@ Verdict Custodian::on_inform(const NodeId& from, const Inform& message, Moment n
     }
     Custody& entry = known->second;
     const NodeId runner = entry.highest.granter;
-    if (was_another(entry.attempts, message.epoch, from)) {  // I7
+    if (was_another(entry.attempts, message.epoch, from) ||
+        !entry.record.spec.check.empty()) {  // I7
         answer(InformVerdict::stale, runner);
         return Verdict::not_invited;
     }

@@ -24,13 +24,20 @@
 //       put to it before, unless all custodians have to agree.  For keys see copying.hpp.
 //  I10  A result in pieces is stored once all of them are here; one that a majority has accepted is
 //       final at once, and its pieces follow.
+//  I11  The head of a step log is stored only with all of its segments, and only in place of a
+//       lesser one. It counts as a vote only at or above the highest epoch.
+//  I12  A suspended task has no runner to watch. After a second without use it is only on the disk,
+//       and every message about it waits until it has been read back.
 //
 // Not thread safe.
 #pragma once
 
+#include "auction/alarms.hpp"
 #include "auction/counters.hpp"
+#include "auction/dormant_tasks.hpp"
 #include "auction/finished_tasks.hpp"
 #include "auction/late_answers.hpp"
+#include "auction/log_reads.hpp"
 #include "auction/long_results.hpp"
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
@@ -83,12 +90,36 @@ struct Custody {
     bool shared = true;      // others than the runner may count on the record, as far as is known
     bool withdrawn = false;  // by its runner, which never used it: a rival's may take its place
     std::optional<std::uint32_t> row{};  // in FinishedTasks
+    HeadPtr head{};
+    HeadPtr indexed{};                    // the head whose waits are in Alarms
+    std::uint64_t counted_log_bytes = 0;  // in the budget for the logs of ended tasks
+
+    [[nodiscard]] bool is_suspended() const {
+        return head != nullptr && !head->waits.empty() && head->epoch == highest && !held;
+    }
+};
+
+// Whether a peer names a round that no task can have reached from here.
+[[nodiscard]] inline bool is_jump(const Epoch& from, const Epoch& to) {
+    constexpr std::uint32_t round_jump = 1U << 20U;
+    return to.round > from.round && to.round - from.round > round_jump;
+}
+
+// From its two records in Table::tasks, without its deadline. Nothing: they are malformed.
+[[nodiscard]] std::optional<Custody> custody_from(ByteView record, ByteView state);
+
+struct SalvagedTask;
+
+// The parts in which a node keeps what is too long for the records of its tasks.
+struct TaskBulk {
+    LongResults& long_results;
+    LogReads& log_reads;
 };
 
 class Custodian {
 public:
-    Custodian(const Members& members, const Timing& timing, Counters& counters,
-              LongResults& long_results, std::uint64_t seed);
+    Custodian(const Members& members, const Timing& timing, Counters& counters, TaskBulk bulk,
+              std::uint64_t seed);
 
     // Reads its tables back.
     void load(const RecordSource& records, Moment now);
@@ -116,7 +147,7 @@ public:
     [[nodiscard]] bool must_copy(const RecordTask& message) const;
     Verdict on_wanted(const NodeId& from, const TasksWanted& message, BootTime now, Effects& out);
     Verdict on_ended(const NodeId& from, const TasksEnded& message, BootTime now, Effects& out);
-    // Merges a copy.  Returns false, and merges nothing, while pieces of its result are missing.
+    // Merges a copy.  Returns false while its result, its steps or a dormant task must be read.
     bool take_copy(const NodeId& from, const TaskCopy& copy, Moment now, Effects& out);
     void take_tombstone(const Tombstone& tombstone, BootTime now, Effects& out);
     // Returns how many it erased.
@@ -128,7 +159,50 @@ public:
 
     void sort_finished();
 
+    // ---- step logs (custodian_steps.cpp)
+    [[nodiscard]] bool must_copy(const LogWrite& message) const;
+    Verdict on_log_write(const NodeId& from, const LogWrite& message, Moment now, Effects& out);
+    void answer_write(const NodeId& to, const LogWrite& message, LogVerdict verdict,
+                      Effects& out) const;
+    void on_log_read(LogReads::Ended read, BootTime now, Effects& out);
+
+    // The message comes back through take_ready() when the task or its steps have been read.
+    // Returns false if neither is being read, or too many messages wait.
+    bool retry_later(const TaskId& task, Waiting asked, Effects& out);
+
+    [[nodiscard]] std::vector<std::pair<TaskId, Waiting>> take_ready() {
+        return std::exchange(ready_, {});
+    }
+
+    // ---- suspended tasks and subtasks (custodian_waits.cpp)
+    // Up to `room` tasks to look at: see Auctions::take_due.
+    [[nodiscard]] std::vector<Custody> take_due(std::size_t room, Moment now, Effects& out);
+
+    [[nodiscard]] std::optional<BootTime> next_due(std::size_t room) const {
+        return alarms_.next_deadline(due_.size() < room);
+    }
+
+    [[nodiscard]] Alarms& alarms() { return alarms_; }
+
+    [[nodiscard]] const DormantTasks& dormant() const { return dormant_; }
+
+    // False: the tag is not of a dormant task.
+    bool on_dormant_read(std::uint64_t tag, std::span<const ByteView> stored, BootTime now,
+                         Effects& out);
+    [[nodiscard]] bool is_suspended_under(const TaskId& task, const Epoch& epoch) const;
+    // Whether this voter knows a later state than another one, at which the task is suspended.
+    [[nodiscard]] bool outdates(const Duty& duty) const;
+    // Nothing: this voter does not have the parent.
+    [[nodiscard]] std::optional<bool> has_ended(const Parent& parent) const;
+
+    // Tasks that have ended after a suspension. Their callers no longer wait at their runner.
+    [[nodiscard]] std::vector<TaskId> take_resumed_ends() {
+        return std::exchange(resumed_ends_, {});
+    }
+
     // ---- forced recovery (recovery.hpp)
+    [[nodiscard]] bool is_behind(const SalvagedTask& task) const;
+    void take_salvaged(SalvagedTask task, Moment now, Effects& out);
     void store_keyed(BootTime now, Effects& out) const;
     void skip_rounds(BootTime now, Effects& out);
 
@@ -163,8 +237,8 @@ public:
 
     [[nodiscard]] const Custody* find(const TaskId& task) const;
     [[nodiscard]] std::optional<TaskView> view(const TaskId& task, BootTime now) const;
-    // Up to `limit` tasks after this id, ids ascending.  What a runner that is there offered just
-    // now is left to it: it may be told that the task is an old one, and over.
+    // The first `limit` tasks after this id, and perhaps later ones.  What a runner that is there
+    // offered just now is left to it: it may be told that the task is an old one, and over.
     [[nodiscard]] std::vector<TaskView> views_after(const TaskId& after, ListFilter filter,
                                                     std::size_t limit, BootTime now) const;
 
@@ -187,6 +261,15 @@ private:
         TaskId task;
     };
 
+    // The missing segments of a head are being read.
+    struct CatchUp {
+        std::uint64_t read = 0;
+        HeadPtr head;
+        Bytes last;  // the segment that came with the head
+        std::vector<Waiting> waiting{};
+    };
+
+    [[nodiscard]] bool is_full() const;
     [[nodiscard]] GrantAnswer answer_of(const TaskId& task, const Epoch& epoch) const;
     [[nodiscard]] GrantVerdict record(const NodeId& from, const RecordTask& message, Moment now,
                                       Effects& out);
@@ -213,6 +296,34 @@ private:
     bool erase_if_ended(const Tombstone& tombstone, BootTime now, Effects& out);
     void retire(const TaskId& task, Effects& out);
 
+    // custodian_steps.cpp
+    bool take_head(Custody& entry, const HeadPtr& head, const Bytes& last, BootTime now,
+                   Effects& out);
+    void store_log(Custody& entry, const HeadPtr& head, std::span<const Bytes> segments,
+                   BootTime now, Effects& out);
+    [[nodiscard]] static bool wants_head(const Custody& entry, const HeadPtr& head);
+    [[nodiscard]] bool copy_head(const TaskCopy& copy, BootTime now, Effects& out);
+    static void erase_segments(const TaskId& task, std::uint32_t count, Effects& out);
+    static void drop_log(Custody& entry, Effects& out);
+    static void end_log(Custody& entry, Effects& out);
+    void count_log(Custody& entry);
+    void prune_logs(BootTime now, Effects& out);
+
+    // custodian_waits.cpp
+    void reindex(Custody& entry, BootTime now);
+    void unindex(Custody& entry);
+    void look_for_parent(const Custody& entry, BootTime now);
+    [[nodiscard]] bool is_awaited(const Custody& entry) const;
+    void look_at_subtasks(const TaskId& parent, BootTime now);
+    void announce_end(const Custody& entry, BootTime now);
+    void make_dormant(const TaskId& task, BootTime now);
+    void erase_dormant(const TaskId& task, Effects& out);
+    void compare_dormant(BootTime now, Effects& out);
+    [[nodiscard]] bool compares_dormant() const;
+
+    // recovery.cpp
+    void skip_rounds_of(Custody& entry, BootTime now, Effects& out);
+
     // custodian_contents.cpp
     void put_away(Custody& entry, Effects& out);
     void put_away_loaded(BootTime now, Effects& out);
@@ -233,11 +344,13 @@ private:
     void collect_loaded(BootTime now, Effects& out);
 
     void keep_record(const Custody& entry, Effects& out) const;
-    void keep_state(const Custody& entry, BootTime now, Effects& out) const;
+    void keep_state(Custody& entry, BootTime now, Effects& out);
+    static void persist_state(const Custody& entry, BootTime now, Effects& out);
     void erase(const TaskId& task, Effects& out);
     [[nodiscard]] bool has_too_many_finished() const;
     void prune(BootTime now, Effects& out);
 
+    void load_state(Custody& entry, Moment now);
     void index_loaded(BootTime now);
     void watch(const Custody& entry, BootTime now);
     void look_later(const Custody& entry, bool heard_runner, BootTime now);
@@ -250,6 +363,7 @@ private:
     const Timing& timing_;
     Counters& counters_;
     LongResults& long_results_;
+    LogReads& log_reads_;
     Rng rng_;
     std::map<TaskId, Custody> entries_;
     std::set<TaskId> unfinished_;
@@ -264,6 +378,18 @@ private:
     std::vector<std::pair<TaskId, Bytes>> incomplete_;  // accepted results; their lists
     LateAnswers late_;
     Tombstones tombstones_;
+    Alarms alarms_;
+    DormantTasks dormant_;
+    std::set<TaskId> due_;                          // taken from the alarms, and being read
+    std::set<std::pair<TaskId, TaskId>> subtasks_;  // parent, unfinished subtask
+    TaskId compared_;                               // the last dormant task of the previous page
+    BootTime compare_at_{};
+    std::set<TaskId> unskipped_;  // dormant during a forced recovery, and not read back yet
+    std::map<TaskId, CatchUp> catch_ups_;
+    std::deque<TaskId> ended_logs_;  // of done and cancelled tasks, oldest first
+    std::uint64_t ended_log_bytes_ = 0;
+    std::vector<std::pair<TaskId, Waiting>> ready_;
+    std::vector<TaskId> resumed_ends_;
     Timers<TaskId> timers_;
     std::map<NodeId, Progress> questions_;  // to runners, of this turn
     std::vector<Custody> adoptions_;

@@ -24,6 +24,16 @@ TaskCopy copy_from(const Custody& entry, BootTime now) {
                   entry.attempts,
                   entry.finished_ms,
                   entry.accepted ? Duration{} : left_until(entry.deadline, now)};
+    const bool may_run = !entry.accepted || entry.held->outcome.ending == Ending::dead;
+    if (may_run) copy.head = entry.head;
+    // Beside a long result, a frame has no room for these, and the result makes them useless.
+    if (copy.head != nullptr && entry.held &&
+        entry.held->outcome.result.size() > limits::value_bytes) {
+        LogHead head = *copy.head;
+        head.waits.clear();
+        copy.head = std::make_shared<const LogHead>(std::move(head));
+        copy.attempts.clear();
+    }
     if (!entry.accepted) return copy;
     for (Attempt& attempt : copy.attempts) attempt.bids.clear();  // the table is on the disk
     return copy;
@@ -34,6 +44,8 @@ std::size_t large_size_of(const Custody& entry) {
     const ByteView result = entry.held ? ByteView(entry.held->outcome.result) : ByteView();
     if (entry.contents) return std::min<std::size_t>(entry.contents->bytes, limits::result_bytes);
     const std::size_t bytes = entry.record.spec.payload.size() + result.size();
+    const bool may_run = !entry.accepted || entry.held->outcome.ending == Ending::dead;
+    if (entry.head != nullptr && may_run) return bytes + encoded(*entry.head).size();
     return bytes > copy_small_bytes || is_piece_list(result) ? bytes : 0;
 }
 
@@ -82,14 +94,20 @@ void Custodian::fill_page(TasksGiven& given, BootTime now) const {
     std::size_t scanned = 0;
     std::size_t bytes = 0;
     std::size_t large_bytes = 0;
-    for (auto each = entries_.upper_bound(given.wanted.task); each != entries_.end(); ++each) {
-        const auto& [task, entry] = *each;
-        const bool has_key = !entry.record.spec.key.empty();
-        if (const std::size_t size = large_size_of(entry); has_key && size > 0) {
-            given.large.push_back({task, entry.record.home.life});
+    auto each = entries_.upper_bound(given.wanted.task);
+    auto row = dormant_.rows().upper_bound(given.wanted.task);
+    while (each != entries_.end() || row != dormant_.rows().end()) {
+        const bool is_dormant =
+            each == entries_.end() || (row != dormant_.rows().end() && row->first < each->first);
+        const TaskId task = is_dormant ? row->first : each->first;
+        if (is_dormant) {
+            large_bytes += row->second.bytes;
+            given.large.push_back({task, dormant_.epoch_of((row++)->second).life()});
+        } else if (const Custody& entry = (each++)->second; !entry.record.spec.key.empty()) {
+            const std::size_t size = large_size_of(entry);
             large_bytes += size;
-        } else if (has_key) {
-            bytes += encoded(given.tasks.emplace_back(copy_from(entry, now))).size();
+            if (size > 0) given.large.push_back({task, entry.record.home.life});
+            if (size == 0) bytes += encoded(given.tasks.emplace_back(copy_from(entry, now))).size();
         }
         const bool has_room = bytes < copies_page_bytes && given.tasks.size() < most &&
                               large_bytes < copies_large_bytes && given.large.size() < copies_large;
@@ -101,11 +119,19 @@ void Custodian::fill_page(TasksGiven& given, BootTime now) const {
 
 bool Custodian::take_copy(const NodeId& from, const TaskCopy& copy, Moment now, Effects& out) {
     const TaskId& task = copy.record.id;
+    if (const auto row = dormant_.rows().find(task); row != dormant_.rows().end()) {
+        const Epoch own = dormant_.epoch_of(row->second);
+        const bool is_later =
+            copy.highest > own || (copy.held && copy.highest.life() == own.life());
+        if (is_later) dormant_.await(task, std::nullopt, out);
+        return !is_later;
+    }
     const Custody* known = find(task);
     const bool revives = known != nullptr && copy.record.home.revives(known->record.home);
     const bool is_behind = known != nullptr && !revives &&
                            (known->accepted || known->record.home.revives(copy.record.home));
-    if (is_behind || tombstones_.covers(Tombstone::of(copy.record))) return true;
+    if (tombstones_.covers(Tombstone::of(copy.record))) return true;
+    if (is_behind) return copy_head(copy, now.boot_time, out);
     const bool lacks = copy.held && long_results_.lacks(task, copy.held->outcome.result);
     if (lacks && !copy.accepted) {  // I10
         collect({task, copy.held->outcome.result, Need::custody, {from}}, std::nullopt,
@@ -127,7 +153,7 @@ bool Custodian::take_copy(const NodeId& from, const TaskCopy& copy, Moment now, 
         collect(wish_for(entries_.at(task), from, copy.held->outcome), std::nullopt, now.boot_time,
                 out);
     }
-    return true;
+    return copy_head(copy, now.boot_time, out);
 }
 
 void Custodian::merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Effects& out) {
@@ -154,9 +180,15 @@ void Custodian::merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Eff
 // Returns whether this custodian had the task as unfinished.
 bool Custodian::erase_if_ended(const Tombstone& tombstone, BootTime now, Effects& out) {
     const Custody* entry = find(tombstone.task);
-    if (entry == nullptr || entry->accepted || !tombstone.covers(Tombstone::of(entry->record))) {
+    Record dormant;
+    if (dormant_.contains(tombstone.task)) {
+        const TaskView shown = dormant_.view(tombstone.task, now);
+        dormant = {shown.id, {}, shown.announcer, shown.offered_ms, {}, {}, {}};
+        dormant.home.life = shown.epoch.life();
+    } else if (entry == nullptr || entry->accepted) {
         return false;
     }
+    if (!tombstone.covers(Tombstone::of(entry == nullptr ? dormant : entry->record))) return false;
     erase(tombstone.task, out);
     tombstones_.note_deleted_task(now);
     return true;
@@ -193,7 +225,9 @@ std::size_t Custodian::erase_keyed(Effects& out) {
     for (const auto& [task, entry] : entries_) {
         if (!entry.record.spec.key.empty()) tasks.push_back(task);
     }
+    for (const auto& [task, row] : dormant_.rows()) tasks.push_back(task);
     for (const TaskId& task : tasks) erase(task, out);
+    alarms_.clear();
     const auto is_gone = [&](const TaskId& task) { return !entries_.contains(task); };
     std::erase_if(finished_, [&](const Finished& each) { return is_gone(each.task); });
     std::erase_if(dead_, is_gone);
@@ -206,6 +240,9 @@ void Custodian::on_seats() {
     for (auto& [task, entry] : entries_) {
         members_.update_custodians(entry.record);
         if (STARLING_MUTANT(393, entry.accepted, false)) finished_rows_.put(entry);
+    }
+    for (auto& [task, row] : dormant_.rows()) {
+        row.group = tally_group_of(members_.custodians_of_key(task), true);
     }
 }
 

@@ -10,10 +10,11 @@
 #include "base/probes.hpp"
 
 #include <algorithm>
-#include <array>
 
 namespace starling::auction {
 namespace {
+
+constexpr Duration suspended_in_memory_for = std::chrono::seconds{1};
 
 // A task has two records in the journal: what never changes under its id, and the rest beside it,
 // so that an epoch granted does not write the payload again.
@@ -25,16 +26,19 @@ struct CustodyState {
     std::uint64_t finished_ms = 0;
     Duration deadline_left{};
     std::optional<Contents> contents;
+    HeadPtr head;
 
     void encode(Writer& out) const {
-        out.list(contents ? 7 : 6);
+        const bool more = contents || head != nullptr;
+        out.list(6U + (more ? 1U : 0U) + (head != nullptr ? 1U : 0U));
         highest.encode(out);
         put_optional(out, held);
         out.boolean(accepted);
         put_list(out, attempts);
         out.uint(finished_ms);
         out.duration(deadline_left);
-        if (contents) contents->encode(out);
+        if (more) put_optional(out, contents);
+        if (head != nullptr) head->encode(out);
     }
 
     static bool decode(Reader& in, CustodyState& state) {
@@ -44,24 +48,39 @@ struct CustodyState {
         take_list(in, state.attempts, limits::attempts_kept);
         state.finished_ms = in.uint();
         state.deadline_left = in.duration();
-        if (in.remaining() > 0) take(in, state.contents.emplace());
+        if (in.remaining() > 0) take_optional(in, state.contents);
+        if (in.remaining() > 0) state.head = take_head(in);
         return in.ok();
     }
 };
-
-std::array<std::uint8_t, TaskId::size + 1> state_key(const TaskId& task) {
-    std::array<std::uint8_t, TaskId::size + 1> key{};
-    std::copy(task.bytes.begin(), task.bytes.end(), key.begin());
-    key.back() = 's';
-    return key;
-}
 
 std::optional<BootTime> deadline_after(BootTime now, Duration left) {
     if (left <= Duration{0}) return std::nullopt;
     return now + left;
 }
 
+void restore(Custody& custody, CustodyState state) {
+    custody.highest = state.highest;
+    custody.held = std::move(state.held);
+    custody.accepted = state.accepted && custody.held;
+    custody.attempts = std::move(state.attempts);
+    custody.finished_ms = state.finished_ms;
+    custody.contents = state.contents;
+    custody.head = std::move(state.head);
+}
+
 }  // namespace
+
+std::optional<Custody> custody_from(ByteView record, ByteView state) {
+    Decoder decoder;
+    auto task = decoded<Record>(decoder, record);
+    auto rest = decoded<CustodyState>(decoder, state);
+    if (!task || !rest) return std::nullopt;
+    Custody custody;
+    custody.record = std::move(*task);
+    restore(custody, std::move(*rest));
+    return custody;
+}
 
 std::optional<SalvagedTask> SalvagedTask::of(ByteView record, ByteView state) {
     Decoder decoder;
@@ -69,9 +88,11 @@ std::optional<SalvagedTask> SalvagedTask::of(ByteView record, ByteView state) {
     if (!task || task->spec.key.empty()) return std::nullopt;
     auto rest = decoded<CustodyState>(decoder, state);
     if (!rest || (rest->accepted && !rest->held)) return std::nullopt;
-    return SalvagedTask{{std::move(*task), rest->highest, std::move(rest->held), rest->accepted,
-                         std::move(rest->attempts), rest->finished_ms, rest->deadline_left},
-                        rest->contents};
+    if (rest->accepted && rest->held->outcome.ending != Ending::dead) rest->head.reset();
+    return SalvagedTask{
+        {std::move(*task), rest->highest, std::move(rest->held), rest->accepted,
+         std::move(rest->attempts), rest->finished_ms, rest->deadline_left, rest->head},
+        rest->contents};
 }
 
 // ------------------------------------------------------------------------- finished tasks, journal
@@ -92,7 +113,8 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     const bool is_shown = outcome.ending == Ending::done && payload.size() <= done_payload_bytes &&
                           !has_blob_marker(payload);
     if (!is_letter && !is_shown) drop_payload(entry.record.spec);
-    if (!entry.accepted) {
+    const bool is_news = !entry.accepted;
+    if (is_news) {
         entry.accepted = true;
         if (entry.finished_ms == 0) entry.finished_ms = wall_ms(now.wall);  // a copy has it
         unfinished_.erase(task);
@@ -113,8 +135,10 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     long_results_.release(task, Need::custody, out, accepted);  // what others made of it
     put_away(entry, out);
     BidArchive::put_away(task, entry.attempts, out);
+    end_log(entry, out);
     keep_record(entry, out);
     keep_state(entry, now.boot_time, out);
+    if (is_news) announce_end(entry, now.boot_time);
     prune(now.boot_time, out);
 }
 
@@ -135,6 +159,7 @@ void Custodian::prune(BootTime now, Effects& out) {
         retire(task, out);
     }
     prune_results(now, out);
+    prune_logs(now, out);
 }
 
 void Custodian::erase(const TaskId& task, Effects& out) {
@@ -143,8 +168,11 @@ void Custodian::erase(const TaskId& task, Effects& out) {
         forget_contents(known->second, out);
         BidArchive::erase(task, known->second.attempts, out);
         finished_rows_.remove(known->second);
+        unindex(known->second);
+        drop_log(known->second, out);
         entries_.erase(known);
     }
+    erase_dormant(task, out);
     unfinished_.erase(task);
     orphans_.erase(task);
     rehomed_.erase(task);
@@ -156,6 +184,8 @@ void Custodian::erase(const TaskId& task, Effects& out) {
 
 void Custodian::forget(Effects& out) {
     while (!entries_.empty()) erase(TaskId{entries_.begin()->first}, out);
+    while (!dormant_.rows().empty()) erase(TaskId{dormant_.rows().begin()->first}, out);
+    alarms_.clear();
     tombstones_.erase_all(out);
     finished_.clear();
     dead_.clear();
@@ -169,12 +199,21 @@ void Custodian::keep_record(const Custody& entry, Effects& out) const {
     out.persist(Table::tasks, entry.record.id.view(), entry.record);
 }
 
-void Custodian::keep_state(const Custody& entry, BootTime now, Effects& out) const {
+// Every change of a task passes here, so the indexes follow it.
+void Custodian::keep_state(Custody& entry, BootTime now, Effects& out) {
+    if (entry.head != nullptr && entry.head->epoch.life() < entry.record.first_life) {
+        drop_log(entry, out);
+    }
+    reindex(entry, now);
+    persist_state(entry, now, out);
+}
+
+void Custodian::persist_state(const Custody& entry, BootTime now, Effects& out) {
     const Duration left = left_until(entry.deadline, now);
     if (STARLING_MUTANT(49, false, entry.accepted)) return;
     out.persist(Table::tasks, state_key(entry.record.id),
                 CustodyState{entry.highest, entry.held, entry.accepted, entry.attempts,
-                             entry.finished_ms, left, entry.contents});
+                             entry.finished_ms, left, entry.contents, entry.head});
 }
 
 void Custodian::load(const RecordSource& records, Moment now) {
@@ -189,14 +228,9 @@ void Custodian::load(const RecordSource& records, Moment now) {
         const auto entry = task ? entries_.find(*task) : entries_.end();
         auto state = decoded<CustodyState>(decoder, value);
         if (entry == entries_.end() || !state) return;
-        Custody& custody = entry->second;
-        custody.highest = state->highest;
-        custody.held = std::move(state->held);
-        custody.accepted = state->accepted && custody.held;
-        custody.attempts = std::move(state->attempts);
-        custody.finished_ms = state->finished_ms;
-        custody.deadline = deadline_after(now.boot_time, state->deadline_left);
-        custody.contents = state->contents;
+        entry->second.deadline = deadline_after(now.boot_time, state->deadline_left);
+        restore(entry->second, std::move(*state));
+        load_state(entry->second, now);
     });
     // Both records of a task are written in one batch: one without the other is not ours.
     counters_.malformed += std::erase_if(
@@ -205,6 +239,23 @@ void Custodian::load(const RecordSource& records, Moment now) {
     tombstones_.load(records, now.boot_time);
     index_loaded(now.boot_time);
     load_pieces(records);
+}
+
+// It may remove the entry. The deadline of a suspended task keeps running while the node is down.
+void Custodian::load_state(Custody& entry, Moment now) {
+    const Record& record = entry.record;
+    if (entry.is_suspended() && entry.deadline && record.home.life == record.first_life) {
+        const std::uint64_t time = wall_ms(now.wall);
+        const std::uint64_t passed =
+            std::min(time - std::min(time, record.offered_ms),
+                     static_cast<std::uint64_t>(count_ms(record.spec.deadline)));
+        entry.deadline = std::min(*entry.deadline, now.boot_time + record.spec.deadline -
+                                                       std::chrono::milliseconds{passed});
+    }
+    if (!entry.accepted) reindex(entry, now.boot_time);
+    if (!entry.is_suspended()) return;
+    members_.update_custodians(entry.record);
+    make_dormant(TaskId{record.id}, now.boot_time);
 }
 
 void Custodian::index_loaded(BootTime now) {
@@ -221,8 +272,9 @@ void Custodian::index_loaded(BootTime now) {
     }
     std::sort(ended.begin(), ended.end());
     for (const auto& [when, task] : ended) {
-        const Custody& entry = entries_.at(task);
+        Custody& entry = entries_.at(task);
         index_loaded_contents(entry);
+        count_log(entry);
         if (entry.held->outcome.ending == Ending::dead) {
             dead_.push_back(task);
         } else {
@@ -236,6 +288,7 @@ void Custodian::index_loaded(BootTime now) {
 void Custodian::watch(const Custody& entry, BootTime now) {
     if (entry.accepted) return;
     orphans_.erase(entry.record.id);
+    if (entry.is_suspended()) return timers_.set(entry.record.id, now + suspended_in_memory_for);
     const Duration look = timing_.duty + rng_.between(Duration{0}, timing_.duty / 4);
     const bool early = STARLING_BUGGIFY(duty_looked_at_early);
     timers_.set(entry.record.id, now + (early ? timing_.duty / 8 : look));
@@ -259,7 +312,7 @@ void Custodian::ask_soon(const Custody& entry, BootTime now) {
 }
 
 void Custodian::adopt_soon(const Custody& entry, BootTime now) {
-    if (!orphans_.insert(entry.record.id).second) return;
+    if (entry.is_suspended() || !orphans_.insert(entry.record.id).second) return;
     // The rank counts only custodians that can be reached, so that nobody waits for the dead.
     int rank = 0;
     for (const NodeId& node : entry.record.custodians) {
@@ -273,6 +326,8 @@ void Custodian::adopt_soon(const Custody& entry, BootTime now) {
 void Custodian::look_after(Custody& entry, Moment now) {
     const Epoch& highest = entry.highest;
     const TaskId task = entry.record.id;
+    if (entry.is_suspended()) return make_dormant(task, now.boot_time);
+    look_for_parent(entry, now.boot_time);
     if (orphans_.contains(task)) {
         watch(entry, now.boot_time);  // I5: should the adoption come to nothing
         STARLING_PROBE(orphan_adopted);
@@ -289,6 +344,7 @@ void Custodian::look_after(Custody& entry, Moment now) {
 }
 
 void Custodian::on_members_changed(BootTime now) {
+    compare_at_ = std::min(compare_at_, now + timing_.answer_within);
     for (const TaskId& task : unfinished_) {
         const Custody& entry = entries_.at(task);
         const Epoch& highest = entry.highest;
@@ -343,6 +399,7 @@ void Custodian::on_tick(Moment now, Effects& out) {
     for (const auto& [runner, question] : std::exchange(questions_, {})) out.send(runner, question);
     prune(now.boot_time, out);
     tombstones_.on_tick(now.boot_time, out);
+    compare_dormant(now.boot_time, out);
     put_away_loaded(now.boot_time, out);
     collect_loaded(now.boot_time, out);
 }
@@ -359,6 +416,7 @@ void Custodian::ask_runners_in_chunks(Effects& out) {
 std::optional<BootTime> Custodian::next_deadline() const {
     if (!loaded_.empty() || !incomplete_.empty() || has_too_many_finished()) return BootTime{};
     auto next = earlier(timers_.next(), tombstones_.next_deadline());
+    if (compares_dormant()) next = earlier(next, compare_at_);
     if (!finished_.empty()) {
         next = earlier(next, finished_.front().at + timing_.finished_for);
     }
@@ -373,10 +431,17 @@ const Custody* Custodian::find(const TaskId& task) const {
 }
 
 std::optional<TaskView> Custodian::view(const TaskId& task, BootTime now) const {
+    if (dormant_.contains(task)) {
+        TaskView view = dormant_.view(task, now);
+        view.custodians = members_.custodians_of_key(task);
+        return view;
+    }
     const Custody* entry = find(task);
     if (entry == nullptr) return std::nullopt;
     TaskView view = view_of(entry->record, entry->highest, entry->attempts);
     view.deadline_left = left_until(entry->deadline, now);
+    if (entry->head != nullptr) view.log = entry->head->tip();
+    if (entry->is_suspended()) show_suspended(view, *entry->head);
     if (entry->accepted) show_outcome(view, entry->held->outcome);
     view.finished_ms = entry->finished_ms;
     return view;
@@ -384,7 +449,8 @@ std::optional<TaskView> Custodian::view(const TaskId& task, BootTime now) const 
 
 bool Custodian::may_be_over(const Custody& entry, BootTime now) const {
     const bool fresh = entry.taken && now - *entry.taken < timing_.widen_after;
-    return fresh && !entry.accepted && members_.is_alive(entry.highest.granter);
+    return fresh && !entry.accepted && !entry.is_suspended() &&
+           members_.is_alive(entry.highest.granter);
 }
 
 std::vector<TaskView> Custodian::views_after(const TaskId& after, ListFilter filter,
@@ -401,6 +467,12 @@ std::vector<TaskView> Custodian::views_after(const TaskId& after, ListFilter fil
         if (filter == ListFilter::dead && !dead && !was_dead) continue;
         if (may_be_over(entry, now)) continue;
         views.push_back(*view(each->first, now));
+    }
+    const std::size_t most = views.size() + limit;
+    auto row = dormant_.rows().upper_bound(after);
+    for (; row != dormant_.rows().end() && views.size() < most; ++row) {
+        const bool was_dead = row->second.round >= Epoch::rounds_of_life;
+        if (filter != ListFilter::dead || was_dead) views.push_back(*view(row->first, now));
     }
     return views;
 }

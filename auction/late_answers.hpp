@@ -13,6 +13,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/log_messages.hpp"
 #include "auction/messages.hpp"
 #include "auction/seat_messages.hpp"
 #include "base/effects.hpp"
@@ -32,8 +33,8 @@ namespace starling::auction {
 // A node is back that may have missed where the task went, and what came of it.
 struct Return {};
 
-using LateQuestion =
-    std::variant<RecordTask, Grant, StoreResult, Query, Return, Inform, TasksWanted>;
+using LateQuestion = std::variant<RecordTask, Grant, StoreResult, Query, Return, Inform,
+                                  TasksWanted, LogWrite, TasksGiven>;
 
 struct Waiting {
     NodeId from;

@@ -67,22 +67,53 @@ AskVerdict Ledger::list(CallId call, const ListRequest& request, Moment now, Eff
 void Ledger::forget(CallId call) {
     for (const auto& [request, inquiry] : inquiries_) {
         if (inquiry.call == call) timers_.clear(request);
-        if (inquiry.call == call && inquiry.purpose == Purpose::watch) --watches_;
+        if (inquiry.call == call) watches_.erase({inquiry.task, request});
     }
     std::erase_if(inquiries_, [&](const auto& each) { return each.second.call == call; });
 }
 
+void Ledger::forget_watch(CallId call, const TaskId& task) {
+    auto watch = watches_.lower_bound({task, 0});
+    for (; watch != watches_.end() && watch->first == task; ++watch) {
+        if (inquiries_.at(watch->second).call != call) continue;
+        timers_.clear(watch->second);
+        inquiries_.erase(watch->second);
+        watches_.erase(watch);
+        return;
+    }
+}
+
 AskVerdict Ledger::begin(Inquiry inquiry, Moment now, Effects& out) {
     const bool watch = inquiry.purpose == Purpose::watch;
-    const std::size_t others = inquiries_.size() - watches_;
-    if (watch ? watches_ >= limits::tasks_watched : others >= limits::inquiries) {
+    const std::size_t others = inquiries_.size() - watches_.size();
+    if (watch ? watches_.size() >= limits::tasks_watched : others >= limits::inquiries) {
         return AskVerdict::overloaded;
     }
-    if (watch) ++watches_;
+    admit(std::move(inquiry), now, out);
+    return AskVerdict::asked;
+}
+
+void Ledger::admit(Inquiry inquiry, Moment now, Effects& out) {
     const std::uint64_t request = ++last_request_;
+    if (inquiry.purpose == Purpose::watch) watches_.emplace(inquiry.task, request);
     inquiries_.emplace(request, std::move(inquiry));
     ask_around(request, now, out);
-    return AskVerdict::asked;
+}
+
+void Ledger::keep_watching(CallId call, const TaskId& task, Moment now, Effects& out) {
+    Inquiry inquiry;
+    inquiry.purpose = Purpose::watch;
+    inquiry.call = call;
+    inquiry.task = task;
+    admit(std::move(inquiry), now, out);
+}
+
+void Ledger::look_again(const TaskId& task, BootTime now) {
+    auto watch = watches_.lower_bound({task, 0});
+    for (; watch != watches_.end() && watch->first == task; ++watch) {
+        inquiries_.at(watch->second).resting = true;
+        timers_.set(watch->second, now);
+    }
 }
 
 void Ledger::ask_around(std::uint64_t request, Moment now, Effects& out) {
@@ -199,7 +230,7 @@ void Ledger::end(std::uint64_t request, Moment now) {
                 timers_.set(request, now.boot_time + std::min(rest, timing_.watch_cap));
                 return;
             }
-            --watches_;
+            watches_.erase({inquiry.task, request});
             break;
     }
     timers_.clear(request);

@@ -51,6 +51,12 @@ public:
     AskVerdict cancel(const Cancellation& asked, const TaskId& task, Moment now, Effects& out);
     AskVerdict list(CallId call, const ListRequest& request, Moment now, Effects& out);
     void forget(CallId call);
+    void forget_watch(CallId call, const TaskId& task);
+
+    // A watch of a call that was admitted before, so it is never refused.
+    void keep_watching(CallId call, const TaskId& task, Moment now, Effects& out);
+    // The task may have ended, so its watches ask at once.
+    void look_again(const TaskId& task, BootTime now);
 
     Verdict on_answer(const NodeId& from, const QueryAnswer& message, Moment now, Effects& out);
 
@@ -91,6 +97,7 @@ private:
     };
 
     AskVerdict begin(Inquiry inquiry, Moment now, Effects& out);
+    void admit(Inquiry inquiry, Moment now, Effects& out);
     void ask_around(std::uint64_t request, Moment now, Effects& out);
     void ask(std::uint64_t request, const NodeId& node, Effects& out);
     [[nodiscard]] static bool tells_end(const Inquiry& inquiry, const QueryAnswer& message);
@@ -104,7 +111,7 @@ private:
     const Timing& timing_;
     std::uint64_t last_request_;
     std::map<std::uint64_t, Inquiry> inquiries_;
-    std::size_t watches_ = 0;
+    std::set<std::pair<TaskId, std::uint64_t>> watches_;  // and their requests
     Timers<std::uint64_t> timers_;
 
     std::vector<Shown> shown_;

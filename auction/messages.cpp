@@ -53,7 +53,8 @@ bool Grant::decode(Reader& in, Grant& message) {
 }
 
 void GrantAnswer::encode(Writer& out) const {
-    out.list(electorate == 0 ? 8 : 9);
+    const bool more = electorate != 0 || head != nullptr;
+    out.list(8U + (more ? 1U : 0U) + (head != nullptr ? 1U : 0U));
     out.id(task);
     epoch.encode(out);
     put_enum(out, verdict);
@@ -62,7 +63,8 @@ void GrantAnswer::encode(Writer& out) const {
     out.boolean(accepted);
     put_optional(out, record);
     put_list(out, attempts);
-    if (electorate != 0) out.uint(electorate);
+    if (more) out.uint(electorate);
+    if (head != nullptr) head->encode(out);
 }
 
 bool GrantAnswer::decode(Reader& in, GrantAnswer& message) {
@@ -75,6 +77,7 @@ bool GrantAnswer::decode(Reader& in, GrantAnswer& message) {
     take_optional(in, message.record);
     take_list(in, message.attempts, limits::attempts_kept);
     if (in.remaining() > 0) message.electorate = in.uint();
+    if (in.remaining() > 0) message.head = take_head(in);
     return in.ok();
 }
 
@@ -97,13 +100,15 @@ bool StoreResult::decode(Reader& in, StoreResult& message) {
 }
 
 void StoredResult::encode(Writer& out) const {
-    out.list(electorate == 0 ? 5 : 6);
+    const bool more = electorate != 0 || is_awaited;
+    out.list(5U + (more ? 1U : 0U) + (is_awaited ? 1U : 0U));
     out.id(task);
     epoch.encode(out);
     put_enum(out, verdict);
     highest.encode(out);
     put_optional(out, accepted);
-    if (electorate != 0) out.uint(electorate);
+    if (more) out.uint(electorate);
+    if (is_awaited) out.boolean(true);
 }
 
 bool StoredResult::decode(Reader& in, StoredResult& message) {
@@ -113,6 +118,7 @@ bool StoredResult::decode(Reader& in, StoredResult& message) {
     take(in, message.highest);
     take_optional(in, message.accepted);
     if (in.remaining() > 0) message.electorate = in.uint();
+    if (in.remaining() > 0) message.is_awaited = in.boolean();
     return in.ok();
 }
 
@@ -215,8 +221,9 @@ bool Refuse::decode(Reader& in, Refuse& message) {
 }
 
 void AcceptProposal::encode(Writer& out) const {
-    const bool more = deadline_left != Duration{0} || run > 0 || chosen;
-    out.list((more ? 7U : 5U) + (chosen ? 1U : 0U));
+    const bool has_choice = chosen || head != nullptr;
+    const bool more = deadline_left != Duration{0} || run > 0 || has_choice;
+    out.list((more ? 7U : 5U) + (has_choice ? 1U : 0U) + (head != nullptr ? 1U : 0U));
     record.encode(out);
     epoch.encode(out);
     out.ordinal(boot);
@@ -225,7 +232,8 @@ void AcceptProposal::encode(Writer& out) const {
     if (!more) return;
     out.duration(deadline_left);
     out.uint(run);
-    if (chosen) chosen->encode(out);
+    if (has_choice) put_optional(out, chosen);
+    if (head != nullptr) head->encode(out);
 }
 
 bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
@@ -238,7 +246,8 @@ bool AcceptProposal::decode(Reader& in, AcceptProposal& message) {
         message.deadline_left = take_duration(in);
         message.run = static_cast<std::uint32_t>(in.uint(limits::task_rounds));
     }
-    if (in.remaining() > 0) take(in, message.chosen.emplace());
+    if (in.remaining() > 0) take_optional(in, message.chosen);
+    if (in.remaining() > 0) message.head = take_head(in);
     return in.ok();
 }
 
@@ -289,7 +298,7 @@ void Failure::encode(Writer& out) const {
 bool Failure::decode(Reader& in, Failure& message) {
     message.task = in.id<TaskId>();
     take(in, message.epoch);
-    message.reason = take_enum<FailureReason>(in, 6);
+    message.reason = take_enum<FailureReason>(in, 7);
     message.retryable = in.boolean();
     message.text = take_text(in, limits::name_bytes);
     take(in, message.free);
@@ -352,11 +361,15 @@ bool Cancel::decode(Reader& in, Cancel& message) {
 }
 
 void Renew::encode(Writer& out) const {
-    out.list(4);
+    const bool more = is_stuck || !waits.empty();
+    out.list(more ? 6 : 4);
     out.id(task);
     epoch.encode(out);
     out.uint(permille);
     out.text(note);
+    if (!more) return;
+    out.boolean(is_stuck);
+    put_list(out, waits);
 }
 
 bool Renew::decode(Reader& in, Renew& message) {
@@ -364,6 +377,11 @@ bool Renew::decode(Reader& in, Renew& message) {
     take(in, message.epoch);
     message.permille = static_cast<std::uint32_t>(in.uint(1000));
     message.note = take_text(in, limits::name_bytes);
+    if (in.remaining() == 0) return in.ok();
+    message.is_stuck = in.boolean();
+    std::vector<Wait> waits;
+    take_list(in, waits, limits::waits_shown);
+    add_shown(message.waits, waits);
     return in.ok();
 }
 
@@ -391,7 +409,7 @@ void Duty::encode(Writer& out) const {
 bool Duty::decode(Reader& in, Duty& duty) {
     duty.task = in.id<TaskId>();
     take(in, duty.epoch);
-    duty.note = take_enum<DutyNote>(in, 4);
+    duty.note = take_enum<DutyNote>(in, 6);
     return in.ok();
 }
 

@@ -74,6 +74,7 @@ struct GrantAnswer {
     std::optional<Record> record;
     Attempts attempts;
     std::uint64_t electorate = 0;  // in which this is a vote on a task with a key (seats.hpp)
+    HeadPtr head{};                // left out beside `held`, which makes it useless
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, GrantAnswer& message);
@@ -118,6 +119,7 @@ struct StoredResult {
     Epoch highest;
     std::optional<Held> accepted;  // stale: the outcome that was accepted, where it is known
     std::uint64_t electorate = 0;  // as in GrantAnswer
+    bool is_awaited = false;       // other tasks wait for its end, so that news must not be delayed
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, StoredResult& message);
@@ -223,6 +225,7 @@ struct AcceptProposal {
     Duration deadline_left{};  // zero: none
     std::uint32_t run = 0;     // of the task's runs the one that begins now, from 1; zero: unknown
     std::optional<Chosen> chosen{};  // after quotes; empty: the node picks the worker
+    HeadPtr head{};                  // a majority has stored it under this epoch
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, AcceptProposal& message);
@@ -257,6 +260,7 @@ enum class FailureReason : std::uint8_t {
     released,   // the worker or the node goes away: no fault of the task
     stopped,    // the worker or the node stops cleanly
     unwanted,   // the handler declined the task
+    suspended,  // a majority has stored the head with its waits
 };
 
 struct Failure {
@@ -335,6 +339,8 @@ struct Renew {
     Epoch epoch;
     std::uint32_t permille = 0;
     std::string note;
+    bool is_stuck = false;
+    std::vector<Wait> waits{};  // as a view shows them
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Renew& message);
@@ -359,10 +365,12 @@ struct Renewed {
 };
 
 enum class DutyNote : std::uint8_t {
-    asked,     // custodian to runner: do you still work on it?
-    active,    // runner to custodian: yes
-    unknown,   // runner to custodian: no
-    finished,  // runner to custodian: the outcome stored under this epoch is accepted
+    asked,      // custodian to runner: do you still work on it?
+    active,     // runner to custodian: yes
+    unknown,    // runner to custodian: no
+    finished,   // runner to custodian: the outcome stored under this epoch is accepted
+    suspended,  // voter to voter: the task is suspended here under this epoch
+    outdated,   // the reply of a voter that knows a later state
 };
 
 struct Duty {

@@ -145,6 +145,37 @@ struct Assignment {
     std::uint32_t attempt = 1;
     Duration deadline_left{};      // zero: none
     std::optional<Price> price{};  // with which the worker won
+    HeadPtr head{};
+    std::shared_ptr<const LogEntries> log{};  // null: no entry was recorded
+};
+
+// A run of a local worker. The pointers are valid until the next call of the auctions.
+struct RunState {
+    const Record* record = nullptr;  // without its payload
+    Epoch epoch;
+    HeadPtr head;                           // the confirmed one
+    std::shared_ptr<const LogEntries> log;  // as it was assigned
+    std::size_t payload_bytes = 0;
+    const Bytes* checked_payload = nullptr;  // empty unless the task has a check
+};
+
+struct LogNews {
+    Award award;
+    std::optional<std::uint64_t> confirmed;  // the changes so far; nothing: the run is over
+};
+
+// A local handler has made no progress. This is reported once for each run.
+struct StuckRun {
+    Award award;
+    std::string skill;
+    std::string key;
+    std::string worker;
+    Duration after{};
+};
+
+struct StepsRead {
+    std::uint64_t read = 0;
+    LogEntries entries;  // empty if the read has failed
 };
 
 enum class StopReason : std::uint8_t {

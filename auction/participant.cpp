@@ -17,12 +17,14 @@ constexpr std::size_t ended_kept = 4096;
 
 }  // namespace
 
-Participant::Participant(const Shared& shared, LongResults& long_results, std::uint64_t seed)
+Participant::Participant(const Shared& shared, LongResults& long_results, LogReads& log_reads,
+                         std::uint64_t seed)
     : members_(shared.members),
       timing_(shared.timing),
       counters_(shared.counters),
       digests_(shared.digests),
       long_results_(long_results),
+      log_reads_(log_reads),
       rng_(seed, 3),
       quoter_(shared.members, roster_, seed) {}
 
@@ -65,6 +67,7 @@ void Participant::worker_gone(WorkerId worker, Moment now, Effects& out) {
     show_workers(skills, now.boot_time);
     for (auto& [task, job] : jobs_) {
         if (job.report || job.worker != worker) continue;
+        if (job.unstarted) tell_worker(job, StopReason::lost);
         report(task, {.result = {}, .reason = reason, .fault = {"worker gone"}}, now, out);
         break;  // I1
     }
@@ -81,6 +84,7 @@ void Participant::set_state(WorkerId worker, WorkerState state, BootTime now) {
 
 Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, Effects& out) {
     if (from != message.epoch.granter) return Verdict::malformed;
+    make_way(message.task, message.epoch, out);
     const auto job = jobs_.find(message.task);
     if (job != jobs_.end() && message.epoch > job->second.epoch) {
         const auto& report = job->second.report;
@@ -194,6 +198,7 @@ Verdict Participant::on_accept(const NodeId& from, const AcceptProposal& message
                                Effects& out) {
     const TaskId task = message.record.id;
     if (from != message.epoch.granter) return Verdict::malformed;
+    make_way(task, message.epoch, out);
     const auto job = jobs_.find(task);
     if (job != jobs_.end()) return accept_again(job->second, from, message, now, out);
     if (ended(task, message.epoch)) return Verdict::repeated;  // I1
@@ -235,6 +240,16 @@ Verdict Participant::accept_again(Job& job, const NodeId& from, const AcceptProp
         decline(from, message, out);
         return Verdict::refused;
     }
+    if (later && !continues_log(job, message, now.boot_time)) {
+        if (job.report) {
+            settle(message.record.id, false, out);
+        } else {
+            stop_worker(job, StopReason::lost, now.boot_time);
+            forget_job(message.record.id, out);
+        }
+        decline(from, message, out);
+        return Verdict::refused;
+    }
     if (later) {
         STARLING_PROBE(award_again);
         job.epoch = message.epoch;
@@ -243,10 +258,10 @@ Verdict Participant::accept_again(Job& job, const NodeId& from, const AcceptProp
         job.record.spec.payload = Bytes();
         job.fenced = false;
         job.renewed = now.boot_time;
-        if (job.report) keep(job, out);  // I3
+        if (job.report && !job.is_writing()) keep(job, out);  // I3
     }
     agree(job, out);
-    if (job.report) send_report(job, from, out);
+    if (job.report && !job.is_writing()) send_report(job, from, out);  // I7
     return later ? Verdict::done : Verdict::repeated;
 }
 
@@ -262,8 +277,7 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     Job job;
     job.name = {owner, entry.profile.agent};
     if (message.chosen) job.price = message.chosen->price;
-    assignments_.push_back(
-        {worker, message.record, message.epoch, attempt, message.deadline_left, job.price});
+    job.started_ms = wall_ms(now.wall);
     job.renewal_sent = now.boot_time;
     job.record = message.record;
     job.record.spec.payload = Bytes();
@@ -275,6 +289,9 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     job.renew_at = now.boot_time + timing_.renew_every();
     job.run_until = now.boot_time + message.record.spec.run_limit;
     Job& kept = jobs_[task] = std::move(job);
+    start_run(kept,
+              {worker, message.record, message.epoch, attempt, message.deadline_left, kept.price},
+              message.head);
     set_state(worker, WorkerState::running, now.boot_time);
     ++counters_.executed;
     out.trace(Event::task_started, task.prefix(), message.epoch.round);
@@ -295,6 +312,7 @@ bool Participant::ended(const TaskId& task, const Epoch& epoch) const {
 void Participant::forget_job(const TaskId& task, Effects& out) {
     const auto job = jobs_.find(task);
     end_trial(job->second);
+    close_log(job->second);
     if (job->second.report && job->second.report->result) {
         out.erase(Table::results, task.view());
         long_results_.release(task, Need::report, out);

@@ -17,12 +17,17 @@
 //   I6  A worker is told once that nothing it reports of its task will count, as soon as this node
 //       learns it: of a stop, of its run limit, of a renewal that is answered `over`.  A runner
 //       that does not know the task is no answer: the custodians are asked with it from then on.
+//   I7  A worker gets a task only with all entries of its step log. A report leaves only after the
+//       steps before it are confirmed, or refused.
+//   I8  A run continues under a later epoch only if no other run has recorded anything meanwhile.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/counters.hpp"
 #include "auction/digests.hpp"
+#include "auction/log_reads.hpp"
+#include "auction/log_writer.hpp"
 #include "auction/long_results.hpp"
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
@@ -40,6 +45,7 @@
 
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -75,7 +81,8 @@ struct SlotOwner {
 
 class Participant {
 public:
-    Participant(const Shared& shared, LongResults& long_results, std::uint64_t seed);
+    Participant(const Shared& shared, LongResults& long_results, LogReads& log_reads,
+                std::uint64_t seed);
 
     // Reads back results that nobody settled.
     void load(const RecordSource& records, Moment now);
@@ -93,6 +100,23 @@ public:
     ReportVerdict progress(const Award& award, std::uint32_t permille, std::string note);
     // Stops the worker, and hands the task back.
     void revoke(const Award& award, Moment now, Effects& out);
+
+    // ---- steps and waits (participant_steps.cpp): see Auctions
+    [[nodiscard]] std::optional<RunState> follow_run(const Award& award);
+    [[nodiscard]] bool has_check(const Award& award) const;
+    std::uint64_t write_log(const Award& award, LogChange change, BootTime now);
+    ReportVerdict suspend(const Award& award, LogChange change, Afterwards afterwards, Moment now,
+                          Effects& out);
+    void expect_progress(const Award& award, Duration within, BootTime now);
+    void set_waits(const TaskId& task, CallId call, std::vector<Wait> waits, BootTime now);
+    Verdict on_log_written(const NodeId& from, const LogWritten& message, Moment now, Effects& out);
+    void on_log_read(const LogReads::Ended& read, Moment now, Effects& out);
+
+    [[nodiscard]] std::vector<LogNews> take_log_news() { return std::exchange(log_news_, {}); }
+
+    [[nodiscard]] std::vector<StuckRun> take_stuck() { return std::exchange(stuck_, {}); }
+
+    [[nodiscard]] bool has_log_news() const { return !log_news_.empty(); }
 
     // The agent gets no further tasks.
     void drain_agent(AgentId id, BootTime now);
@@ -138,6 +162,9 @@ public:
     [[nodiscard]] std::size_t hold_count() const { return holds_.size(); }
 
 private:
+    // A new progress note is sent this long after the last renewal at the latest.
+    static constexpr Duration note_within = std::chrono::milliseconds{250};
+
     enum class WorkerState : std::uint8_t { resting, waiting, running };
 
     struct Worker {
@@ -179,6 +206,27 @@ private:
         BootTime run_until{};
         std::uint32_t permille = 0;
         std::string note;
+
+        std::uint32_t run = 0;
+        std::uint64_t started_ms = 0;
+        std::size_t payload_bytes = 0;
+        Bytes checked_payload;
+        std::unique_ptr<Assignment> unstarted;  // it waits for `read`
+        std::uint64_t read = 0;
+        std::shared_ptr<const LogEntries> log;
+        std::optional<LogWriter> writer;
+        std::optional<BootTime> stale_since;  // a voter has refused the pending head
+        bool is_followed = false;             // the node wants LogNews
+        bool is_suspending = false;
+        bool has_lost_steps = false;  // its result may contradict the log, so it must not count
+
+        std::map<CallId, std::vector<Wait>> waits;
+        Duration stuck_after{};  // zero: the handler has not started
+        BootTime active_at{};
+        bool is_active = false;  // since the last renewal
+        bool was_stuck = false;
+
+        [[nodiscard]] bool is_writing() const { return writer && writer->is_busy(); }
     };
 
     // participant.cpp
@@ -207,6 +255,17 @@ private:
     void end_trial(const Job& job);
     void record_end(const Job& job, bool accepted, BootTime now, Effects& out);
 
+    // participant_steps.cpp
+    void start_run(Job& job, Assignment assignment, const HeadPtr& head);
+    void hand_back(Job& job, FailureReason reason, std::string why, Moment now, Effects& out);
+    void write_on(Job& job, Moment now, Effects& out);
+    void after_confirmation(Job& job, Moment now, Effects& out);
+    void give_up_log(Job& job, Moment now, Effects& out);
+    void close_log(Job& job);
+    void make_way(const TaskId& task, const Epoch& epoch, Effects& out);
+    [[nodiscard]] bool continues_log(Job& job, const AcceptProposal& message, BootTime now);
+    [[nodiscard]] bool is_stuck(Job& job, BootTime now);
+
     // participant_reports.cpp
     void tell_worker(Job& job, StopReason reason);
     void stop_worker(Job& job, StopReason reason, BootTime now);
@@ -228,6 +287,7 @@ private:
     Counters& counters_;
     Digests& digests_;
     LongResults& long_results_;
+    LogReads& log_reads_;
     Rng rng_;
     Roster roster_;
     Quoter quoter_;
@@ -238,6 +298,7 @@ private:
     bool freed_ = false;  // a worker, since the turned away were looked at
     std::map<TaskId, Job> jobs_;
     Timers<TaskId> job_timers_;
+    Timers<TaskId> write_timers_;
     std::map<TaskId, Epoch> ended_;  // the latest epoch run here
     std::deque<TaskId> ended_order_;
     std::vector<TaskId> half_kept_;  // results of the last boot that nobody can use
@@ -246,6 +307,8 @@ private:
     std::vector<Assignment> assignments_;
     std::vector<Stopped> stopped_;
     std::vector<Settled> settled_;
+    std::vector<LogNews> log_news_;
+    std::vector<StuckRun> stuck_;
 };
 
 }  // namespace starling::auction

@@ -15,9 +15,6 @@ namespace {
 // Nodes that never heard of the task were asked so often: its record is gone for good.
 constexpr std::size_t unknown_max = 24;
 
-// A new progress note is sent this long after the last renewal at the latest.
-constexpr Duration note_within = std::chrono::milliseconds{250};
-
 // A result in the journal.
 struct KeptResult {
     Record record;
@@ -58,6 +55,11 @@ ReportVerdict Participant::finish(const Award& award, Bytes result, Afterwards a
     if (job != nullptr && result.size() > limits::long_result_bytes) {
         return ReportVerdict::too_large;
     }
+    if (job != nullptr && job->has_lost_steps) {
+        fail(award, {.reason = "steps refused", .kind = FailureReason::stopped}, afterwards, now,
+             out);
+        return ReportVerdict::unknown_task;
+    }
     free_worker(award, afterwards, now.boot_time);
     if (job == nullptr) return ReportVerdict::unknown_task;
     Bytes told = long_results_.cut(award.task, std::move(result), out);
@@ -92,7 +94,8 @@ void Participant::free_worker(const Award& award, Afterwards afterwards, BootTim
 
 void Participant::tell_worker(Job& job, StopReason reason) {
     if (std::exchange(job.told, true)) return;  // I6
-    stopped_.push_back({job.worker, job.record.id, job.given, reason});
+    close_log(job);
+    if (!job.unstarted) stopped_.push_back({job.worker, job.record.id, job.given, reason});
 }
 
 // The worker may go on for a while; it is busy until it reports or waits again.
@@ -100,6 +103,7 @@ void Participant::stop_worker(Job& job, StopReason reason, BootTime now) {
     tell_worker(job, reason);
     const auto worker = workers_.find(job.worker);
     if (worker == workers_.end()) return;
+    if (job.unstarted) return set_state(job.worker, WorkerState::waiting, now);
     worker->second.winding_down = Award{job.record.id, job.given};
     set_state(job.worker, WorkerState::resting, now);
 }
@@ -107,6 +111,7 @@ void Participant::stop_worker(Job& job, StopReason reason, BootTime now) {
 ReportVerdict Participant::progress(const Award& award, std::uint32_t permille, std::string note) {
     Job* job = running(award);
     if (job == nullptr) return ReportVerdict::unknown_task;
+    job->is_active = true;
     job->permille = std::min(permille, 1000U);
     note = cut_text(std::move(note));
     if (note == job->note) return ReportVerdict::taken;
@@ -118,10 +123,7 @@ ReportVerdict Participant::progress(const Award& award, std::uint32_t permille, 
 
 void Participant::revoke(const Award& award, Moment now, Effects& out) {
     Job* job = running(award);
-    if (job == nullptr) return;
-    stop_worker(*job, StopReason::lost, now.boot_time);
-    report(award.task, {.result = {}, .reason = FailureReason::stopped, .fault = {"permit lost"}},
-           now, out);
+    if (job != nullptr) hand_back(*job, FailureReason::stopped, "permit lost", now, out);
 }
 
 void Participant::drain(Moment now, Effects& out) {
@@ -150,7 +152,7 @@ void Participant::report(const TaskId& task, Report report, Moment now, Effects&
     if (!report.result && is_own_fault) record_end(job, false, now.boot_time, out);
     if (!report.result) end_trial(job);
     job.report = std::move(report);
-    if (STARLING_MUTANT(60, job.report->result.has_value(), false)) keep(job, out);  // I3
+    if (STARLING_MUTANT(60, job.report->result && !job.is_writing(), false)) keep(job, out);  // I3
     send_next(task, now, out);
 }
 
@@ -203,6 +205,11 @@ NodeId Participant::next_target(const Job& job, BootTime now) const {
 
 void Participant::send_next(const TaskId& task, Moment now, Effects& out) {
     Job& job = jobs_.at(task);
+    if (job.is_writing()) {  // I7
+        if (now.boot_time >= job.renew_at) renew(job, now.boot_time, out);
+        return job_timers_.set(task, job.renew_at);
+    }
+    close_log(job);
     const NodeId to = next_target(job, now.boot_time);
     const bool useless = !job.report->result && job.report->sent > 0 &&
                          members_.is_gone(job.epoch.granter, job.epoch.boot, now.boot_time);
@@ -301,7 +308,8 @@ Verdict Participant::on_stop(const Cancel& message, Moment now, Effects& out) {
 // ----------------------------------------------------------------------------------------- leases
 
 void Participant::renew(Job& job, BootTime now, Effects& out) {
-    const Renew renewal{job.record.id, job.epoch, job.permille, job.note};
+    Renew renewal{job.record.id, job.epoch, job.permille, job.note, is_stuck(job, now)};
+    for (const auto& [call, waits] : job.waits) add_shown(renewal.waits, waits);
     out.send(job.runner, renewal);
     if (job.asks_custodians) {
         for (const NodeId& node : members_.custodians_of(job.record)) {
@@ -330,6 +338,10 @@ Verdict Participant::on_renewed(const NodeId& from, const Renewed& message, Mome
             job.asks_custodians = false;
             break;
         case RenewVerdict::over:
+            if (job.unstarted) {
+                hand_back(job, FailureReason::stopped, "award lost", now, out);
+                break;
+            }
             tell_worker(job, StopReason::lost);
             [[fallthrough]];
         case RenewVerdict::stale:
@@ -370,12 +382,15 @@ void Participant::on_tick(Moment now, Effects& out) {
     }
     while (const auto task = hold_timers_.take_due(now.boot_time)) release(*task, now.boot_time);
     while (const auto task = job_timers_.take_due(now.boot_time)) look_after(*task, now, out);
+    while (const auto task = write_timers_.take_due(now.boot_time))
+        write_on(jobs_.at(*task), now, out);
     serve_turned_away(now.boot_time, out);
     quoter_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Participant::next_deadline() const {
-    return earlier(earlier(hold_timers_.next(), job_timers_.next()), quoter_.next_deadline());
+    return earlier(earlier(hold_timers_.next(), job_timers_.next()),
+                   earlier(write_timers_.next(), quoter_.next_deadline()));
 }
 
 }  // namespace starling::auction

@@ -66,6 +66,7 @@ bool Participant::takes_plain_award(const Worker& worker, const std::string& ski
 
 Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
                                      Effects& out) {
+    make_way(message.task, message.epoch, out);
     const auto known = jobs_.find(message.task);
     const bool has_task = known != jobs_.end() && message.epoch > known->second.epoch &&
                           (!known->second.report || known->second.report->result);

@@ -58,9 +58,15 @@ Duration resend_after(Rng& rng, const Timing& timing, std::size_t repetitions) {
     return STARLING_BUGGIFY(resend_early) ? wait / 8 : later;
 }
 
-Attempts attempts_since(const Attempts& attempts, std::uint32_t life) {
+Attempts attempts_since(const Attempts& attempts, std::uint32_t life, const Epoch& progress) {
     Attempts since = attempts;
-    std::erase_if(since, [&](const Attempt& each) { return each.epoch.life() < life; });
+    std::erase_if(since, [&](const Attempt& each) {
+        return each.epoch.life() < life || each.epoch < progress;
+    });
+    if (!since.empty() && since.front().epoch == progress) {
+        since.front().failures_before = 0;
+        since.front().lost_before = 0;
+    }
     return since;
 }
 

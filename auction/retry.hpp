@@ -29,8 +29,10 @@ struct Backoff {
 // The n-th repetition of a message that was not answered.
 [[nodiscard]] Duration resend_after(Rng& rng, const Timing& timing, std::size_t repetitions);
 
-// Those of this life of the task, and later ones: what failed before counts no more.
-[[nodiscard]] Attempts attempts_since(const Attempts& attempts, std::uint32_t life);
+// Those of this life of the task, and later ones: what failed before counts no more. Nor does
+// what failed before `progress`, the last epoch under which a step was recorded.
+[[nodiscard]] Attempts attempts_since(const Attempts& attempts, std::uint32_t life,
+                                      const Epoch& progress = {});
 
 // Attempts that ended by the worker's fault: it failed, or ran too long.
 [[nodiscard]] std::size_t failures_in(const Attempts& attempts);

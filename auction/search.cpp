@@ -26,19 +26,22 @@ struct TaskFacts {
     std::string_view agent;
     std::string_view trace;
     const NodeId& announcer;
+    const std::vector<Predecessor>& after;
     std::string_view worker{};
     const NodeId* winner = nullptr;
+    bool is_stuck = false;
 };
 
 TaskFacts facts_of(const TaskView& view) {
-    return {view.id,    view.skill,     view.key,    view.agent,
-            view.trace, view.announcer, view.worker, &view.winner};
+    return {view.id,        view.skill, view.key,    view.agent,   view.trace,
+            view.announcer, view.after, view.worker, &view.winner, view.is_stuck};
 }
 
 TaskFacts facts_of(const Custody& entry) {
     const Record& record = entry.record;
     const TaskSpec& spec = record.spec;
-    TaskFacts facts{record.id, spec.skill, spec.key, spec.agent, spec.trace, record.announcer};
+    TaskFacts facts{record.id,  spec.skill,       spec.key,  spec.agent,
+                    spec.trace, record.announcer, spec.after};
     if (!entry.accepted || !entry.held) return facts;
     const Outcome& outcome = entry.held->outcome;
     facts.worker = outcome.worker;
@@ -56,8 +59,9 @@ TaskBrief brief_at_runner(const TaskView& view, const NodeId& self) {
 
 TaskBrief brief_at_custodian(const Custody& entry, const Members& members, BootTime now) {
     TaskBrief brief = brief_of(entry);
-    brief.is_known =
-        entry.accepted || members.is_gone(entry.highest.granter, entry.highest.boot, now);  // I2
+    if (entry.is_suspended()) brief.state = TaskState::waiting;
+    brief.is_known = entry.accepted || entry.is_suspended() ||
+                     members.is_gone(entry.highest.granter, entry.highest.boot, now);  // I2
     return brief;
 }
 
@@ -86,17 +90,26 @@ bool has_searched_text(const TaskFacts& task, const TaskFilter& filter) {
            is_at_one_of(task, filter.text_nodes);
 }
 
+bool follows_task(const TaskFacts& task, const TaskId& earlier) {
+    const auto parent = parent_in(task.key);
+    return (parent && parent->task == earlier) ||
+           std::ranges::find(task.after, earlier, &Predecessor::task) != task.after.end();
+}
+
 bool matches_but_for_state(const TaskFacts& task, const TaskFilter& filter) {
     return (filter.skill.empty() || filter.skill == task.skill) &&
            (filter.agent.empty() || filter.agent == task.agent || filter.agent == task.worker) &&
            (filter.trace.empty() || searched_trace(filter.trace) == searched_trace(task.trace)) &&
            (filter.nodes.empty() || is_at_one_of(task, filter.nodes)) &&
-           (filter.text.empty() || has_searched_text(task, filter));
+           (filter.text.empty() || has_searched_text(task, filter)) &&
+           (!filter.is_stuck || task.is_stuck) &&
+           (filter.follows.is_zero() || follows_task(task, filter.follows));
 }
 
 bool has_filter_by_names(const TaskFilter& filter) {
     return !filter.skill.empty() || !filter.agent.empty() || !filter.trace.empty() ||
-           !filter.nodes.empty() || !filter.text.empty();
+           !filter.nodes.empty() || !filter.text.empty() || filter.is_stuck ||
+           !filter.follows.is_zero();
 }
 
 class TaskScan {
@@ -135,9 +148,7 @@ public:
                 break;
             }
             TaskView view = view_of_task(place.id);
-            view.attempts.clear();
-            view.result.clear();
-            view.bids.clear();
+            shorten_for_listing(view);
             bytes += encoded(view).size();
             result.tasks.push_back({std::move(view)});
             last = place;
@@ -189,6 +200,21 @@ void scan_finished(TaskScan& scan, const Custodian& custodian,
     }
 }
 
+// The names of a dormant task are decoded only for a filter that needs them.
+void scan_dormant(TaskScan& scan, const SearchRequest& request, const DormantTasks& dormant,
+                  const std::map<TaskId, TaskView>& run_here) {
+    if (request.filter.is_stuck) return;
+    const bool is_in_order = !request.newest && !request.counts;
+    const bool needs_names = has_filter_by_names(request.filter);
+    TaskView view;
+    auto row = is_in_order ? dormant.rows().upper_bound(request.after.id) : dormant.rows().begin();
+    for (; row != dormant.rows().end() && !(is_in_order && scan.is_past({0, row->first})); ++row) {
+        if (run_here.contains(row->first)) continue;
+        if (needs_names) view = dormant.view(row->first, {});
+        scan.add(DormantTasks::brief_of(row->first, row->second), view);
+    }
+}
+
 }  // namespace
 
 ListPlace ListPlace::of(bool newest, std::uint64_t offered_ms, const TaskId& id) {
@@ -237,6 +263,7 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
             add_kept(each->second);
         }
     }
+    scan_dormant(scan, request, custodian_.dormant(), run_here);
     return scan.result([&](const TaskId& task) {
         const auto own = run_here.find(task);
         if (own != run_here.end()) return own->second;

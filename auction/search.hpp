@@ -6,7 +6,7 @@
 // Invariants:
 //   I1  A result has all of the node's matches between `after` and `through`.
 //   I2  Only its runner knows the state of an unfinished task. A custodian counts it, or returns it
-//       for a filter of states, only if the runner is gone.
+//       for a filter of states, only if the runner is gone, or it is suspended.
 //   I3  A search for dead letters also returns the tasks that were requeued or dropped, because a
 //       replica that missed this still has the dead letter.
 //
@@ -49,6 +49,8 @@ struct TaskFilter {
     std::vector<NodeId> nodes{};
     std::string text{};
     std::vector<NodeId> text_nodes{};  // those whose names contain `text`
+    bool is_stuck = false;
+    TaskId follows{};  // their parent, or one of their predecessors
 
     [[nodiscard]] static std::uint8_t bit_of(TaskState state) {
         return static_cast<std::uint8_t>(1U << static_cast<unsigned>(state));
@@ -59,7 +61,7 @@ struct TaskFilter {
         return states == 0 || ((states & bit_of(state)) != 0 && !dropped);
     }
 
-    STARLING_FIELDS(states, skill, agent, trace, nodes, text, text_nodes)
+    STARLING_FIELDS(states, skill, agent, trace, nodes, text, text_nodes, is_stuck, follows)
 };
 
 struct SearchRequest {

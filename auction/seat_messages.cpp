@@ -27,7 +27,7 @@ bool Tombstone::decode(Reader& in, Tombstone& tombstone) {
 }
 
 void TaskCopy::encode(Writer& out) const {
-    out.list(7);
+    out.list(head == nullptr ? 7 : 8);
     record.encode(out);
     highest.encode(out);
     put_optional(out, held);
@@ -35,6 +35,7 @@ void TaskCopy::encode(Writer& out) const {
     put_list(out, attempts);
     out.uint(finished_ms);
     out.duration(deadline_left);
+    if (head != nullptr) head->encode(out);
 }
 
 bool TaskCopy::decode(Reader& in, TaskCopy& copy) {
@@ -45,6 +46,7 @@ bool TaskCopy::decode(Reader& in, TaskCopy& copy) {
     take_list(in, copy.attempts, limits::attempts_kept);
     copy.finished_ms = in.uint();
     copy.deadline_left = in.duration();
+    if (in.remaining() > 0) copy.head = take_head(in);
     const bool is_in_range =
         copy.deadline_left >= Duration{0} && copy.deadline_left <= limits::task_duration_max;
     if (!is_in_range || copy.record.spec.key.empty() || (copy.accepted && !copy.held)) in.fail();

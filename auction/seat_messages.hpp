@@ -6,6 +6,7 @@
 // Each message names its electorate, and counts only there.  Values: thread safe to read.
 #pragma once
 
+#include "auction/step_log.hpp"
 #include "auction/task.hpp"
 #include "base/kinds.hpp"
 
@@ -45,6 +46,7 @@ struct TaskCopy {
     Attempts attempts;
     std::uint64_t finished_ms = 0;
     Duration deadline_left{};  // zero: none
+    HeadPtr head{};            // its segments are read separately
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, TaskCopy& copy);

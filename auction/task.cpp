@@ -50,11 +50,13 @@ bool Epoch::decode(Reader& in, Epoch& epoch) {
 }
 
 void TaskSpec::encode(Writer& out) const {
-    const bool has_bids = has_terms() || bid_within != Duration{0} || transient;
+    const bool has_kind = transient || has_waits();
+    const bool has_bids = has_terms() || bid_within != Duration{0} || has_kind;
     const bool more = has_bids || !agent.empty() || !trace.empty() || backoff_min != Duration{0} ||
                       backoff_max != Duration{0} || imprint != 0 || !within.empty() ||
                       !position.empty();
-    out.list((more ? 15U : 8U) + (has_bids ? 3U : 0U) + (transient ? 1U : 0U));
+    out.list((more ? 15U : 8U) + (has_bids ? 3U : 0U) + (has_kind ? 1U : 0U) +
+             (has_waits() ? 1U : 0U));
     out.text(skill);
     out.bytes(payload);
     out.duration(estimate);
@@ -75,7 +77,8 @@ void TaskSpec::encode(Writer& out) const {
     out.text(require);
     put_optional(out, prefer);
     out.duration(bid_within);
-    if (transient) out.boolean(true);
+    if (has_kind) out.boolean(transient);
+    if (has_waits()) write_fields(out, at_ms, after, when, check);
 }
 
 bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
@@ -102,6 +105,13 @@ bool TaskSpec::decode(Reader& in, TaskSpec& spec) {
         spec.bid_within = in.duration();
     }
     if (in.remaining() > 0) spec.transient = in.boolean();
+    if (in.remaining() > 0) {
+        Reader waits = in.list();
+        spec.at_ms = waits.uint();
+        take_list(waits, spec.after, limits::task_predecessors);
+        read_field(waits, spec.when);
+        spec.check = take_text(waits, limits::name_bytes);
+    }
     if (fault_of(spec) != SpecFault::none) in.fail();
     return in.ok();
 }
@@ -119,7 +129,10 @@ std::uint64_t imprint_of(const TaskSpec& spec) {
 bool is_other_work(const TaskSpec& a, const TaskSpec& b) {
     const std::uint64_t first = imprint_of(a);
     const std::uint64_t second = imprint_of(b);
-    return a.skill != b.skill || (first != second && first != 0 && second != 0);
+    // Other predecessors could close a cycle when a dead letter is offered again.
+    return a.skill != b.skill || a.when != b.when || a.check != b.check ||
+           !std::ranges::equal(a.after, b.after, {}, &Predecessor::task, &Predecessor::task) ||
+           (first != second && first != 0 && second != 0);
 }
 
 void drop_payload(TaskSpec& spec) {
@@ -145,6 +158,8 @@ SpecFault fault_of(const TaskSpec& spec) {
     if (!is_sane(spec.backoff_min) || !is_sane(spec.backoff_max) || turned) {
         return SpecFault::backoff_out_of_range;
     }
+    if (spec.check.size() > limits::name_bytes) return SpecFault::skill_too_long;
+    if (spec.has_waits() && spec.key.empty()) return SpecFault::needs_key;
     return SpecFault::none;
 }
 
@@ -168,6 +183,8 @@ std::string_view name_of(SpecFault fault) {
             return "duration_out_of_range";
         case SpecFault::backoff_out_of_range:
             return "backoff_out_of_range";
+        case SpecFault::needs_key:
+            return "needs_key";
     }
     return "unknown";
 }
@@ -193,7 +210,7 @@ bool HomeTag::decode(Reader& in, HomeTag& tag) {
 }
 
 void Record::encode(Writer& out) const {
-    out.list(7);
+    out.list(first_life > 0 ? 8 : 7);
     out.id(id);
     spec.encode(out);
     out.id(announcer);
@@ -201,6 +218,7 @@ void Record::encode(Writer& out) const {
     home.encode(out);
     put_nodes(out, custodians);
     put_nodes(out, before);
+    if (first_life > 0) out.uint(first_life);
 }
 
 bool Record::decode(Reader& in, Record& record) {
@@ -211,6 +229,7 @@ bool Record::decode(Reader& in, Record& record) {
     take(in, record.home);
     take_nodes(in, record.custodians, limits::voters);
     take_nodes(in, record.before, limits::voters);
+    if (in.remaining() > 0) read_field(in, record.first_life);
     auto sorted = record.custodians;
     std::sort(sorted.begin(), sorted.end());
     const bool twice = std::adjacent_find(sorted.begin(), sorted.end()) != sorted.end();
@@ -296,6 +315,8 @@ std::string_view name_of(AttemptEnd end) {
             return "postponed";
         case AttemptEnd::stopped:
             return "stopped";
+        case AttemptEnd::suspended:
+            return "suspended";
     }
     return "unknown";
 }
@@ -328,7 +349,7 @@ bool Attempt::decode(Reader& in, Attempt& attempt) {
     attempt.node = in.id<NodeId>();
     attempt.started_ms = in.uint();
     attempt.ended_ms = in.uint();
-    attempt.end = take_enum<AttemptEnd>(in, 12);
+    attempt.end = take_enum<AttemptEnd>(in, 13);
     attempt.executed = in.boolean();
     attempt.refused = in.boolean();
     attempt.reason = take_text(in, limits::name_bytes);

@@ -20,9 +20,11 @@
 #include "auction/epoch.hpp"
 #include "base/bytes.hpp"
 #include "base/codec.hpp"
+#include "base/fields.hpp"
 #include "base/ids.hpp"
 #include "base/limits.hpp"
 #include "base/moment.hpp"
+#include "base/step_kinds.hpp"
 
 #include <compare>
 #include <cstdint>
@@ -33,6 +35,15 @@
 #include <vector>
 
 namespace starling::auction {
+
+struct Predecessor {
+    TaskId task;
+    bool is_named_by_key = false;  // in the offer, and so among the inputs of the handler
+
+    friend bool operator==(const Predecessor&, const Predecessor&) = default;
+
+    STARLING_FIELDS(task, is_named_by_key)
+};
 
 struct TaskSpec {
     std::string skill;                               // at most limits::name_bytes
@@ -54,6 +65,13 @@ struct TaskSpec {
     std::optional<Preference> prefer{};  // empty: the cheapest, if workers bid
     Duration bid_within{};               // zero: limits::bid_within_default
     bool transient = false;  // part of an ask: it is cancelled where another task is dead-lettered
+    TaskWhen when{};
+    std::uint64_t at_ms = 0;  // zero: at once
+    std::vector<Predecessor> after{};
+    std::string check{};  // the skill that must accept a result
+
+    // These need a key.
+    [[nodiscard]] bool has_waits() const { return at_ms != 0 || !after.empty() || !check.empty(); }
 
     [[nodiscard]] bool has_terms() const { return !require.empty() || prefer.has_value(); }
 
@@ -73,6 +91,7 @@ enum class SpecFault : std::uint8_t {
     attempts_out_of_range,
     duration_out_of_range,
     backoff_out_of_range,
+    needs_key,
 };
 // Whether a key was offered for other work before, as far as is known.
 [[nodiscard]] bool is_other_work(const TaskSpec& a, const TaskSpec& b);
@@ -116,7 +135,8 @@ struct Record {
     std::uint64_t offered_ms = 0;  // wall clock, for people
     HomeTag home;
     std::vector<NodeId> custodians;
-    std::vector<NodeId> before;  // the list of the previous generation
+    std::vector<NodeId> before;    // the list of the previous generation
+    std::uint32_t first_life = 0;  // of this offer: the steps of earlier lives are not its own
 
     friend bool operator==(const Record&, const Record&) = default;
 
@@ -178,6 +198,7 @@ enum class AttemptEnd : std::uint8_t {
     postponed,   // the worker could not do it now, and said so: no failure
     stopped,     // the worker or its node stopped cleanly: no failure
     unwanted,    // the handler declined; users see this as `declined` too
+    suspended,   // the task waits without a worker: no failure
 };
 [[nodiscard]] std::string_view name_of(AttemptEnd end);
 

@@ -18,7 +18,15 @@ void count_attempts(TaskView& view) {
 
 auto weight(const TaskView& view) {
     return std::make_tuple(view.epoch.life(), is_final(view.state), view.generation, view.epoch,
-                           view.source);
+                           view.source, view.state == TaskState::waiting);
+}
+
+WaitReason reason_of_wait(TaskStepKind kind) {
+    if (kind == TaskStepKind::sleep) return WaitReason::sleep;
+    if (kind == TaskStepKind::event) return WaitReason::event;
+    if (kind == TaskStepKind::human) return WaitReason::human;
+    if (kind == TaskStepKind::dependency) return WaitReason::dependency;
+    return kind == TaskStepKind::check ? WaitReason::check : WaitReason::subtask;
 }
 
 }  // namespace
@@ -67,15 +75,28 @@ std::string_view name_of(WaitReason reason) {
             return "rate";
         case WaitReason::paused:
             return "paused";
+        case WaitReason::sleep:
+            return "sleep";
+        case WaitReason::event:
+            return "event";
+        case WaitReason::human:
+            return "human";
+        case WaitReason::subtask:
+            return "subtask";
+        case WaitReason::dependency:
+            return "dependency";
+        case WaitReason::check:
+            return "check";
     }
     return "unknown";
 }
 
 void TaskView::encode(Writer& out) const {
-    const bool has_worker = !worker.empty() || !bids.empty();
+    const bool has_steps = is_stuck || !after.empty() || !waits.empty() || log != LogTip{};
+    const bool has_worker = !worker.empty() || !bids.empty() || has_steps;
     const bool more =
         has_worker || !agent.empty() || !trace.empty() || deadline_left != Duration{0} || dropped;
-    out.list((more ? 24U : 20U) + (has_worker ? 2U : 0U));
+    out.list((more ? 24U : 20U) + (has_worker ? 2U : 0U) + (has_steps ? 1U : 0U));
     out.id(id);
     out.text(skill);
     out.text(key);
@@ -104,6 +125,7 @@ void TaskView::encode(Writer& out) const {
     if (!has_worker) return;
     out.text(worker);
     out.bytes(bids);
+    if (has_steps) write_fields(out, is_stuck, after, waits, log);
 }
 
 bool TaskView::decode(Reader& in, TaskView& view) {
@@ -111,7 +133,7 @@ bool TaskView::decode(Reader& in, TaskView& view) {
     view.skill = take_text(in, limits::name_bytes);
     view.key = take_text(in, limits::name_bytes);
     view.state = take_enum<TaskState>(in, 7);
-    view.reason = take_enum<WaitReason>(in, 13);
+    view.reason = take_enum<WaitReason>(in, 19);
     view.source = take_enum<Source>(in, 2);
     view.announcer = in.id<NodeId>();
     view.offered_ms = in.uint();
@@ -137,6 +159,13 @@ bool TaskView::decode(Reader& in, TaskView& view) {
         view.worker = take_text(in, limits::name_bytes);
         view.bids = take_bytes(in, limits::bid_table_bytes);
     }
+    if (in.remaining() > 0) {
+        Reader steps = in.list();
+        view.is_stuck = steps.boolean();
+        take_list(steps, view.after, limits::task_predecessors);
+        take_list(steps, view.waits, limits::waits_shown);
+        read_field(steps, view.log);
+    }
     return in.ok();
 }
 
@@ -155,8 +184,15 @@ TaskView view_of(const Record& record, const Epoch& epoch, const Attempts& attem
     view.epoch = epoch;
     view.custodians = record.custodians;
     view.attempts = attempts;
+    view.after = record.spec.after;
     count_attempts(view);
     return view;
+}
+
+void show_suspended(TaskView& view, const LogHead& head) {
+    view.state = TaskState::waiting;
+    view.reason = reason_of_wait(head.waits.front().kind);
+    add_shown(view.waits, head.waits);
 }
 
 void show_outcome(TaskView& view, const Outcome& outcome) {
@@ -167,6 +203,8 @@ void show_outcome(TaskView& view, const Outcome& outcome) {
     view.text = outcome.reason;
     view.result = outcome.result;
     view.deadline_left = {};
+    view.is_stuck = false;
+    view.waits.clear();
     view.dropped = outcome.dropped;
 }
 
@@ -176,12 +214,21 @@ void merge(TaskView& into, TaskView other) {
     const auto executions = std::max(into.executions, other.executions);
     const auto refused = std::max(into.refused, other.refused);
     if (weight(into) < weight(other)) std::swap(into, other);
+    if (into.epoch.life() == other.epoch.life()) into.log = std::max(into.log, other.log);
+    if (into.waits.empty() && weight(into) == weight(other)) into.waits = std::move(other.waits);
     // One custodian may keep the result for longer than another.
     if (into.result.empty() && into.state == other.state) into.result = std::move(other.result);
     into.attempts = std::move(attempts);
     into.executions = executions;
     into.refused = refused;
     count_attempts(into);
+}
+
+void shorten_for_listing(TaskView& view) {
+    view.attempts.clear();
+    view.result.clear();
+    view.bids.clear();
+    view.waits.clear();
 }
 
 bool passes(const TaskView& view, ListFilter filter) {

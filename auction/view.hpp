@@ -3,6 +3,7 @@
 // Values: thread safe to read.
 #pragma once
 
+#include "auction/step_log.hpp"
 #include "auction/task.hpp"
 #include <starling/task_state.hpp>
 
@@ -32,6 +33,12 @@ enum class WaitReason : std::uint8_t {
     max_running,   // its skill has as many running handlers as the policy allows
     rate,          // its skill has had as many starts as the policy allows
     paused,        // its skill is paused
+    sleep,         // these say what a suspended task waits for first
+    event,
+    human,
+    subtask,
+    dependency,
+    check,
 };
 [[nodiscard]] std::string_view name_of(WaitReason reason);
 
@@ -67,6 +74,10 @@ struct TaskView {
     bool dropped = false;      // a dead letter that nobody needs any more
     std::string worker{};      // the agent at `winner`
     Bytes bids{};              // of a waiting task; otherwise its attempts have the table
+    bool is_stuck = false;
+    std::vector<Predecessor> after{};
+    std::vector<Wait> waits{};  // only when one task was asked for
+    LogTip log{};
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, TaskView& view);
@@ -74,12 +85,16 @@ struct TaskView {
 
 // What a record, an outcome and attempts show.
 [[nodiscard]] TaskView view_of(const Record& record, const Epoch& epoch, const Attempts& attempts);
+void show_suspended(TaskView& view, const LogHead& head);
 void show_outcome(TaskView& view, const Outcome& outcome);
 
 // Joins what two nodes say of one task.  A later life goes before an earlier one, final before
 // unfinished, a later generation and epoch before earlier ones, the runner before a custodian.
 // Attempts are united.
 void merge(TaskView& into, TaskView other);
+
+// Removes the parts that a listing leaves out.
+void shorten_for_listing(TaskView& view);
 
 [[nodiscard]] bool passes(const TaskView& view, ListFilter filter);
 

@@ -5,6 +5,7 @@
 //                 └───── granting <────────┴──────────┘         │
 //                            └── an outcome was seen, or is decided ──┘
 //   joining: the task was recorded by somebody else first; make sure that a majority has it
+//   writing: after granting, the head of the task's step log is stored under the new epoch
 //
 // Invariants:
 //   I1  An epoch is awarded to one node only.  An outcome of the runner's own (dead, cancelled) is
@@ -31,6 +32,7 @@ enum class Stage : std::uint8_t {
     recording,
     joining,
     granting,
+    writing,
     open,
     collecting,
     awarded,
@@ -40,7 +42,7 @@ enum class Stage : std::uint8_t {
 
 [[nodiscard]] inline bool talks_to_ledger(Stage stage) {
     return stage == Stage::recording || stage == Stage::joining || stage == Stage::granting ||
-           stage == Stage::storing;
+           stage == Stage::writing || stage == Stage::storing;
 }
 
 // What the epoch being granted is for.
@@ -76,11 +78,21 @@ struct Work {
     std::optional<Outcome> outcome;   // to be stored, unless another was found
     std::string reason_given;         // why it is being buried or cancelled
     std::size_t repetitions = 0;
+    std::size_t contests = 0;          // how often a live node outbid its cancellation
     std::optional<BootTime> rival_at;  // since when one is known
     std::optional<BootTime> acknowledged;
     bool is_held = false;         // by a majority of the custodians, as they told this runner
     bool lacks_majority = false;  // too many of the custodians are away
     std::optional<BootTime> homeless_since;  // they are, and this node may move the task
+
+    // The step log
+    HeadPtr head;   // the greatest among the grants, and then the one that is stored
+    Bytes segment;  // its last one, while that is new
+    Epoch progress;
+    std::shared_ptr<Wakeup> wakeup;
+    bool is_woken = false;            // it has a limit apart from offered tasks
+    bool is_out_of_attempts = false;  // unless the grants show a step that this node has not seen
+    bool is_awaited = false;          // by other tasks
 
     // The auction
     std::optional<Round> round;
@@ -97,6 +109,8 @@ struct Work {
     Permit permit{};
     std::uint32_t permille = 0;
     std::string note;
+    bool is_stuck = false;
+    std::vector<Wait> handler_waits;
 
     BootTime since{};        // of the stage, or of the newest offer that waits for it
     BootTime act_at{};       // when the stage wants to go on by itself

@@ -8,7 +8,7 @@
 // Invariants:
 //   I1  Writing and reading treat the fields in the same order: it is one argument list.
 //   I2  A struct with a field that its list leaves out does not compile.
-//   I3  Reading hostile bytes fails the Reader; lists are bounded by limits::page_items.
+//   I3  Reading hostile bytes fails the Reader; lists are bounded by most_listed.
 //
 // On the wire a struct is a list of its fields.  A field is a number, flag, text, bytes, id,
 // ordinal, duration, Value, enumeration (last_of gives its last value), a struct with fields, or an
@@ -217,9 +217,13 @@ void read_fields(Reader& in, Ts&... values) {
     (read_field(in, values), ...);
 }
 
+// The longest list of T that is read. A type with longer lists specializes it.
+template <class T>
+inline constexpr std::size_t most_listed = limits::page_items;
+
 template <class T>
 void read_many(Reader& in, std::vector<T>& values) {
-    Reader items = in.list(limits::page_items);
+    Reader items = in.list(most_listed<T>);
     values.clear();
     while (items.remaining() > 0) read_field(items, values.emplace_back());
 }

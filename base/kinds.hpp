@@ -90,6 +90,12 @@ enum class Kind : std::uint8_t {
     quote_wanted = 68,  // what do your workers bid for this task?
     quotes = 69,
 
+    // the step logs of tasks
+    log_write = 122,
+    log_written = 123,
+    log_wanted = 124,
+    log_given = 125,
+
     // agents of other nodes
     agents_asked = 70,
     agents_told = 71,
@@ -187,7 +193,9 @@ enum class Kind : std::uint8_t {
         Kind::quotes,
         // pieces of results: their hashes tell whether they are right
         Kind::piece_wanted, Kind::piece,
-        // large values: the same, and a request
+        // steps: the holder of an epoch asks for a vote, and hashes verify what is read
+        Kind::log_write, Kind::log_wanted, Kind::log_given,
+        // large values: pieces, and a request
         Kind::blob_piece, Kind::blob_keep,
         // features: they name only values that a quorum has stored
         Kind::feature_wanted, Kind::feature_told, Kind::feature_clock,

@@ -214,6 +214,19 @@ inline constexpr std::uint8_t task_failures = 32;
 inline constexpr std::uint32_t task_rounds = 1U << 31U;
 inline constexpr Duration task_duration_max = 30 * 24h;
 
+// Steps and waits
+inline constexpr std::size_t task_steps = 10'000;
+inline constexpr std::size_t task_steps_bytes = response_bytes;  // with payload and saved value
+inline constexpr std::size_t saved_in_head = 16 * 1024;          // a longer value is a blob
+inline constexpr std::size_t waits_in_head_bytes = 48 * 1024;
+inline constexpr std::size_t waits_shown = 32;
+inline constexpr std::size_t steps_shown = 256;
+inline constexpr std::size_t task_predecessors = 256;
+inline constexpr Duration task_wait_max = 366 * 24h;
+inline constexpr Duration stuck_after_default = 10min;
+inline constexpr std::size_t tasks_suspended = 1'000'000;  // then a voter refuses offers
+inline constexpr std::uint64_t steps_kept_bytes = 1024ULL * 1024 * 1024;  // of ended tasks
+
 // Bids
 inline constexpr std::size_t labels = 16;          // of a worker
 inline constexpr std::size_t labels_bytes = 1024;  // all of them, encoded

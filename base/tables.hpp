@@ -42,6 +42,7 @@ enum class Table : std::uint8_t {
     blobs = 42,           // hash, size -> where the pieces of a large value are
     blob_pieces = 43,     // boot, serial, number -> one of them
     blob_owners = 44,     // table, key -> the blobs that this record refers to
+    task_steps = 45,      // task id, number -> a segment of its step log
 };
 
 }  // namespace starling

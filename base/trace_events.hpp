@@ -113,6 +113,8 @@
     STARLING_EVENT(breaker_opened, "auction.breaker_opened", warn,                                \
                    "skill_hash agent_hash pause_ms")                                              \
     STARLING_EVENT(member_removed, "gossip.member_removed", warn, "node")                         \
-    STARLING_EVENT(authority_rotated, "gossip.authority_rotated", warn, "rotations key")
+    STARLING_EVENT(authority_rotated, "gossip.authority_rotated", warn, "rotations key")          \
+    STARLING_EVENT(task_suspended, "auction.task_suspended", info, "task epoch")                  \
+    STARLING_EVENT(task_woken, "auction.task_woken", info, "task epoch")
 // NOLINTEND
 // clang-format on

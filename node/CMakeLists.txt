@@ -33,6 +33,7 @@ target_sources(starling_node PRIVATE
   client/recovery_calls.cpp
   client/schedule_calls.cpp
   client/state_calls.cpp
+  client/step_calls.cpp
   client/task_calls.cpp
   client/token_calls.cpp
   client/transfer_calls.cpp
@@ -68,6 +69,7 @@ target_sources(starling_node PRIVATE
   kit/token_grant.cpp
   kit/token_records.cpp
   kit/vote_numbers.cpp
+  kit/voter_clock.cpp
   kit/zone_rule.cpp
   links/envelope.cpp
   links/links.cpp
@@ -193,7 +195,6 @@ target_sources(starling_node PRIVATE
   services/schedules/schedule_record.cpp
   services/schedules/schedule_service.cpp
   services/schedules/schedule_steps.cpp
-  services/schedules/voter_clock.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
   services/state/history_service.cpp
@@ -206,6 +207,17 @@ target_sources(starling_node PRIVATE
   services/state/strict_errors.cpp
   services/state/strict_keys.cpp
   services/state/transfer_service.cpp
+  services/steps/event_topics.cpp
+  services/steps/graph_service.cpp
+  services/steps/run_steps.cpp
+  services/steps/step_service.cpp
+  services/steps/step_waits.cpp
+  services/steps/voter_duties.cpp
+  services/steps/wait_probes.cpp
+  services/steps/wakeup_rules.cpp
+  services/tasks/deadlock_search.cpp
+  services/tasks/log_values.cpp
+  services/tasks/task_details.cpp
   services/tasks/task_service.cpp
   services/tasks/task_values.cpp
   services/tasks/task_waits.cpp
@@ -214,6 +226,7 @@ target_sources(starling_node PRIVATE
   services/tasks/worker_permits.cpp
   services/tasks/worker_service.cpp
   services/tasks/worker_slots.cpp
+  services/tasks/worker_waits.cpp
   services/tokens/call_check.cpp
   services/tokens/call_rights.cpp
   services/tokens/console_rights.cpp

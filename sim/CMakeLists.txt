@@ -75,6 +75,12 @@ target_sources(starling_sim PRIVATE
   clients/removal_load.cpp
   clients/retry_load.cpp
   clients/state_load.cpp
+  clients/step_load.cpp
+  clients/step_programs.cpp
+  clients/step_workers.cpp
+  checks/epoch_watch.cpp
+  checks/step_account.cpp
+  plan/swarm_steps.cpp
   checks/survey.cpp
   report/svg.cpp
   plan/swarm.cpp

@@ -18,10 +18,8 @@ struct Mutant {
     std::uint32_t number = 0;
     std::string_view file;
     std::string_view what;  // is wrong
-    // Expected to break.  "crash": the node's own assertions.  "auction", "crdt_wire" and
+    // Expected to break.  "crash": the node's own assertions.  The name of a test program, such as
     // "quorum_test": a scripted test of that program tells, no plan is expected to.
-    // Expected to break.  "crash": the node's own assertions.  "quorum_test", "crdt_store",
-    // "crdt_wire": a scripted test of that program tells, no plan is expected to.
     std::string_view invariant;
 };
 
@@ -472,9 +470,21 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {472, "node/services/schedules/schedule_steps.cpp", "an unfinished task is not looked for",
      "node_test"},
-    {473, "node/services/schedules/voter_clock.cpp", "a voter believes its own clock", "node_test"},
+    {473, "node/kit/voter_clock.cpp", "a voter believes its own clock", "node_test"},
     {474, "node/services/schedules/schedule_steps.cpp",
      "a pending run is offered again after its task has ended", "node_test"},
+    {480, "auction/custodian_steps.cpp", "a head below the highest epoch is stored", "auction"},
+    {481, "auction/log_writer.cpp", "a step counts after one vote", "auction"},
+    {482, "auction/announcer_steps.cpp", "a head is awarded without being stored again",
+     "node_test"},
+    {483, "auction/step_log.cpp", "heads are ordered by version first", "auction"},
+    {484, "auction/custodian_steps.cpp", "a late head replaces a newer one", "auction"},
+    {485, "auction/custodian_steps.cpp", "a head is stored without segments", "auction"},
+    {486, "auction/log_writer.cpp", "a run ignores the awarded head", "auction"},
+    {487, "auction/alarms.cpp", "news from before a wait is missed", "node_test"},
+    {488, "auction/announcer_steps.cpp", "a woken task stays suspended", "node_test"},
+    {489, "auction/announcer_steps.cpp", "a lost head is stored for ever", "node_test"},
+    {490, "auction/custodian_steps.cpp", "a copy lacks the steps", "auction"},
 });
 
 }  // namespace starling::sim

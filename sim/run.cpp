@@ -5,6 +5,7 @@
 #include "sim/checks/award_check.hpp"
 #include "sim/checks/ballot_check.hpp"
 #include "sim/checks/custody_check.hpp"
+#include "sim/checks/epoch_watch.hpp"
 #include "sim/checks/event_retention.hpp"
 #include "sim/checks/head_check.hpp"
 #include "sim/checks/lost_writes.hpp"
@@ -38,6 +39,7 @@
 #include "sim/clients/removal_load.hpp"
 #include "sim/clients/retry_load.hpp"
 #include "sim/clients/state_load.hpp"
+#include "sim/clients/step_load.hpp"
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
 #include "sim/clients/token_load.hpp"
@@ -121,6 +123,13 @@ LoadSetup publisher_setup(const Plan& plan, std::uint32_t rate, const LostWrites
     return setup;
 }
 
+// A durable task that begins long after the last fault would only cost time.
+LoadSetup step_setup(const Plan& plan, const LostWrites& lost, const EventRetention& retention) {
+    LoadSetup setup = publisher_setup(plan, plan.load.steps, lost, retention);
+    setup.until = std::min(setup.until, std::max(plan.healed_at + load_from, plan.duration / 2));
+    return setup;
+}
+
 // Of those who watch what all others write.
 LoadSetup watcher_setup(const Plan& plan) {
     return load_setup(plan, plan.load.puts + plan.load.edits, writes_settle);
@@ -131,10 +140,52 @@ bool has_room(std::uint32_t rate, const Options& options) {
     return rate > 0 && options.duration - load_from - tasks_settle >= rate_unit / rate;
 }
 
+// Everybody who looks on at any plan.
+struct Onlookers {
+    Onlookers(World& world, Findings& findings)
+        : ids(ids_of(world.identities())),
+          membership(ids, findings),
+          tasks(findings),
+          admission(world.plan(), world.identities(), findings),
+          ballots(world.identities(), findings),
+          custody(ids, findings),
+          seats(world, findings),
+          awards(ids, findings),
+          quotes(BidLoad::skill, findings),
+          rumours(ids, findings),
+          heads(ids, findings),
+          lost(world.plan(), ids),
+          retention(world.plan()),
+          epochs(world.electorates(), world.plan().load.steps > 0),
+          timings(ids) {
+        for (Check* each : std::initializer_list<Check*>{
+                 &membership, &tasks, &admission, &ballots, &custody, &seats, &awards, &quotes,
+                 &rumours, &heads, &lost, &retention, &timings, &epochs}) {
+            world.watch(*each);
+        }
+    }
+
+    std::vector<NodeId> ids;
+    MembershipCheck membership;
+    TaskCheck tasks;
+    AdmissionCheck admission;
+    BallotCheck ballots;
+    CustodyCheck custody;
+    SeatCheck seats;
+    AwardCheck awards;
+    QuoteCheck quotes;
+    RumourCheck rumours;
+    HeadCheck heads;
+    LostWrites lost;
+    EventRetention retention;
+    EpochWatch epochs;
+    Timings timings;
+};
+
 // The clients of a plan.
 struct Programs {
     Programs(const Plan& plan, const LostWrites& lost, const EventRetention& retention,
-             const TaskCheck& moves, Findings& findings)
+             const Onlookers& onlookers, Findings& findings)
         : survey(survey_time(plan), findings),
           state(writer_setup(plan, plan.load.puts, lost), findings),
           registers(load_setup(plan, plan.load.swaps, writes_settle), findings),
@@ -148,7 +199,7 @@ struct Programs {
           edits(writer_setup(plan, plan.load.edits, lost), findings),
           facts(load_setup(plan, plan.load.facts, tasks_settle), findings),
           features(load_setup(plan, plan.load.features, tasks_settle), findings),
-          bids(load_setup(plan, plan.load.bids, tasks_settle), moves, findings),
+          bids(load_setup(plan, plan.load.bids, tasks_settle), onlookers.tasks, findings),
           asks(load_setup(plan, plan.load.asks, tasks_settle), findings),
           records(load_setup(plan, plan.load.records, tasks_settle), findings),
           acts(load_setup(plan, plan.load.records / 2, tasks_settle), findings),
@@ -165,6 +216,7 @@ struct Programs {
                findings),
           reservations(load_setup(plan, plan.load.reservations, tasks_settle), plan, findings),
           tokens(load_setup(plan, plan.load.tokens, writes_settle), plan, findings),
+          steps(step_setup(plan, lost, retention), plan, onlookers.epochs, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
@@ -172,7 +224,7 @@ struct Programs {
         return {&survey,    &state,   &registers,    &tasks,    &listings, &leases,    &decisions,
                 &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
                 &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
-                &questions, &votes,   &reservations, &features, &tokens};
+                &questions, &votes,   &reservations, &features, &tokens,   &steps};
     }
 
     Survey survey;
@@ -199,6 +251,7 @@ struct Programs {
     MailLoad mail;
     LimitLoad reservations;
     TokenLoad tokens;
+    StepLoad steps;
     WatchLoad watches;
     MemberWatch members;
 };
@@ -298,46 +351,6 @@ std::vector<std::string> missing_from(const Report& report, const Options& optio
     return missing;
 }
 
-// Everybody who looks on at any plan.
-struct Onlookers {
-    Onlookers(World& world, Findings& findings)
-        : ids(ids_of(world.identities())),
-          membership(ids, findings),
-          tasks(findings),
-          admission(world.plan(), world.identities(), findings),
-          ballots(world.identities(), findings),
-          custody(ids, findings),
-          seats(world, findings),
-          awards(ids, findings),
-          quotes(BidLoad::skill, findings),
-          rumours(ids, findings),
-          heads(ids, findings),
-          lost(world.plan(), ids),
-          retention(world.plan()),
-          timings(ids) {
-        for (Check* each : std::initializer_list<Check*>{
-                 &membership, &tasks, &admission, &ballots, &custody, &seats, &awards, &quotes,
-                 &rumours, &heads, &lost, &retention, &timings}) {
-            world.watch(*each);
-        }
-    }
-
-    std::vector<NodeId> ids;
-    MembershipCheck membership;
-    TaskCheck tasks;
-    AdmissionCheck admission;
-    BallotCheck ballots;
-    CustodyCheck custody;
-    SeatCheck seats;
-    AwardCheck awards;
-    QuoteCheck quotes;
-    RumourCheck rumours;
-    HeadCheck heads;
-    LostWrites lost;
-    EventRetention retention;
-    Timings timings;
-};
-
 namespace {
 
 // A world with all who act and look on in it.
@@ -345,7 +358,7 @@ struct Scene {
     Scene(const Plan& plan, std::span<Check* const> others)
         : world(plan),
           onlookers(world, findings),
-          programs(plan, onlookers.lost, onlookers.retention, onlookers.tasks, findings),
+          programs(plan, onlookers.lost, onlookers.retention, onlookers, findings),
           spins(plan.nodes, findings) {
         programs.tasks.compare_with(onlookers.tasks);
         programs.leases.compare_with(onlookers.ballots);

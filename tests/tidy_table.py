@@ -38,7 +38,7 @@ LAYERS = {
              ["services/causes"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
-             ["services/listings", "services/schedules"],
+             ["services/listings", "services/schedules", "services/steps"],
              ["services/ladder", "services/tokens"], ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],

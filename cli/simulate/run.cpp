@@ -120,7 +120,7 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 
 // A file says everything itself.
 Result<Job> job_of_file(const Invocation& call) {
-    if (auto fine = refuse(call, {"nodes", "seed", "swarm", "plan-out", "duration"},
+    if (auto fine = refuse(call, {"nodes", "seed", "swarm", "durable", "plan-out", "duration"},
                            "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
@@ -134,16 +134,14 @@ Result<Job> job_of_file(const Invocation& call) {
 
 // The seed decides all but the number of nodes and the time.
 Result<Job> job_of_swarm(const Invocation& call) {
-    if (auto fine = refuse(call, {}, "without --swarm, whose scenarios choose their own values");
-        !fine) {
-        return tl::unexpected(fine.error());
-    }
+    const bool durable = call.has("durable");
+    const std::string why = fmt::format("without --{}, whose scenarios choose their own values",
+                                        durable ? "durable" : "swarm");
+    if (auto fine = refuse(call, {}, why); !fine) return tl::unexpected(fine.error());
     sim::Options shape;
-    sim::SwarmOptions habits;
-    shape.nodes = habits.nodes;
     if (auto taken = take_shape(call, shape); !taken) return tl::unexpected(taken.error());
-    habits.nodes = shape.nodes;
-    habits.seed = shape.seed;
+    auto habits = durable ? sim::steps_options(shape.seed) : sim::SwarmOptions{.seed = shape.seed};
+    if (call.has("nodes")) habits.nodes = shape.nodes;
     if (call.has("duration")) habits.duration = shape.duration;
     auto plan = sim::swarm_plan(habits);
     if (!plan) return tl::unexpected(plan.error());
@@ -190,8 +188,9 @@ void tell_broken(const Job& job, Verdict& verdict) {
 
 Result<Exit> sim_run(const Invocation& call, Terminal& terminal) {
     if (auto taken = take_mutant(call); !taken) return tl::unexpected(taken.error());
+    const bool is_swarm = call.has("swarm") || call.has("durable");
     const auto job = !call.words.empty() ? job_of_file(call)
-                     : call.has("swarm") ? job_of_swarm(call)
+                     : is_swarm          ? job_of_swarm(call)
                                          : job_of_options(call);
     if (!job) return tl::unexpected(job.error());
     if (auto kept = keep(call, *job); !kept) return tl::unexpected(kept.error());
@@ -237,6 +236,7 @@ std::vector<Option> run_options() {
         {"seed", "S", "the random seed, which determines the whole run (default 1)"},
         {"duration", "TIME", "virtual time to simulate (default 20s, or 1m with --swarm)"},
         {"swarm", "", "use the randomized scenario that sim sweep --swarm generates for this seed"},
+        {"durable", "", "use the scenario that sim sweep --durable generates for this seed"},
         {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},
         {"partitions", "N", "number of network partitions (default one per round)"},
         {"plan-out", "FILE", "write the generated scenario to FILE before the run"},

@@ -89,16 +89,23 @@ Result<SweepSetup> sweep_setup_of(const Invocation& call) {
 // What the plan of every seed is made from.
 struct Maker {
     bool swarm = false;
-    sim::Options options{};      // default plans
-    sim::SwarmOptions habits{};  // plans of the swarm
-    std::string directory{};     // for plans that fail; empty: they are not written
+    bool durable = false;
+    sim::Options options{};                // default plans
+    std::optional<std::uint32_t> nodes{};  // of the swarm's plans; empty: their own default
+    std::optional<Duration> duration{};
+    std::string directory{};  // for plans that fail; empty: they are not written
+
+    [[nodiscard]] sim::SwarmOptions habits(std::uint64_t seed) const {
+        auto made = durable ? sim::steps_options(seed) : sim::SwarmOptions{.seed = seed};
+        made.nodes = nodes.value_or(made.nodes);
+        made.duration = duration.value_or(made.duration);
+        return made;
+    }
 
     [[nodiscard]] Result<SeedPlan> plan(std::uint64_t seed) const {
         sim::Options with_seed = options;
         with_seed.seed = seed;
-        sim::SwarmOptions swarm_seed = habits;
-        swarm_seed.seed = seed;
-        auto made = swarm ? sim::swarm_plan(swarm_seed) : sim::default_plan(with_seed);
+        auto made = swarm ? sim::swarm_plan(habits(seed)) : sim::default_plan(with_seed);
         if (!made) return tl::unexpected(made.error());
         SeedPlan plan{std::move(*made), {}};
         if (!swarm) plan.options = with_seed;
@@ -113,26 +120,25 @@ struct Maker {
     [[nodiscard]] std::string command(const SeedFailure& failed) const {
         if (failed.plan.options) return sim::command_line(*failed.plan.options);
         if (!directory.empty()) return "starling sim run " + shell_word(path(failed.seed));
-        sim::SwarmOptions again = habits;
-        again.seed = failed.seed;
-        return sim::command_line(again);
+        return sim::command_line(habits(failed.seed));
     }
 };
 
 Result<Maker> maker_of(const Invocation& call) {
     Maker maker;
-    maker.swarm = call.has("swarm");
+    maker.durable = call.has("durable");
+    maker.swarm = maker.durable || call.has("swarm");
     maker.options.nodes = default_nodes;
     maker.options.duration = sim_default_duration;
     if (call.has("nodes")) {
         const auto nodes = call.number("nodes", 1, sim::plan_nodes_max);
         if (!nodes) return tl::unexpected(nodes.error());
-        maker.options.nodes = maker.habits.nodes = static_cast<std::uint32_t>(*nodes);
+        maker.nodes = maker.options.nodes = static_cast<std::uint32_t>(*nodes);
     }
     if (auto taken = take_time(call, "duration", maker.options.duration); !taken) {
         return tl::unexpected(taken.error());
     }
-    if (call.has("duration")) maker.habits.duration = maker.options.duration;
+    if (call.has("duration")) maker.duration = maker.options.duration;
     maker.directory = call.text("plans-out");
     return maker;
 }
@@ -321,6 +327,7 @@ const std::vector<Command> sim_sweep_table{
          {{"seeds", "A..B", "an inclusive range of seeds, or a single seed", "1..100"},
           {"jobs", "N", "number of runs in parallel", "2", 'j'},
           {"swarm", "", "randomize each scenario's kinds of faults and all rates"},
+          {"durable", "", "like --swarm, but only tasks with steps, on 5 to 7 nodes for 48s"},
           {"with", "FAULT", "skip the seeds whose scenario does not have this fault"},
           {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
           {"duration", "TIME", "virtual time per run (default 20s, or 1m with --swarm)"},

@@ -79,6 +79,12 @@ struct Assignment {
     bool behind = false;
     std::optional<Bid> bid{};   // with which this worker won; empty: the worker does not bid
     std::string traceparent{};  // the cause of the calls that are made for this attempt
+
+    // What earlier runs have left: see the functions of Task with the same names.
+    std::vector<TaskStep> steps{};
+    Value saved{};
+    std::vector<TaskStep> inputs{};
+    std::vector<std::string> feedback{};
 };
 
 // Names a stream or a timer of one agent.

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace starling {
 
@@ -39,6 +40,8 @@ struct Error {
     // Of a refusal by the mesh's rules: whose turn it is, or who alone may do it; and the rule.
     std::string agent{};
     std::string rule{};
+
+    std::vector<std::string> cycle{};  // of a deadlock: the ids of the tasks that wait
 };
 
 template <class T>

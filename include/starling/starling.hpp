@@ -55,6 +55,8 @@
 #include <starling/state.hpp>
 #include <starling/status.hpp>
 #include <starling/task.hpp>
+#include <starling/task_step.hpp>
+#include <starling/task_wait.hpp>
 #include <starling/token.hpp>
 #include <starling/trace.hpp>
 #include <starling/transfer.hpp>

@@ -4,7 +4,8 @@
 //   serve ──> Task handed to a handler ──progress..──> finish | fail     (in any thread, later)
 //
 // A payload and a result have at most 16 MiB. Times are nanoseconds. Every call that takes the
-// id of a task also takes the key that the task was offered with. For bids, see bid.hpp.
+// id of a task also takes the key that the task was offered with. For bids, see bid.hpp. For
+// steps, waits and subtasks, see task_wait.hpp.
 #pragma once
 
 #include <starling/bid.hpp>
@@ -13,6 +14,7 @@
 #include <starling/pending.hpp>
 #include <starling/request.hpp>
 #include <starling/task_state.hpp>
+#include <starling/task_step.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
@@ -55,6 +57,15 @@ struct TaskOffer {
     // `prefer` in the policy, else "cheapest". Error: prefer_malformed.
     Value prefer{};
     std::chrono::nanoseconds bid_within{};  // for bid functions; zero: 1 s; at most 30 s
+
+    // The following need a key. Error: needs_key.
+    std::uint64_t at_ms = 0;  // the task starts no earlier, in milliseconds since 1970; 0: now
+    // The ids or keys of at most 256 tasks with a key, which must end first. Error: task_not_found.
+    std::vector<std::string> after{};
+    TaskWhen when = TaskWhen::done;
+    // The skill of an acceptance check. A result counts only when another agent accepts it. That
+    // agent gets {"data", "result", "worker"}, and returns {"accept": bool, "reason": text}.
+    std::string check{};
 };
 
 struct TaskAttempt {
@@ -103,6 +114,13 @@ struct STARLING_EXPORT TaskInfo {
     // `offer` lacks the payload: the task was cancelled or dropped, or it is done and the payload
     // had more than 512 bytes.
     bool payload_gone = false;
+
+    bool stuck = false;                 // its handler has made no progress for `stuck_after`
+    std::vector<TaskWaitInfo> waits{};  // at most 32; left out of listings
+    std::vector<TaskStepInfo> steps{};  // the last 256; only Node::task and dead_letter have them
+    std::uint32_t step_count = 0;
+    std::string parent{};              // the id of the task whose subtask or check this is
+    std::vector<std::string> after{};  // the ids of the tasks that must end first
 };
 
 struct TaskQuery {
@@ -121,6 +139,8 @@ struct TaskQuery {
     // A part of the skill, key, agents or node names in any ASCII case, or the start of the id or
     // the trace.
     std::string text{};
+    bool stuck = false;     // only tasks that are stuck
+    std::string follows{};  // the id or key of a task: only its subtasks and its dependents
 };
 
 // The tasks that pass all filters of a query except its states.
@@ -179,6 +199,8 @@ struct STARLING_EXPORT TaskReport {
 namespace detail {
 struct Assigned;
 }  // namespace detail
+
+struct TaskWait;
 
 // A task that this program runs now.  Movable; any thread may end it, one at a time.  A task that
 // is dropped without an end fails and is tried again.
@@ -241,6 +263,23 @@ public:
 
     // Reports progress.  `counts` false in the answer: stop.
     Pending<TaskReport> progress(const std::string& note);
+
+    // The value of a step or wait that an earlier run has recorded. steps() has the details.
+    [[nodiscard]] std::optional<Value> recorded(const std::string& name) const;
+    [[nodiscard]] const std::vector<TaskStep>& steps() const;
+    [[nodiscard]] const Value& saved() const;  // null: no earlier run has saved a value
+    // The results of the tasks in TaskOffer::after that are done, under the names that it used.
+    [[nodiscard]] const std::vector<TaskStep>& inputs() const;
+    // The reasons for which the acceptance check has rejected results, the oldest first.
+    [[nodiscard]] const std::vector<std::string>& feedback() const;
+
+    // See calls::record_step and calls::save_task. Wait for the answer before the next effect.
+    Pending<TaskReport> record(const std::string& name, const Value& value);
+    Pending<TaskReport> save(const Value& value);
+
+    // Ends the run. The task runs again when the wait has ended, and recorded() then has its value.
+    // If the node refuses the wait, the answer has the error and the attempt fails.
+    Pending<TaskReport> suspend(const TaskWait& wait);
 
 private:
     std::unique_ptr<detail::Assigned> assigned_;

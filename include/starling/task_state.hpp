@@ -25,7 +25,7 @@ enum class TaskState : std::uint8_t {
 enum class TaskStop : std::uint8_t {
     none,       // it may go on
     cancelled,  // the task was cancelled or given up
-    lost,       // another node runs it, or it ended otherwise
+    lost,       // another node runs it, it ended otherwise, or the run was suspended
     run_limit,  // of this attempt
     leaving,    // the worker's node leaves; the task was handed back
 };

@@ -8,7 +8,7 @@ namespace {
 // The log of batches owns nothing: it would keep every overwritten value.
 bool may_own_blobs(Table table) {
     return table == Table::values || table == Table::events || table == Table::tasks ||
-           table == Table::contents || table == Table::dead_letters;
+           table == Table::contents || table == Table::dead_letters || table == Table::task_steps;
 }
 
 void name_blob_owner(std::string& name, Table table, ByteView key) {

@@ -199,7 +199,14 @@ std::shared_ptr<const Bytes> BlobStore::read(const BlobRef& ref, Effects& out) {
 }
 
 void BlobStore::keep_reads(const std::set<BlobRef>& wanted) {
-    std::erase_if(reading_, [&](const auto& each) { return !wanted.contains(each.first); });
+    std::erase_if(reading_, [&](const auto& each) {
+        return !wanted.contains(each.first) && !used_.contains(each.first);
+    });
+}
+
+void BlobStore::end_use(const BlobRef& ref) {
+    used_.erase(used_.find(ref));
+    if (!used_.contains(ref)) reading_.erase(ref);
 }
 
 void BlobStore::on_wanted(const NodeId& from, const BlobWanted& wanted, Effects& out) {

@@ -73,8 +73,12 @@ public:
     // The encoded value, or null while it is being read. REQUIRES: has() or is_writing().
     [[nodiscard]] std::shared_ptr<const Bytes> read(const BlobRef& ref, Effects& out);
 
-    // Frees the memory of all other reads.
+    // Frees the memory of all other reads, except those that a service uses.
     void keep_reads(const std::set<BlobRef>& wanted);
+
+    void begin_use(const BlobRef& ref) { used_.insert(ref); }
+
+    void end_use(const BlobRef& ref);
 
     void on_wanted(const NodeId& from, const BlobWanted& wanted, Effects& out);
 
@@ -140,6 +144,7 @@ private:
     std::deque<BlobRef> write_order_;
     bool awaits_commit_ = false;
     std::map<BlobRef, Reading> reading_;
+    std::multiset<BlobRef> used_;
     std::map<std::uint64_t, Fetching> fetching_;  // by tag
     std::uint64_t stored_bytes_ = 0;
     std::uint64_t writing_bytes_ = 0;

@@ -78,9 +78,9 @@ void Blobs::apply(const std::vector<BlobOwners::Change>& changes, BootTime now) 
 bool Blobs::end_turn(BootTime now, Effects& out) {
     const auto changes = owners_.follow(out);
     apply(changes, now);
-    // The node that offers a task keeps the payload for as long as it repeats the record.
+    // The node that offers a task or records a step keeps the value for as long as it repeats that.
     for (const Outgoing& frame : out.outgoing()) {
-        if (frame.kind != Kind::record) continue;
+        if (frame.kind != Kind::record && frame.kind != Kind::log_write) continue;
         for (const BlobRef& ref : blob_refs_in(out.view(frame.body))) store.shorten_pin(ref, now);
     }
     answers.hold(now, out);

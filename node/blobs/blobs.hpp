@@ -1,4 +1,4 @@
-// Large values: those of keys, events, messages and task payloads that exceed 64 KiB.
+// Large values: those of keys, events, messages, task payloads and steps that exceed 64 KiB.
 //
 //   call ──> put ──> a reference (base/blob_ref.hpp), which services and cores treat as the value
 //   a record with a reference is stored here ──> its blob is downloaded, and kept as long as it

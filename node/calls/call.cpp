@@ -98,7 +98,7 @@ std::uint16_t number_of(ByteView request) {
 }
 
 void Failed::encode(Writer& out) const {
-    out.list(8);
+    out.list(error.cycle.empty() ? 8 : 9);
     out.boolean(false);
     write_field(out, error.code);
     out.text(error.name);
@@ -107,12 +107,14 @@ void Failed::encode(Writer& out) const {
     write_field(out, error.changed);
     out.text(error.agent);
     out.text(error.rule);
+    if (!error.cycle.empty()) write_field(out, error.cycle);
 }
 
 Error error_from(Reader& in) {
     Error error;
     read_fields(in, error.code, error.name, error.message, error.hint, error.changed, error.agent,
                 error.rule);
+    if (in.remaining() > 0) read_field(in, error.cycle);
     return error;
 }
 

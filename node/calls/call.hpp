@@ -42,7 +42,7 @@ constexpr Changed last_of(Changed) {
     return Changed::unknown;
 }
 
-STARLING_DESCRIBE(Error, code, name, message, hint, changed, agent, rule)
+STARLING_DESCRIBE(Error, code, name, message, hint, changed, agent, rule, cycle)
 
 }  // namespace starling
 

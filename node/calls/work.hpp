@@ -7,6 +7,7 @@
 #pragma once
 
 #include "base/limits.hpp"
+#include "base/step_kinds.hpp"
 #include "node/calls/call.hpp"
 #include "node/calls/members.hpp"
 #include <starling/agent.hpp>
@@ -24,8 +25,15 @@ constexpr TaskStop last_of(TaskStop) {
     return TaskStop::leaving;
 }
 
+template <>
+inline constexpr std::size_t most_listed<TaskStep> = limits::task_steps;
+
+STARLING_DESCRIBE(TaskStep, name, kind, value, details)
+STARLING_DESCRIBE(TaskStepInfo, name, kind, recorded_ms, bytes, summary, task)
+STARLING_DESCRIBE(TaskWaitInfo, name, kind, until_ms, task, subject)
 STARLING_DESCRIBE(TaskOffer, skill, payload, key, estimate, priority, deadline, run_limit, attempts,
-                  agent, trace, backoff_min, backoff_max, within, require, prefer, bid_within)
+                  agent, trace, backoff_min, backoff_max, within, require, prefer, bid_within,
+                  at_ms, after, when, check)
 STARLING_DESCRIBE(TaskAttempt, epoch, node, outcome, reason, executed, awarded_ms, took, worker)
 STARLING_DESCRIBE(BidRequest, id, skill, payload, task, key, agent, trace, within, traceparent)
 STARLING_DESCRIBE(BidEntry, agent, node, cost, seconds, confidence, reliability, score, reason,
@@ -37,16 +45,16 @@ STARLING_DESCRIBE(BidReceipts, items)
 STARLING_DESCRIBE(TaskInfo, id, skill, key, state, why, announcer, custodians, generation, epoch,
                   winner, attempts, executions, stale_refused, offered_ms, result, partial, agent,
                   trace, deadline_left, offer, behind, worker, note, bids, bids_omitted,
-                  finished_ms, payload_gone)
+                  finished_ms, payload_gone, stuck, waits, steps, step_count, parent, after)
 STARLING_DESCRIBE(TaskQuery, after, max, state, newest, counts, states, skill, agent, node, trace,
-                  text)
+                  text, stuck, follows)
 STARLING_DESCRIBE(TaskCounts, waiting, open, awarded, running, done, dead, cancelled, total, exact)
 STARLING_DESCRIBE(TaskPage, tasks, last, more, partial, counts)
 
 STARLING_DESCRIBE(Award, task, epoch)
 STARLING_DESCRIBE(TaskReport, counts)
 STARLING_DESCRIBE(Assignment, award, skill, payload, key, trace, attempt, deadline, run_limit,
-                  agent, deadline_left, behind, bid, traceparent)
+                  agent, deadline_left, behind, bid, traceparent, steps, saved, inputs, feedback)
 
 }  // namespace starling
 
@@ -321,9 +329,20 @@ struct SlotLendAsk {
     STARLING_FIELDS(task)
 };
 
-using TaskAsks =
-    std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk, DeadLetterListAsk,
-               DeadLetterShowAsk, DeadLetterRequeueAsk, DeadLetterDropAsk, BidsAsk, TaskWatchAsk>;
+// Between services: the task without its steps. If it is done, the answer waits until this node has
+// the state that its worker had seen.
+struct TaskPeekAsk {
+    static constexpr Call call{486, Effect::none};
+    using Answer = TaskInfo;
+
+    TaskId task;
+
+    STARLING_FIELDS(task)
+};
+
+using TaskAsks = std::tuple<TaskOfferAsk, TaskListAsk, TaskShowAsk, TaskCancelAsk,
+                            DeadLetterListAsk, DeadLetterShowAsk, DeadLetterRequeueAsk,
+                            DeadLetterDropAsk, BidsAsk, TaskWatchAsk, TaskPeekAsk>;
 using WorkerAsks = std::tuple<TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk,
                               BidAnswerAsk, BidAnswersAsk, TaskDeclineAsk, TaskHandBackAsk,
                               WorkersDrainAsk, SlotLendAsk, TaskFailAndPauseAsk>;

@@ -40,6 +40,7 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
                                                {"tasks_running", work.tasks_running},
                                                {"results_offered", work.results_offered},
                                                {"tasks_in_custody", work.custody_unfinished},
+                                               {"tasks_suspended", work.custody_dormant},
                                                {"tasks_finished_kept", work.custody_finished}});
     answer.counters = {
         {"frames_refused", frames_refused},

@@ -182,10 +182,57 @@ FrameVerdict to_auctions(Parts& parts, const Arrival& arrival, const M& message,
     return verdict == auction::Verdict::crowded ? FrameVerdict::refused : FrameVerdict::handled;
 }
 
-void add_missing_payload(const Parts& parts, const auction::Record& record,
+void add_missing_blobs(const Parts& parts, ByteView bytes, std::vector<BlobRef>& missing) {
+    for (const BlobRef& blob : blob_refs_in(bytes)) {
+        if (!parts.blobs.store.has(blob)) missing.push_back(blob);
+    }
+}
+
+void add_missing_of_head(const Parts& parts, const auction::HeadPtr& head,
                          std::vector<BlobRef>& missing) {
-    const auto payload = BlobRef::from_encoded(record.spec.payload);
-    if (payload && !parts.blobs.store.has(*payload)) missing.push_back(*payload);
+    if (head == nullptr) return;
+    add_missing_blobs(parts, head->saved, missing);
+    for (const auction::Wait& wait : head->waits) add_missing_blobs(parts, wait.outcome, missing);
+}
+
+// A voter confirms a step only when it has the value.
+FrameVerdict on_log_write(Parts& parts, const Arrival& arrival, const auction::LogWrite& message,
+                          Effects& out) {
+    using auction::Auctions;
+    std::vector<BlobRef> missing;
+    add_missing_blobs(parts, message.segment, missing);
+    add_missing_of_head(parts, message.head, missing);
+    if (missing.empty()) {
+        return to_auctions<auction::LogWrite, &Auctions::on_log_write>(parts, arrival, message,
+                                                                       out);
+    }
+    auto handle = [&parts, from = arrival.from, message](bool has_all, const Turn& turn) {
+        if (!has_all) return parts.auctions.refuse_log_write(from, message, turn.out);
+        parts.auctions.on_log_write(from, message, turn.now, turn.out);
+    };
+    parts.blobs.hold_frame({arrival.from, Kind::log_write, message.task},
+                           {std::move(missing), std::move(handle), arrival.now.boot_time});
+    return FrameVerdict::handled;
+}
+
+// A value that nobody has any more must not keep a new voter from voting.
+FrameVerdict on_log_given(Parts& parts, const Arrival& arrival, const auction::LogGiven& message,
+                          Effects& out) {
+    using auction::Auctions;
+    std::vector<BlobRef> missing;
+    for (const Bytes& segment : message.segments) {
+        if (message.wanted.stores) add_missing_blobs(parts, segment, missing);
+    }
+    if (missing.empty()) {
+        return to_auctions<auction::LogGiven, &Auctions::on_log_given>(parts, arrival, message,
+                                                                       out);
+    }
+    auto handle = [&parts, from = arrival.from, message](bool /*has_all*/, const Turn& turn) {
+        parts.auctions.on_log_given(from, message, turn.now, turn.out);
+    };
+    parts.blobs.hold_frame({arrival.from, Kind::log_given, message.wanted.task},
+                           {std::move(missing), std::move(handle), arrival.now.boot_time});
+    return FrameVerdict::handled;
 }
 
 // A replica takes a new offer only with its payload. It takes a task that was acknowledged before
@@ -195,7 +242,7 @@ FrameVerdict on_task_record(Parts& parts, const Arrival& arrival,
     using auction::Auctions;
     std::vector<BlobRef> missing;
     const auction::Record& record = message.record;
-    add_missing_payload(parts, record, missing);
+    add_missing_blobs(parts, record.spec.payload, missing);
     if (missing.empty()) {
         return to_auctions<auction::RecordTask, &Auctions::on_record>(parts, arrival, message, out);
     }
@@ -215,7 +262,8 @@ FrameVerdict on_task_copies(Parts& parts, const Arrival& arrival,
     using auction::Auctions;
     std::vector<BlobRef> missing;
     for (const auction::TaskCopy& copy : message.tasks) {
-        add_missing_payload(parts, copy.record, missing);
+        add_missing_blobs(parts, copy.record.spec.payload, missing);
+        add_missing_of_head(parts, copy.head, missing);
     }
     if (missing.empty()) {
         return to_auctions<auction::TasksGiven, &Auctions::on_tasks_given>(parts, arrival, message,
@@ -339,6 +387,10 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::TasksEnded, &Auctions::on_tasks_ended>("tasks_ended"),
     auction_row<auction::EndsConfirmed, &Auctions::on_ends_confirmed>("ends_confirmed"),
     auction_row<auction::Progress, &Auctions::on_progress>("progress"),
+    row<auction::LogWrite, on_log_write>("log_write"),
+    auction_row<auction::LogWritten, &Auctions::on_log_written>("log_written"),
+    auction_row<auction::LogWanted, &Auctions::on_log_wanted>("log_wanted"),
+    row<auction::LogGiven, on_log_given>("log_given"),
 });
 
 template <class S, class M>

@@ -146,10 +146,11 @@ std::optional<Error> LargeRequest::cut(ImportAsk& ask) {
     return std::nullopt;
 }
 
-std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& payload) {
+std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& payload,
+                                               std::size_t inline_max) {
     auto bytes = detail::packed(payload, limits::large_value_bytes);
     if (!bytes) return bytes.error();
-    if (detail::is_within(payload, *bytes, limits::value_bytes)) return std::nullopt;
+    if (detail::is_within(payload, *bytes, inline_max)) return std::nullopt;
     const SkillLimits* skill_limits = parts_.rules.policy().limits_of(skill);
     if (skill_limits != nullptr && skill_limits->per) {
         return fault_in_small_value(skill, payload, "for a skill whose limits have \"per\"");
@@ -160,8 +161,22 @@ std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& 
     return std::nullopt;
 }
 
+// A frame with a task's record and its result needs room for the predecessors too.
+std::optional<Error> LargeRequest::cut_offer(TaskOffer& offer) {
+    return cut_payload(offer.skill, offer.payload,
+                       limits::value_bytes / (offer.after.empty() ? 1 : 2));
+}
+
 std::optional<Error> LargeRequest::cut(TaskOfferAsk& ask) {
-    return cut_payload(ask.task.skill, ask.task.payload);
+    return cut_offer(ask.task);
+}
+
+std::optional<Error> LargeRequest::cut(WaitOpenAsk& ask) {
+    return ask.wait.task ? cut_offer(*ask.wait.task) : std::nullopt;
+}
+
+std::optional<Error> LargeRequest::cut(TaskSuspendAsk& ask) {
+    return ask.wait && ask.wait->task ? cut_offer(*ask.wait->task) : std::nullopt;
 }
 
 std::optional<Error> LargeRequest::cut(BidsAsk& ask) {

@@ -11,6 +11,7 @@
 #include "node/calls/asking.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/state.hpp"
+#include "node/calls/steps.hpp"
 #include "node/calls/transfer.hpp"
 #include "node/calls/work.hpp"
 #include "node/core/parts.hpp"
@@ -50,6 +51,8 @@ private:
     std::optional<Error> cut(MailSendAsk& ask);
     std::optional<Error> cut(ImportAsk& ask);
     std::optional<Error> cut(TaskOfferAsk& ask);
+    std::optional<Error> cut(WaitOpenAsk& ask);
+    std::optional<Error> cut(TaskSuspendAsk& ask);
     std::optional<Error> cut(BidsAsk& ask);
     std::optional<Error> cut(OneAnswerAsk& ask);
     std::optional<Error> cut(AllAnswersAsk& ask);
@@ -57,7 +60,9 @@ private:
     std::optional<Error> cut_step(WriteStep& step);
     std::optional<Error> cut_event(WriteStep& step);
     std::optional<Error> cut_value_of_key(const std::string& key, Value& value);
-    std::optional<Error> cut_payload(const std::string& skill, Value& payload);
+    std::optional<Error> cut_offer(TaskOffer& offer);
+    std::optional<Error> cut_payload(const std::string& skill, Value& payload,
+                                     std::size_t inline_max = limits::value_bytes);
     // The reference for the data of an event, or nothing if the event fits without one.
     Result<std::optional<Value>> cut_data(const std::string& type, const Value& data,
                                           const Value& rest);

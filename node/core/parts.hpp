@@ -16,6 +16,7 @@
 #include "node/core/core.hpp"
 #include "node/core/services.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/voter_clock.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/links/links.hpp"
 #include "node/links/quota.hpp"
@@ -150,6 +151,7 @@ struct NodeCore::Parts final : AddressBook {
     CallSteps call_steps{causes};
     Blobs blobs;
     Permits permits;
+    VoterClock clock{gossip, quorum};
     Services services;
     Quota quota;
     DriverHealth health;

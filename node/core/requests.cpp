@@ -119,6 +119,14 @@ bool is_from_client(const Serving& request) {
     return (request.call.value & internal_calls) == 0;
 }
 
+void on(const Serving& request, const QuestionOpenAsk& ask) {
+    if (is_from_client(request) && is_question_of_wait(ask.request.id)) {
+        return refuse(request, "question_malformed",
+                      "the id is reserved for a question of a task's wait", "choose another id");
+    }
+    request.parts.the<QuestionService>().on(request.call, ask, request.turn);
+}
+
 void on(const Serving& request, const DecideShowAsk& ask) {
     const auto& [parts, call, turn] = request;
     if (is_from_client(request)) return parts.the<VoteService>().show(call, ask, turn);
@@ -198,13 +206,40 @@ void offer_when_ready(const Serving& request, const TaskOfferAsk& ask) {
 }
 
 // A deadline of zero is none, so a subtask gets at least a nanosecond.
-void on(const Serving& request, const TaskOfferAsk& ask) {
+void offer_within_budget(const Serving& request, const TaskOfferAsk& ask) {
     const auto allowed = budget_under(request, ask.task.within);
     const Duration own = ask.task.deadline;
     if (!allowed || (own != Duration{0} && own <= *allowed)) return offer_when_ready(request, ask);
     TaskOfferAsk bounded = ask;
     bounded.task.deadline = std::max(*allowed, Duration{1});
     offer_when_ready(request, bounded);
+}
+
+void on(const Serving& request, const TaskOfferAsk& ask) {
+    if (ask.task.after.empty()) return offer_within_budget(request, ask);
+    const Turn& turn = request.turn;
+    auto offer = [parts = &request.parts, call = request.call,
+                  context = turn.context == nullptr ? CallContext() : *turn.context](
+                     const TaskOfferAsk& found, const Turn& later) {
+        const Turn in_context{later.links, later.neighbours, later.now, later.out, &context};
+        offer_within_budget({*parts, call, in_context}, found);
+    };
+    request.parts.the<GraphService>().find_predecessors(request.call, ask, std::move(offer), turn);
+}
+
+// A wait that came with the call and is refused ends the attempt, because its caller has left it.
+void on(const Serving& request, const TaskSuspendAsk& ask) {
+    const auto suspend = [parts = &request.parts, call = request.call,
+                          opens = ask.wait.has_value()](const auction::Award& award,
+                                                        Result<std::vector<auction::Wait>> waits,
+                                                        const Turn& turn) {
+        WorkerService& workers = parts->the<WorkerService>();
+        if (!waits && opens) return workers.refuse_run(call, award, waits.error(), turn);
+        if (!waits) return turn.out.answer(call, Failed{waits.error()});
+        if (waits->empty()) return workers.end_attempt_late(call, award, turn);
+        workers.suspend(call, award, std::move(*waits), turn);
+    };
+    request.parts.the<StepService>().prepare(request.call, ask, suspend, request.turn);
 }
 
 void on(const Serving& request, const TaskServeAsk& ask) {
@@ -233,8 +268,10 @@ std::string service_key_in(const Ask& ask) {
     } else if constexpr (std::same_as<Ask, DecideProposeAsk>) {
         name = ask.proposal.name;
     } else if constexpr (std::same_as<Ask, TaskOfferAsk>) {
-        // A client's task under such a key would take the place of a scheduled one.
-        if (ask.task.key.starts_with(schedule_prefix)) name = ask.task.key;
+        // A client's task under such a key would take the place of a scheduled one or a subtask.
+        const std::string& key = ask.task.key;
+        if (key.starts_with(schedule_prefix) || key.starts_with(auction::subtask_prefix))
+            name = key;
     } else if constexpr (requires { std::string_view(ask.key); }) {
         name = ask.key;
     } else if constexpr (requires { std::string_view(ask.name); }) {

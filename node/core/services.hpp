@@ -37,6 +37,8 @@
 #include "node/services/state/history_service.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/state/transfer_service.hpp"
+#include "node/services/steps/graph_service.hpp"
+#include "node/services/steps/step_service.hpp"
 #include "node/services/tasks/task_service.hpp"
 #include "node/services/tasks/worker_service.hpp"
 #include "node/services/tokens/token_service.hpp"
@@ -54,7 +56,7 @@ using Services =
                AgreementService, TaskService, TaskSearchService, FindService, WorkerService,
                GateService, AskService, AgentService, ActService, ClaimService, RemovalService,
                DepartureService, FeatureService, QuestionService, ConsultService, HandlerService,
-               VoteService, LimitService, ScheduleService, DoctorService, OverviewService,
-               FeedService, LadderService, CauseService>;
+               VoteService, LimitService, ScheduleService, StepService, GraphService, DoctorService,
+               OverviewService, FeedService, LadderService, CauseService>;
 
 }  // namespace starling::node

@@ -20,6 +20,10 @@ inline constexpr std::string_view contract_prefix = "starling/contract/";
 inline constexpr std::string_view mail_types = "starling/mail/";
 inline constexpr std::string_view receipt_types = "starling/receipt/";
 inline constexpr std::string_view gap_types = "starling/gap/";
+inline constexpr std::string_view stuck_types = "starling/stuck/";
+
+// The agent under which nodes publish the events of the last two kinds.
+inline constexpr std::string_view mesh_agent = "starling";
 
 // The prefix of the service's records that the key lies under, or an empty view. Clients cannot
 // write such keys. A service NAME owns starling/NAME/ and every starling/NAME-SUFFIX/.

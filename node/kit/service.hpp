@@ -50,6 +50,7 @@ class Blobs;
 class Marks;
 class Permits;
 class StandingRules;
+class VoterClock;
 struct WriteHooks;
 
 // The parts of a node that a service is built on.  All but `records` outlive it.
@@ -66,6 +67,7 @@ struct Cores {
     CauseLog& causes;
     Blobs& blobs;
     Permits& permits;
+    VoterClock& clock;
     const Marks& marks;
     const Verifier& verifier;
     const RecordSource& records;

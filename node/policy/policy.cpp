@@ -40,7 +40,8 @@ const Value& field_of(const Value& value, const std::string& field) {
 
 std::vector<std::string> fields_governing(Governed what) {
     std::vector<std::string> fields{"contract"};
-    if (what == Governed::tasks) fields = {"contract", "prefer", "max_running", "rate", "per"};
+    if (what == Governed::tasks)
+        fields = {"contract", "prefer", "max_running", "rate", "per", "stuck_after"};
     if (what == Governed::events) fields = {"contract", "keep", "max_lag", "notify", "within"};
     return fields;
 }
@@ -170,6 +171,8 @@ private:
                     policy_.governed_[what][name] = contract_at(below(place, field), value);
                 } else if (field == "prefer" && what == Governed::tasks) {
                     take_preference(name, value);
+                } else if (field == "stuck_after" && what == Governed::tasks) {
+                    policy_.stuck_after_[name] = time_at(below(place, field), value);
                 } else if (SkillLimits::has_field(field) && what == Governed::tasks) {
                     take_skill_limit(name, field, rules);
                 } else if (what != Governed::events || !take_event_rule(name, field, rules)) {

@@ -121,6 +121,12 @@ public:
     // The `prefer` for tasks of this skill whose offer has none.
     [[nodiscard]] std::optional<auction::Preference> preference_of(std::string_view skill) const;
 
+    // A handler of the skill is stuck after so long without progress.
+    [[nodiscard]] Duration stuck_after(std::string_view skill) const {
+        const auto found = stuck_after_.find(skill);
+        return found == stuck_after_.end() ? limits::stuck_after_default : found->second;
+    }
+
     // Null: the skill has no limits.
     [[nodiscard]] const SkillLimits* limits_of(std::string_view skill) const {
         const auto found = skill_limits_.find(skill);
@@ -176,6 +182,7 @@ private:
     std::map<std::string, Notice, std::less<>> notices_;
     std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
     std::map<std::string, SkillLimits, std::less<>> skill_limits_;
+    std::map<std::string, Duration, std::less<>> stuck_after_;  // by skill
 };
 
 }  // namespace starling::node

@@ -1,7 +1,9 @@
 #include "runtime/api/assigned.hpp"
 #include "runtime/api/node_inside.hpp"
 #include "runtime/api/task_handling.hpp"
+#include <starling/task_wait.hpp>
 
+#include <algorithm>
 #include <exception>
 
 namespace starling {
@@ -126,6 +128,41 @@ Award Task::release() {
 
 Pending<TaskReport> Task::progress(const std::string& note) {
     return assigned_->report(calls::progress(award(), note));
+}
+
+std::optional<Value> Task::recorded(const std::string& name) const {
+    const auto found = std::ranges::find(steps(), name, &TaskStep::name);
+    return found == steps().end() ? std::nullopt : std::optional(found->value);
+}
+
+const std::vector<TaskStep>& Task::steps() const {
+    return assigned_->assignment.steps;
+}
+
+const Value& Task::saved() const {
+    return assigned_->assignment.saved;
+}
+
+const std::vector<TaskStep>& Task::inputs() const {
+    return assigned_->assignment.inputs;
+}
+
+const std::vector<std::string>& Task::feedback() const {
+    return assigned_->assignment.feedback;
+}
+
+Pending<TaskReport> Task::record(const std::string& name, const Value& value) {
+    return assigned_->report(calls::record_step(award(), name, value));
+}
+
+Pending<TaskReport> Task::save(const Value& value) {
+    return assigned_->report(calls::save_task(award(), value));
+}
+
+Pending<TaskReport> Task::suspend(const TaskWait& wait) {
+    auto call = calls::suspend_until(award(), wait);
+    if (!call.call) return detail::failed_call<TaskReport>(assigned_->inbox, call.call.error());
+    return end(*assigned_, std::move(call));
 }
 
 }  // namespace starling

@@ -16,7 +16,8 @@ constexpr std::uint32_t unknown_max = 24;  // then a result is given up
 bool ends_lease(Event event) {
     return event == Event::task_reassigned || event == Event::task_superseded ||
            event == Event::task_cancelled || event == Event::task_dead_lettered ||
-           event == Event::task_accepted || event == Event::task_reported;
+           event == Event::task_accepted || event == Event::task_reported ||
+           event == Event::task_suspended;
 }
 
 }  // namespace

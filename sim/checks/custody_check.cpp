@@ -90,6 +90,7 @@ void CustodyCheck::on_copy_heard(const Told& frame, const auction::TaskCopy& cop
     on_life(key, copy.record.home);
     if (copy.held) kept_[key].origins.insert(copy.held->outcome.origin);
     if (copy.accepted) is_over(frame, key);
+    if (copy.head != nullptr && !copy.head->waits.empty()) on_suspended(key, copy.head->epoch);
 }
 
 void CustodyCheck::on_ended(std::uint32_t host, Duration) {
@@ -109,6 +110,10 @@ void CustodyCheck::on_said(const Told& frame) {
     } else if (frame.kind == Kind::stored_result) {
         if (const auto message = decoded<auction::StoredResult>(decoder_, frame.body)) {
             on_stored(frame, *message);
+        }
+    } else if (frame.kind == Kind::log_written) {
+        if (const auto message = decoded<auction::LogWritten>(decoder_, frame.body)) {
+            on_written(frame, *message);
         }
     } else if (frame.kind == Kind::informed) {
         if (const auto message = decoded<auction::Informed>(decoder_, frame.body)) {
@@ -141,6 +146,8 @@ void CustodyCheck::on_heard(const Told& frame) {
         const auto message = decoded<auction::TasksGiven>(decoder_, frame.body);
         if (!message) return;
         for (const auction::TaskCopy& copy : message->tasks) on_copy_heard(frame, copy);
+    } else if (frame.kind == Kind::log_write) {
+        on_write_heard(frame);
     } else if (frame.kind == Kind::record) {
         if (const auto message = decoded<auction::RecordTask>(decoder_, frame.body)) {
             const Key key{frame.host, message->record.id.prefix()};
@@ -226,7 +233,37 @@ void CustodyCheck::on_granted(const Told& frame, const auction::GrantAnswer& mes
         violated(grants_rise, frame, key.second,
                  epoch_text(message.epoch) + " granted after " + epoch_text(before));
     }
-    if (frame.batch > kept.over_since) dues_.set(key, frame.now, look_within);
+    const bool is_suspended = message.highest <= kept.suspended;
+    if (frame.batch > kept.over_since && !is_suspended) dues_.set(key, frame.now, look_within);
+}
+
+void CustodyCheck::on_write_heard(const Told& frame) {
+    const auto message = decoded<auction::LogWrite>(decoder_, frame.body);
+    if (!message) return;
+    const Key key{frame.host, message->task.prefix()};
+    const auction::LogHead& head = *message->head;
+    on_asked(key, head.epoch);
+    if (!head.waits.empty()) kept_[key].waiting.emplace(head.epoch, head.version);
+}
+
+void CustodyCheck::on_written(const Told& frame, const auction::LogWritten& message) {
+    if (message.verdict != auction::LogVerdict::stored) return;
+    const Key key{frame.host, message.task.prefix()};
+    const Kept& kept = kept_[key];
+    findings_.looked(grants_rise);
+    if (message.epoch < kept.highest) {
+        violated(grants_rise, frame, key.second,
+                 "a head of " + epoch_text(message.epoch) + " stored after " +
+                     epoch_text(kept.highest) + " was granted");
+    }
+    if (kept.waiting.contains({message.epoch, message.version})) on_suspended(key, message.epoch);
+}
+
+void CustodyCheck::on_suspended(const Key& key, const Epoch& epoch) {
+    Kept& kept = kept_[key];
+    if (epoch < kept.highest) return;
+    kept.suspended = std::max(kept.suspended, epoch);
+    dues_.clear(key);
 }
 
 void CustodyCheck::on_run(const Told& frame, const TaskId& task) {
@@ -240,6 +277,10 @@ void CustodyCheck::on_stored(const Told& frame, const auction::StoredResult& mes
     Kept& kept = kept_[key];
     kept.highest = std::max(kept.highest, message.highest);
     if (message.verdict == auction::StoreVerdict::stored) kept.stored = message.epoch;
+    // A dormant task is read first, so a grant that came before its end may be answered after that.
+    if (message.verdict == auction::StoreVerdict::stored && kept.accepted == message.epoch) {
+        dues_.clear(key);
+    }
     look_again(key, frame.now);
 }
 
@@ -290,7 +331,9 @@ void CustodyCheck::on_store_heard(const Told& frame, const auction::StoreResult&
     const Key key{frame.host, message.task.prefix()};
     on_asked(key, message.held.epoch);
     kept_[key].origins.insert(message.held.outcome.origin);
-    if (message.accepted) is_over(frame, key);
+    if (!message.accepted) return;
+    kept_[key].accepted = message.held.epoch;
+    is_over(frame, key);
 }
 
 // A dead letter is tried again.

@@ -2,14 +2,15 @@
 //
 // Invariants:
 //   grants_rise              who grants an epoch granted no higher one, nor did before it lost its
-//                            disk
+//                            disk; and so for who votes for a head of the task's step log
 //   results_go_to_winners    a custodian keeps no result of an award below what it granted, unless
 //                            its runner had it already
 //   task_ends_are_kept       who noted durably that a task ended asks nobody about it any more, and
 //                            shows it to nobody as under way
 //   custodians_look_after    a custodian with a task that has not ended, and that it never ran
 //                            itself, asks for its runner, or takes the task, within look_within;
-//                            and so after it started again
+//                            and so after it started again.  A suspended task has no runner, and
+//                            is exempt until the custodian grants a higher epoch
 //
 // What waited for the disk may be older than what was heard meanwhile: batches tell.  A node that
 // was given a task after its end has a task that has not ended, as far as it knows.  Of a host that
@@ -18,6 +19,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/log_messages.hpp"
 #include "auction/messages.hpp"
 #include "auction/seat_messages.hpp"
 #include "base/codec.hpp"
@@ -67,6 +69,9 @@ private:
         Epoch asked{};              // the highest that others asked it for
         std::set<Epoch> origins{};  // awards whose results it may have
         std::optional<Epoch> stored{};
+        std::optional<Epoch> accepted{};  // it was sent the outcome of this epoch as final
+        std::set<std::pair<Epoch, std::uint32_t>> waiting{};  // versions of heads that have waits
+        Epoch suspended{};       // the highest under which it took such a head
         std::uint32_t life = 0;  // of the task: the end of one says nothing of the next
         bool runs = false;       // it ran the task itself: whoever runs a task answers for it
         // What left the node with this batch or an earlier one says nothing of the task's end.
@@ -78,6 +83,9 @@ private:
 
     void on_granted(const Told& frame, const auction::GrantAnswer& message);
     void on_stored(const Told& frame, const auction::StoredResult& message);
+    void on_written(const Told& frame, const auction::LogWritten& message);
+    void on_write_heard(const Told& frame);
+    void on_suspended(const Key& key, const Epoch& epoch);
     void on_informed(const Told& frame, const auction::Informed& message);
     void on_progress_said(const Told& frame, const auction::Progress& message);
     void on_progress_heard(const Told& frame, const auction::Progress& message);

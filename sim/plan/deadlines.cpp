@@ -1,8 +1,11 @@
 #include "sim/plan/deadlines.hpp"
 
 #include "sim/clients/pace.hpp"
+#include "sim/world/identities.hpp"
 
 #include <algorithm>
+#include <functional>
+#include <vector>
 
 namespace starling::sim {
 
@@ -33,6 +36,37 @@ Duration handled_within(const Plan& plan) {
     // A voter is replaced, and a subject with a backlog commits about ten times in sequence.
     constexpr int hops_to_catch_up = 64;
     return LoadSetup().handled_within + hops_to_catch_up * longest_way(plan);
+}
+
+// Voters look after their tasks every 12.5 s, and wait for up to 4 s before they adopt one.
+Duration resumed_within(const Plan& plan) {
+    return 17s + 16 * longest_way(plan);
+}
+
+std::size_t fewest_voters(const Plan& plan) {
+    std::int64_t fewest = voters_among(plan.nodes);
+    for (const Fault& fault : plan.faults) {
+        if (fault.kind == FaultKind::voters) fewest = std::min(fewest, fault.amount);
+    }
+    return static_cast<std::size_t>(fewest);
+}
+
+Duration wall_clock_error(const Plan& plan, std::size_t hosts) {
+    std::vector<Duration> offsets(plan.nodes);
+    std::vector<Duration> ahead(plan.nodes);
+    std::vector<Duration> behind(plan.nodes);
+    for (const Fault& fault : plan.faults) {
+        Duration& offset = offsets[fault.host];
+        if (fault.kind == FaultKind::step_clock) offset += Duration{fault.amount};
+        if (fault.kind == FaultKind::freeze) offset -= fault.lasts;
+        if (fault.kind == FaultKind::drift)
+            offset += Duration{fault.amount} * (fault.lasts / 1s + 1);
+        ahead[fault.host] = std::max(ahead[fault.host], offset);
+        behind[fault.host] = std::max(behind[fault.host], -offset);
+    }
+    std::ranges::sort(ahead, std::greater{});
+    std::ranges::sort(behind, std::greater{});
+    return hosts > plan.nodes ? Duration{} : ahead[hosts - 1] + behind[hosts - 1];
 }
 
 }  // namespace starling::sim

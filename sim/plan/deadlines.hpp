@@ -19,4 +19,13 @@ namespace starling::sim {
 // The time a group has to handle an event, from its publication or from the end of the faults.
 [[nodiscard]] Duration handled_within(const Plan& plan);
 
+// How long a durable task may stand still on a healed mesh.
+[[nodiscard]] Duration resumed_within(const Plan& plan);
+
+// The size of the smallest electorate.
+[[nodiscard]] std::size_t fewest_voters(const Plan& plan);
+
+// How far the wall clocks of this many hosts may be ahead, plus how far they may be behind.
+[[nodiscard]] Duration wall_clock_error(const Plan& plan, std::size_t hosts);
+
 }  // namespace starling::sim

@@ -154,6 +154,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::reservations>({"load", "reservations"}),
     rate<load, &Load::features>({"load", "features"}),
     rate<load, &Load::tokens>({"load", "tokens"}),
+    rate<load, &Load::steps>({"load", "steps"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

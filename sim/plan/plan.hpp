@@ -53,6 +53,7 @@ struct Load {
     std::uint32_t reservations = 0;  // of limits, most with a settlement
     std::uint32_t features = 0;      // pairs of requests for the value of a feature
     std::uint32_t tokens = 0;        // access tokens, each with its uses and perhaps a revocation
+    std::uint32_t steps = 0;         // durable tasks, each with its steps, waits and subtasks
 };
 
 // A kind of operation as people name it.
@@ -104,6 +105,9 @@ inline constexpr std::uint32_t lost_disk_nodes_min = 3;
 
 // Every host has started once by then, so that there is something to put back.
 inline constexpr Duration kept_disk_min = std::chrono::seconds{1};
+
+// What wall clocks show when a run begins: 2026-01-01T00:00:00Z.
+inline constexpr Duration plan_epoch = std::chrono::seconds{1'767'225'600};
 
 inline constexpr std::uint32_t plan_nodes_min = 2;
 inline constexpr std::uint32_t plan_nodes_max = 10'000;

@@ -8,6 +8,7 @@
 #include "sim/plan/swarm_partitions.hpp"
 #include "sim/plan/swarm_put_back.hpp"
 #include "sim/plan/swarm_regions.hpp"
+#include "sim/plan/swarm_steps.hpp"
 #include "sim/plan/swarm_strobe.hpp"
 #include "sim/plan/swarm_voters.hpp"
 
@@ -51,6 +52,7 @@ enum class SwarmDraw : std::uint64_t {
     features = 336,
     voters = 340,
     tokens = 377,
+    steps = 480,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -405,7 +407,7 @@ void leave_out_clients(Plan& plan) {
     if (quiet != Quiet::but_agreements)
         load.swaps = load.leases = load.decisions = load.records = 0;
     if (quiet != Quiet::but_agreements) load.questions = load.votes = 0;
-    if (quiet != Quiet::but_tasks) load.tasks = load.bids = load.asks = 0;
+    if (quiet != Quiet::but_tasks) load.tasks = load.bids = load.asks = load.steps = 0;
 }
 
 }  // namespace
@@ -414,6 +416,10 @@ std::vector<std::string_view> habits_of(std::uint64_t seed) {
     std::vector<std::string_view> names;
     for (const std::size_t habit : chosen(seed)) names.push_back(habits.at(habit).name);
     return names;
+}
+
+SwarmOptions steps_options(std::uint64_t seed) {
+    return {static_cast<std::uint32_t>(5 + seed % 3), seed, 48s, true};
 }
 
 Result<Plan> swarm_plan(const SwarmOptions& options) {
@@ -439,7 +445,9 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_records(plan);
     choose_questions(plan);
     choose_votes(plan);
+    add_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
     leave_out_clients(plan);
+    if (options.steps_only) focus_on_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {
         Author author(plan, habit);
@@ -458,7 +466,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     Rng newcomers = rng_of(plan.seed, SwarmDraw::newcomers);
     if (!alone && newcomers.chance(1, 4)) let_hosts_join(plan, newcomers);
     Rng voters = rng_of(plan.seed, SwarmDraw::voters);
-    if (!alone && voters.chance(1, 3)) change_voters(plan, voters);
+    if (!alone && voters.chance(options.steps_only ? 2 : 1, 3)) change_voters(plan, voters);
     return plan;
 }
 

@@ -8,6 +8,7 @@
 //           ──> in one of eight, but those: some hosts are away for 32 s and more
 //           ──> in one of five, but those: the voters change (swarm_voters.hpp)
 //           ──> events: room, shared subjects and time to catch up (swarm_events.hpp)
+//           ──> in one of four: durable tasks (swarm_steps.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|
@@ -37,14 +38,20 @@ struct SwarmOptions {
     std::uint32_t nodes = 7;
     std::uint64_t seed = 1;
     Duration duration = std::chrono::seconds{60};  // swarm_duration_min to plan_duration_max
+    bool steps_only = false;  // durable tasks are the only load, and voters change more often
 
     // Nothing but repair is the last third, 30 s at most. A plan with events may heal earlier.
+    // Durable tasks need 22 s to show that none of them stands still.
     [[nodiscard]] Duration faulty() const {
+        if (steps_only) return duration - std::chrono::seconds{22};
         return duration - std::min<Duration>(duration / 3, std::chrono::seconds{30});
     }
 };
 
 inline constexpr Duration swarm_duration_min = std::chrono::seconds{30};
+
+// A small and cheap plan of five to seven nodes with `steps_only`.
+[[nodiscard]] SwarmOptions steps_options(std::uint64_t seed);
 
 // invalid: nodes or duration out of range; the message names the range.
 [[nodiscard]] Result<Plan> swarm_plan(const SwarmOptions& options);

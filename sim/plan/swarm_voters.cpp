@@ -55,7 +55,8 @@ std::uint32_t prepare_retirements(Plan& plan, Rng& rng) {
                  .leases = before.leases,
                  .decisions = before.decisions,
                  .edits = 0,
-                 .workers = before.workers};
+                 .workers = before.workers,
+                 .steps = before.steps};
     return has_tasks ? 1 : plan.nodes - 3;
 }
 

@@ -205,8 +205,9 @@ std::string command_line(const Options& options) {
 }
 
 std::string command_line(const SwarmOptions& options) {
-    return fmt::format("starling sim run --swarm --nodes {} --seed {} --duration {}ms",
-                       options.nodes, options.seed, count_ms(options.duration));
+    return fmt::format("starling sim run {} --nodes {} --seed {} --duration {}ms",
+                       options.steps_only ? "--durable" : "--swarm", options.nodes, options.seed,
+                       count_ms(options.duration));
 }
 
 std::string head_of(const Plan& plan, Duration cpu) {

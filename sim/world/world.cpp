@@ -11,8 +11,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// 2026-01-01T00:00:00Z
-constexpr Duration epoch = std::chrono::seconds{1'767'225'600};
 constexpr Duration start_spread = 300ms;
 constexpr Duration wall_error = 50ms;  // clocks of machines are never quite equal
 constexpr Duration boot_offset_max = 1000h;
@@ -180,7 +178,8 @@ void World::make_hosts() {
         setup.boot_offset =
             rng_of(plan_.seed, WorldDraw::boot, number).between(Duration{0}, boot_offset_max);
         setup.wall_offset =
-            epoch + rng_of(plan_.seed, WorldDraw::wall, number).between(-wall_error, wall_error);
+            plan_epoch +
+            rng_of(plan_.seed, WorldDraw::wall, number).between(-wall_error, wall_error);
         setup.disk = plan_.disk;
         // A replacement voids a voter's memory, which with a lost disk is one too many.
         if (forgets_a_disk(plan_) && !changes_voters(plan_)) setup.voting = Voting::keep;

@@ -9,7 +9,7 @@ LIBRARY = ["base", "crdt", "gossip", "quorum", "auction", "node", "runtime", "jo
 COMMENT = re.compile(r"(?:^[ ]*//.*\n)+|//.*", re.M)
 # Words of such sentences that are no errors.
 OTHERS = {"data_dir", "drain_within", "on_closed", "lease_hold", "lease_acquire", "log_file",
-          "end_act", "use_token"}
+          "end_act", "use_token", "requeue_dead_letter"}
 # What no test can bring about: a thread that hangs, a network that is down, data of an old version.
 UNMET = {"calls_waiting", "inviter_unreachable", "payload_missing"}
 

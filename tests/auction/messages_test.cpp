@@ -1,8 +1,10 @@
 // Messages survive the wire; hostile bytes do not survive the decoder.
 #include "auction/messages.hpp"
 
+#include "auction/log_messages.hpp"
 #include "auction/quote_messages.hpp"
 #include "auction/retry.hpp"
+#include "auction/seat_messages.hpp"
 #include "base/limits.hpp"
 #include "base/rng.hpp"
 
@@ -64,6 +66,50 @@ TaskView view() {
     return made;
 }
 
+// The last write of a run that suspends its task.
+LogWrite log_write() {
+    LogHead head{.epoch = epoch, .version = 1, .saved = Bytes(3, 1)};
+    head.waits = {{"paid", TaskStepKind::event, 99, {}, "o-17", {"order.paid"}}};
+    const Bytes segment = head.append({{.name = "charge", .value = Bytes(2, 1)}});
+    Attempts ended = attempts();
+    ended.front().end = AttemptEnd::suspended;
+    return {task, std::make_shared<const LogHead>(head), segment, ended};
+}
+
+// The messages of step logs, and the fields that steps add to other messages.
+std::map<std::string, Bytes> step_samples() {
+    const LogWrite write = log_write();
+    const LogWanted wanted{7, task, 1, 2, true};
+    Record dependent = record();
+    dependent.first_life = 1;
+    dependent.spec.at_ms = 5;
+    dependent.spec.after = {{id_of<TaskId>(8), true}};
+    dependent.spec.when = TaskWhen::ended;
+    dependent.spec.check = "review";
+    QueryAnswer answer;
+    answer.views = {view_of(dependent, epoch, write.attempts)};
+    show_suspended(answer.views.front(), *write.head);
+    answer.views.front().reason = WaitReason::check;
+    answer.views.front().log = write.head->tip();
+    GrantAnswer granted = grant_answer();
+    granted.head = write.head;
+    return {
+        {"log_write", encoded(write)},
+        {"log_written", encoded(LogWritten{task, epoch, 1, LogVerdict::lacking, epoch, 2})},
+        {"log_wanted", encoded(wanted)},
+        {"log_given", encoded(LogGiven{wanted, {write.segment}})},
+        {"resumed", encoded(AcceptProposal{
+                        dependent, epoch, Boot{3}, Duration{9}, task, {}, 0, {}, write.head})},
+        {"head_granted", encoded(Granted{granted})},
+        {"awaited", encoded(StoredResult{task, epoch, StoreVerdict::stored, epoch, {}, 0, true})},
+        {"suspended", encoded(Failure{task, epoch, FailureReason::suspended, true, "", {}})},
+        {"stuck", encoded(Renew{task, epoch, 0, "", true, answer.views.front().waits})},
+        {"outdated", encoded(Progress{{{task, epoch, DutyNote::outdated}}})},
+        {"waiting", encoded(answer)},
+        {"copy", encoded(TaskCopy{dependent, epoch, {}, false, {}, 0, {}, write.head})},
+    };
+}
+
 // One of every kind, encoded.
 std::map<std::string, Bytes> samples() {
     const FreeWorkers free{4, 2};
@@ -77,7 +123,7 @@ std::map<std::string, Bytes> samples() {
     TaskSpec spec = record().spec;
     spec.require = ".gpu";
     spec.prefer = cheapest;
-    return {
+    std::map<std::string, Bytes> all = {
         {"quote_wanted", encoded(QuoteWanted{1, task, epoch, spec, Duration{5}})},
         {"quotes",
          encoded(
@@ -113,6 +159,8 @@ std::map<std::string, Bytes> samples() {
         {"answer", encoded(answer)},
         {"digest", encoded(DigestNews{{{ann, Boot{1}, 2, {{"quote", 1, 2}}}}})},
     };
+    all.merge(step_samples());
+    return all;
 }
 
 // Decodes as `kind` and encodes again; nothing when the bytes are refused.
@@ -127,20 +175,45 @@ using Again = std::optional<Bytes> (*)(Decoder&, ByteView);
 
 const std::map<std::string, Again>& decoders() {
     static const std::map<std::string, Again> table = {
-        {"record", again<RecordTask>},     {"grant", again<Grant>},
-        {"granted", again<Granted>},       {"store", again<StoreResult>},
-        {"stored", again<StoredResult>},   {"cfp", again<Cfp>},
-        {"propose", again<Propose>},       {"refuse", again<Refuse>},
-        {"accept", again<AcceptProposal>}, {"reject", again<RejectProposal>},
-        {"agree", again<Agree>},           {"failure", again<Failure>},
-        {"inform", again<Inform>},         {"informed", again<Informed>},
-        {"cancel", again<Cancel>},         {"renew", again<Renew>},
-        {"renewed", again<Renewed>},       {"progress", again<Progress>},
-        {"query", again<Query>},           {"answer", again<QueryAnswer>},
-        {"digest", again<DigestNews>},     {"wanted", again<PieceWanted>},
-        {"piece", again<Piece>},           {"quote_wanted", again<QuoteWanted>},
-        {"quotes", again<Quotes>},         {"chosen", again<AcceptProposal>},
+        {"record", again<RecordTask>},
+        {"grant", again<Grant>},
+        {"granted", again<Granted>},
+        {"store", again<StoreResult>},
+        {"stored", again<StoredResult>},
+        {"cfp", again<Cfp>},
+        {"propose", again<Propose>},
+        {"refuse", again<Refuse>},
+        {"accept", again<AcceptProposal>},
+        {"reject", again<RejectProposal>},
+        {"agree", again<Agree>},
+        {"failure", again<Failure>},
+        {"inform", again<Inform>},
+        {"informed", again<Informed>},
+        {"cancel", again<Cancel>},
+        {"renew", again<Renew>},
+        {"renewed", again<Renewed>},
+        {"progress", again<Progress>},
+        {"query", again<Query>},
+        {"answer", again<QueryAnswer>},
+        {"digest", again<DigestNews>},
+        {"wanted", again<PieceWanted>},
+        {"piece", again<Piece>},
+        {"quote_wanted", again<QuoteWanted>},
+        {"quotes", again<Quotes>},
+        {"chosen", again<AcceptProposal>},
         {"unwanted", again<Failure>},
+        {"log_write", again<LogWrite>},
+        {"log_written", again<LogWritten>},
+        {"log_wanted", again<LogWanted>},
+        {"log_given", again<LogGiven>},
+        {"resumed", again<AcceptProposal>},
+        {"head_granted", again<Granted>},
+        {"awaited", again<StoredResult>},
+        {"suspended", again<Failure>},
+        {"stuck", again<Renew>},
+        {"outdated", again<Progress>},
+        {"waiting", again<QueryAnswer>},
+        {"copy", again<TaskCopy>},
     };
     return table;
 }
@@ -212,6 +285,20 @@ TEST_CASE("what is over a limit is refused, what is at it passes", "[auction][wi
     CHECK(passes(RejectProposal{task, top}));
     ++top.round;
     CHECK_FALSE(passes(RejectProposal{task, top}));
+}
+
+TEST_CASE("a log write is refused if its segment or its head does not fit", "[auction][wire]") {
+    LogWrite write = log_write();
+    CHECK(passes(write));
+    ++write.segment.back();
+    CHECK_FALSE(passes(write));
+
+    LogHead head = *write.head;
+    head.saved.resize(limits::saved_in_head);
+    head.waits.front().taken.resize(limits::waits_in_head_bytes);
+    CHECK(passes(LogWrite{task, std::make_shared<const LogHead>(head)}));
+    head.waits.front().taken.resize(limits::waits_in_head_bytes + 2048);
+    CHECK_FALSE(passes(LogWrite{task, std::make_shared<const LogHead>(head)}));
 }
 
 TEST_CASE("a record names one to six custodians, each once", "[auction][wire]") {

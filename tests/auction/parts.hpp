@@ -58,9 +58,10 @@ struct Parts {
     Members members{self, Boot{7}, BootTime{1h}};
     Digests digests{members, timing};
     LongResults long_results{members, timing, counters};
-    Custodian custodian{members, timing, counters, long_results, 1};
+    LogReads log_reads{members, timing, 1};
+    Custodian custodian{members, timing, counters, {long_results, log_reads}, 1};
     Announcer announcer{{members, timing, counters, digests}, 1};
-    Participant participant{{members, timing, counters, digests}, long_results, 1};
+    Participant participant{{members, timing, counters, digests}, long_results, log_reads, 1};
     Effects out;
     Decoder decoder;
 };

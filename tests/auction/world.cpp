@@ -69,6 +69,10 @@ const std::map<Kind, Deliver>& deliveries() {
         row(&Auctions::on_tasks_given),
         row(&Auctions::on_tasks_ended),
         row(&Auctions::on_ends_confirmed),
+        row(&Auctions::on_log_write),
+        row(&Auctions::on_log_written),
+        row(&Auctions::on_log_wanted),
+        row(&Auctions::on_log_given),
     };
     return table;
 }

@@ -38,6 +38,7 @@ add_executable(consumer
   calls/questions.cpp
   calls/removals.cpp
   calls/schedules.cpp
+  calls/steps.cpp
   calls/tokens.cpp
   calls/votes.cpp
   main.cpp)

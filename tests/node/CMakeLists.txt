@@ -47,7 +47,12 @@ starling_test(node_test
     services_test.cpp
     skill_limits_test.cpp
     slot_queue_test.cpp
+    step_faults_test.cpp
+    step_waits_test.cpp
+    steps_test.cpp
     strict_keys_test.cpp
+    suspended_tasks_test.cpp
+    task_graphs_test.cpp
     tasks_test.cpp
     group_backlog_test.cpp
     older_rules_test.cpp

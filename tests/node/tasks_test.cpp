@@ -4,6 +4,8 @@
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
+
 namespace starling::node::tasks_test {
 namespace {
 
@@ -42,8 +44,12 @@ std::vector<std::pair<std::string, Bytes>> fields_of(const T& whole) {
     return fields;
 }
 
-// Every field says something else than its default.
-TaskOffer full_offer() {
+// Every field says something else than its default. The task that it follows is cancelled.
+TaskOffer full_offer(Three& mesh) {
+    const auto earlier = mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = "load", .key = "a"}, false});
+    REQUIRE(earlier.has_value());
+    mesh.call(0, TaskCancelAsk{earlier->id, "not needed"});
+    mesh.run(1s);
     const TaskOffer offer{.skill = "sum",
                           .payload = 7,
                           .key = "order-7",
@@ -59,7 +65,11 @@ TaskOffer full_offer() {
                           .within = "another task",
                           .require = ".agent != \"bob\"",
                           .prefer = "reliable",
-                          .bid_within = 2s};
+                          .bid_within = 2s,
+                          .at_ms = 1,
+                          .after = {earlier->id},
+                          .when = TaskWhen::ended,
+                          .check = "verify"};
     const auto given = fields_of(offer);
     const auto defaults = fields_of(TaskOffer{});
     for (std::size_t i = 0; i < given.size(); ++i) {
@@ -99,7 +109,7 @@ TEST_CASE("a node that drains gives its worker no task, and ends what runs", "[n
 
 TEST_CASE("everything that an offer says is kept with its task", "[node][task]") {
     Three mesh;
-    const TaskOffer offer = full_offer();
+    const TaskOffer offer = full_offer(mesh);
     const auto taken = mesh.ask<TaskInfo>(0, TaskOfferAsk{offer, false});
     REQUIRE(taken.has_value());
     mesh.run(2s);
@@ -113,14 +123,16 @@ TEST_CASE("everything that an offer says is kept with its task", "[node][task]")
     CHECK(shown->deadline_left <= offer.deadline - 2s);
     const auto page = mesh.ask<TaskPage>(2, TaskListAsk{});
     REQUIRE(page.has_value());
-    REQUIRE(page->tasks.size() == 1);
-    CHECK(page->tasks[0].agent == offer.agent);
-    CHECK(page->tasks[0].trace == offer.trace);
+    REQUIRE(page->tasks.size() == 2);
+    const auto listed = std::ranges::find(page->tasks, taken->id, &TaskInfo::id);
+    REQUIRE(listed != page->tasks.end());
+    CHECK(listed->agent == offer.agent);
+    CHECK(listed->trace == offer.trace);
 }
 
 TEST_CASE("a worker is told what the offer of its task said", "[node][task]") {
     Three mesh;
-    const TaskOffer offer = full_offer();
+    const TaskOffer offer = full_offer(mesh);
     mesh.call(0, TaskOfferAsk{offer, false});
     mesh.run(2s);
     const Assignment task = mesh.assigned(mesh.serve(2, "sum"));

@@ -237,7 +237,11 @@ void Village::carry_out(std::size_t index, Effects& out) {
         Bytes frame(header.begin(), header.end());
         const ByteView body = out.view(outgoing.body);
         frame.insert(frame.end(), body.begin(), body.end());
-        travelling_.push_back({now_.boot_time + 1ms, *to, id(index), std::move(frame)});
+        if (drops && drops(index, *to, outgoing.kind)) continue;
+        const BootTime due =
+            now_.boot_time + 1ms + (delays ? delays(index, *to, outgoing.kind) : Duration{});
+        travelling_.insert(std::ranges::upper_bound(travelling_, due, {}, &Travelling::due),
+                           {due, *to, id(index), std::move(frame)});
     }
     for (const Answer& answer : out.answers()) {
         answers_[answer.call].push_back(copy_of(out.view(answer.body)));

@@ -97,6 +97,12 @@ public:
     // Frames of these kinds are lost.
     std::set<Kind> lost{};
 
+    // Frames for which this returns true are lost.
+    std::function<bool(std::size_t from, std::size_t to, Kind kind)> drops{};
+
+    // Frames take this much longer, and may be overtaken.
+    std::function<Duration(std::size_t from, std::size_t to, Kind kind)> delays{};
+
     // Records that a node reads from its shelf come a step later, and not within its turn.
     bool reads_slowly = false;
 

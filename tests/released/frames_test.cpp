@@ -1,12 +1,14 @@
 // Frames that the released version sent still say the same to this one.
 #include "node/core/frames.hpp"
 
+#include "auction/log_messages.hpp"
 #include "auction/messages.hpp"
 #include "auction/quote_messages.hpp"
 #include "crdt/messages.hpp"
 #include "crdt/snapshot.hpp"
 #include "gossip/messages.hpp"
 #include "node/blobs/blob_frames.hpp"
+#include "node/kit/voter_clock.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
 #include "node/services/causes/step_frames.hpp"
@@ -19,7 +21,6 @@
 #include "node/services/listings/task_search.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
-#include "node/services/schedules/voter_clock.hpp"
 #include "quorum/homes.hpp"
 #include "quorum/messages.hpp"
 #include "tests/node/village.hpp"
@@ -93,7 +94,7 @@ constexpr auto known = messages<
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
     crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
     FeatureTold, FeatureClock, VoterTime, BlobWanted, BlobPiece, BlobKeep, BlobKept, PermitsWanted,
-    PermitsGiven>();
+    PermitsGiven, auction::LogWrite, auction::LogWritten, auction::LogWanted, auction::LogGiven>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

@@ -33,6 +33,7 @@ starling_test(sim_parts LABELS unit COMPONENTS sim SOURCES
   shrink_test.cpp
   smaller_plan_test.cpp
   spin_check_test.cpp
+  step_checks_test.cpp
   swarm_test.cpp
   task_survey_test.cpp
   timings_test.cpp

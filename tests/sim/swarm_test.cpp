@@ -150,6 +150,33 @@ TEST_CASE("a busy swarm plan over long distances has more subjects than hosts", 
     CHECK(unshared >= 20);
 }
 
+TEST_CASE("about a quarter of the swarm's plans have durable tasks", "[sim][swarm]") {
+    std::size_t plans = 0;
+    for (std::uint64_t seed = 0; seed < 800; ++seed) {
+        if (swarm_plan(options_of(seed))->load.steps > 0) ++plans;
+    }
+    CHECK(plans >= 150);
+    CHECK(plans <= 230);
+}
+
+TEST_CASE("plans of durable tasks are small, and most have the time to judge them",
+          "[sim][swarm]") {
+    std::set<std::uint32_t> sizes;
+    std::size_t judged = 0;
+    std::size_t with_voters = 0;
+    for (std::uint64_t seed = 0; seed < 200; ++seed) {
+        const Plan plan = *swarm_plan(steps_options(seed));
+        CHECK(plan.load.steps > 0);
+        CHECK(sorts_of_clients(plan.load) == 0);
+        sizes.insert(plan.nodes);
+        if (plan.healed_at + resumed_within(plan) <= survey_time(plan)) ++judged;
+        if (changes_voters(plan)) ++with_voters;
+    }
+    CHECK(sizes == std::set<std::uint32_t>{5, 6, 7});
+    CHECK(judged >= 150);
+    CHECK(with_voters >= 60);
+}
+
 TEST_CASE("crashes that become moves leave one host where it is", "[sim][swarm]") {
     std::size_t moved = 0;
     for (std::uint64_t seed = 0; seed < 50; ++seed) {

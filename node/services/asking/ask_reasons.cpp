@@ -70,6 +70,12 @@ std::string unanswered_reason(const std::optional<auction::TaskView>& task, bool
         case WaitReason::recording:
         case WaitReason::backoff:
         case WaitReason::settling:
+        case WaitReason::sleep:
+        case WaitReason::event:
+        case WaitReason::human:
+        case WaitReason::subtask:
+        case WaitReason::dependency:
+        case WaitReason::check:
             break;
     }
     return late;

@@ -35,9 +35,6 @@ namespace starling::node {
 // The group that is the mailbox of the agent whose messages have this type.
 [[nodiscard]] std::string mail_group(std::string_view type);
 
-// Who writes what the mesh itself tells.
-inline constexpr std::string_view mesh_agent = "starling";
-
 // Tells a group which events it missed.
 [[nodiscard]] std::string gap_type(std::string_view group);
 

@@ -40,11 +40,13 @@ Result<ListPlace> task_place_after(const TaskQuery& query) {
 }
 
 std::optional<Error> fault_in_task_filters(const TaskQuery& query) {
-    const std::array<std::pair<const char*, std::size_t>, 5> sizes{{{"skill", query.skill.size()},
-                                                                    {"agent", query.agent.size()},
-                                                                    {"node", query.node.size()},
-                                                                    {"trace", query.trace.size()},
-                                                                    {"text", query.text.size()}}};
+    const std::array<std::pair<const char*, std::size_t>, 6> sizes{
+        {{"skill", query.skill.size()},
+         {"agent", query.agent.size()},
+         {"node", query.node.size()},
+         {"trace", query.trace.size()},
+         {"text", query.text.size()},
+         {"task", query.follows.size()}}};
     for (const auto& [name, size] : sizes) {
         if (size <= limits::name_bytes) continue;
         return Error{
@@ -85,6 +87,8 @@ Result<auction::SearchRequest> TaskSearchService::request_for(const TaskQuery& q
     const auto after = task_place_after(query);
     if (!after) return tl::unexpected(after.error());
     auction::TaskFilter filter{0, query.skill, query.agent, query.trace, {}, query.text};
+    filter.is_stuck = query.stuck;
+    if (!query.follows.empty()) filter.follows = task_named(query.follows);
     if (query.state) filter.states = auction::TaskFilter::bit_of(*query.state);
     for (const TaskState state : query.states) filter.states |= auction::TaskFilter::bit_of(state);
     if (!query.node.empty() || !query.text.empty()) add_named_nodes(filter, query.node, gossip_);

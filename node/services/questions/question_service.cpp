@@ -48,6 +48,7 @@ QuestionService::QuestionService(const Cores& cores)
     : setup_(cores.setup),
       store_(cores.store),
       quorum_(cores.quorum),
+      auctions_(cores.auctions),
       rules_(cores.rules),
       calls_(cores.calls),
       causes_(cores.causes),

@@ -83,6 +83,7 @@ private:
     const Setup& setup_;
     crdt::Store& store_;
     const quorum::Quorum& quorum_;
+    auction::Auctions& auctions_;
     const StandingRules& rules_;
     ServiceCalls& calls_;
     CauseLog& causes_;

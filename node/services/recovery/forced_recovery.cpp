@@ -178,7 +178,7 @@ void RecoveryService::commit(bool founds, std::uint64_t known, RecoveryReport& r
     const auction::Gauges gauges = auctions_.gauges();
     report.recovered = true;
     report.registers = registers.acceptor()->size();
-    report.tasks = gauges.custody_unfinished + gauges.custody_finished;
+    report.tasks = gauges.custody_unfinished + gauges.custody_finished + gauges.custody_dormant;
     report.floor = floor;
     turn.out.trace(Event::mesh_recovered, floor, report.registers, report.tasks);
     backup_.reset();  // it begins again, because its salvage is gone

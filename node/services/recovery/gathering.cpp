@@ -38,8 +38,7 @@ void Gathering::take_page(Source& source, const SalvageGiven& given, Effects& ou
     source.wanted.from = given.records.back().key;
     source.wanted.from.resize(std::min(source.wanted.from.size(), 2 * limits::key_bytes));
     source.wanted.from.push_back(0);
-    if (table != Table::contents) return;
-    auto lacking = salvage_->lacking_contents(source.wanted.from);
+    auto lacking = salvage_->next_wanted(table, source.wanted.from);
     if (!lacking) return begin_next_table(source);
     source.wanted.from = std::move(*lacking);
 }
@@ -49,8 +48,7 @@ void Gathering::begin_next_table(Source& source) const {
     while (source.state.has_votes && source.tables_begun < voter_tables.size()) {
         const Table table = voter_tables.at(source.tables_begun++);
         source.wanted.table = static_cast<std::uint8_t>(table);
-        if (table != Table::contents) return;
-        if (auto lacking = salvage_->lacking_contents({})) {
+        if (auto lacking = salvage_->next_wanted(table, {})) {
             source.wanted.from = std::move(*lacking);
             return;
         }

@@ -1,6 +1,6 @@
 // Polls some nodes for their state, and then copies their agreed data into the salvage.
 //
-//   polling ──begin_pages()──> registers, tombstones, tasks, contents, salvage ──> done, polling
+//   polling ──begin_pages()──> the tables of a voter, then its salvage ──> done, polling
 //
 // Invariants:
 //   I1  Each node has one request open, which is repeated until it responds.

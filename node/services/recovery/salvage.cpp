@@ -3,6 +3,7 @@
 #include "auction/auctions.hpp"
 #include "quorum/quorum.hpp"
 
+#include <algorithm>
 #include <string>
 
 namespace starling::node {
@@ -31,13 +32,19 @@ void Salvage::add(Pass& pass, Table table, ByteView key, ByteView value, Effects
     }
     if (!merge(pass, table, key, value)) return;
     if (table == Table::tasks) store(table, pass.task_key, pass.task_record, out);
-    store(table, key, value, out);
+    if (table != Table::task_steps) return store(table, key, value, out);
+    // Two disks may have different segments under one number.
+    Bytes by_hash = copy_of(key.first(TaskId::size));
+    by_hash.resize(TaskId::size + 8);
+    store_u64(std::span(by_hash).last<8>(), auction::hash_of_segment(value));
+    store(table, by_hash, value, out);
 }
 
 bool Salvage::merge(Pass& pass, Table table, ByteView key, ByteView value) {
     if (table == Table::registers) return merge_register(pass, key, value);
     if (table == Table::tasks) return merge_task(pass, key, value);
     if (table == Table::contents) return merge_contents(key, value);
+    if (table == Table::task_steps) return merge_segment(key, value);
     if (table != Table::tombstones) return false;
     const auto tombstone = decoded<auction::Tombstone>(decoder_, key);
     return tombstone && tasks_.tombstones.insert(*tombstone).second;
@@ -66,12 +73,14 @@ bool Salvage::merge_task(Pass& pass, ByteView key, ByteView value) {
     auto task = auction::SalvagedTask::of(pass.task_record, value);
     if (!task) return false;
     const TaskId id = task->copy.record.id;
-    const auction::Custody* own = pass.is_own ? nullptr : auctions_.custody(id);
-    if (own != nullptr && !task->is_ahead_of(*own)) return false;  // I2
+    if (!pass.is_own && !auctions_.is_behind(*task)) return false;  // I2
     if (const auto known = tasks_.tasks.find(id); known != tasks_.tasks.end()) {
         if (!task->is_ahead_of(known->second.copy)) return false;
         lacking_.erase(contents_key_of(known->second));
+        task->segments = std::move(known->second.segments);
     }
+    lacking_steps_.erase(pass.task_key);
+    if (!task->whole_log()) lacking_steps_.insert(pass.task_key);
     if (task->contents) lacking_.insert(contents_key_of(*task));
     tasks_.tasks.insert_or_assign(id, std::move(*task));
     return true;
@@ -86,6 +95,19 @@ bool Salvage::merge_contents(ByteView key, ByteView value) {
     return true;
 }
 
+bool Salvage::merge_segment(ByteView key, ByteView value) {
+    const auto id = TaskId::from_bytes(key.first(std::min(key.size(), TaskId::size)));
+    if (!id || contents_bytes_ >= contents_bytes_max) return false;
+    const auto lacking = lacking_steps_.find(copy_of(id->view()));
+    if (lacking == lacking_steps_.end()) return false;
+    auction::SalvagedTask& task = tasks_.tasks.at(*id);
+    if (!task.segments.emplace(auction::hash_of_segment(value), copy_of(value)).second)
+        return false;
+    contents_bytes_ += value.size();
+    if (task.whole_log()) lacking_steps_.erase(lacking);
+    return true;
+}
+
 void Salvage::store(Table table, ByteView key, ByteView value, Effects& out) {
     Bytes own{static_cast<std::uint8_t>(table)};
     append(own, key);
@@ -93,15 +115,20 @@ void Salvage::store(Table table, ByteView key, ByteView value, Effects& out) {
     keys_.insert(std::move(own));
 }
 
-std::optional<Bytes> Salvage::lacking_contents(const Bytes& from) const {
-    const auto found = lacking_.lower_bound(from);
-    if (found == lacking_.end() || contents_bytes_ >= contents_bytes_max) return std::nullopt;
-    return *found;
+std::optional<Bytes> Salvage::next_wanted(Table table, const Bytes& from) const {
+    const bool is_steps = table == Table::task_steps;
+    if (!is_steps && table != Table::contents) return from;
+    const std::set<Bytes>& lacking = is_steps ? lacking_steps_ : lacking_;
+    const ByteView task = ByteView(from).first(std::min(from.size(), TaskId::size));
+    const auto found = lacking.lower_bound(is_steps ? copy_of(task) : from);
+    if (found == lacking.end() || contents_bytes_ >= contents_bytes_max) return std::nullopt;
+    return std::max(*found, from);
 }
 
 std::pair<quorum::StoredRegisters, auction::SalvagedTasks> Salvage::take(Effects& out) {
     for (const Bytes& key : std::exchange(keys_, {})) out.erase(Table::salvage, key);
     lacking_.clear();
+    lacking_steps_.clear();
     contents_bytes_ = 0;
     return {std::exchange(registers_, {}), std::exchange(tasks_, {})};
 }

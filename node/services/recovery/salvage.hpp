@@ -27,11 +27,11 @@ namespace starling::node {
 
 // The tables of a voter, in the order in which they must be read.
 inline constexpr std::array voter_tables{Table::registers, Table::tombstones, Table::tasks,
-                                         Table::contents};
+                                         Table::contents, Table::task_steps};
 
 class Salvage {
 public:
-    // A recovery holds all long results in memory, and stores them in one commit.
+    // A recovery holds all long results and steps in memory, and stores them in one commit.
     static constexpr std::uint64_t contents_bytes_max = 256ULL * 1024 * 1024;
 
     // One pass through the tables of one disk.
@@ -46,8 +46,9 @@ public:
     // Malformed records, and those of other tables, are ignored.
     void add(Pass& pass, Table table, ByteView key, ByteView value, Effects& out);
 
-    // The first key of Table::contents, at or after `from`, that a salvaged task still lacks.
-    [[nodiscard]] std::optional<Bytes> lacking_contents(const Bytes& from) const;
+    // The first key of the table, at or after `from`, that is worth reading. Of contents and steps,
+    // that is only what a salvaged task still lacks.
+    [[nodiscard]] std::optional<Bytes> next_wanted(Table table, const Bytes& from) const;
 
     [[nodiscard]] bool is_empty() const { return keys_.empty(); }
 
@@ -62,13 +63,15 @@ private:
     bool merge_register(const Pass& pass, ByteView key, ByteView value);
     bool merge_task(Pass& pass, ByteView key, ByteView value);
     bool merge_contents(ByteView key, ByteView value);
+    bool merge_segment(ByteView key, ByteView value);
     void store(Table table, ByteView key, ByteView value, Effects& out);
 
     const quorum::Quorum& quorum_;
     const auction::Auctions& auctions_;
     quorum::StoredRegisters registers_;
     auction::SalvagedTasks tasks_;
-    std::set<Bytes> lacking_;  // keys of Table::contents
+    std::set<Bytes> lacking_;        // keys of Table::contents
+    std::set<Bytes> lacking_steps_;  // ids of tasks
     std::uint64_t contents_bytes_ = 0;
     std::set<Bytes> keys_;  // in Table::salvage
     Decoder decoder_;

@@ -41,7 +41,7 @@ ScheduleService::ScheduleService(const Cores& cores)
                [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
                    on_record(stored, turn);
                }),
-      clock_(cores),
+      clock_(cores.clock),
       timers_(cores.gossip) {}
 
 void ScheduleService::on(CallId call, const ScheduleSetAsk& ask, const Turn& turn) {

@@ -19,8 +19,8 @@
 #include "node/kit/service.hpp"
 #include "node/kit/step_timers.hpp"
 #include "node/kit/strict_records.hpp"
+#include "node/kit/voter_clock.hpp"
 #include "node/services/schedules/schedule_record.hpp"
-#include "node/services/schedules/voter_clock.hpp"
 
 #include <functional>
 #include <map>
@@ -96,7 +96,7 @@ private:
     const StandingRules& rules_;
     ServiceCalls& calls_;
     StrictRecords records_;
-    VoterClock clock_;
+    VoterClock& clock_;
     StepTimers timers_;
     std::map<std::string, Upcoming> upcoming_;
     std::set<std::string> stepping_;

@@ -182,6 +182,15 @@ void TaskService::on(CallId call, const TaskCancelAsk& ask, const Turn& turn) {
 }
 
 void TaskService::on_call_ended(CallId call) {
+    const auto offer = offers_.find(call);
+    if (offer != offers_.end() && !offer->second.task.is_zero() && !shows_.contains(call)) {
+        auctions_.forget_offer(call, offer->second.task);
+        return end_wait(call);
+    }
+    // Forgetting a call scans all open tasks, and most calls are not of this service.
+    const bool is_known = offer != offers_.end() || lookups_.contains(call) ||
+                          shows_.contains(call) || lists_.contains(call) || watches_.contains(call);
+    if (!is_known && (call.value & internal_calls) != 0) return;
     end_wait(call);
     end_watch(call);
     lookups_.erase(call);
@@ -191,6 +200,7 @@ void TaskService::on_call_ended(CallId call) {
 }
 
 void TaskService::on_tick(const Turn& turn) {
+    ticked_ = turn.now.boot_time;
     for (const auction::Awarded& awarded : auctions_.take_awarded()) {
         count_latency(awards_, awarded.after);
         decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
@@ -204,6 +214,8 @@ void TaskService::on_tick(const Turn& turn) {
     expire_offers(turn);
     tell_cancelled(turn);
     tell_shown(turn);
+    tell_read_details(turn);
+    end_deadlocks(turn);
     tell_listed(turn);
     tell_bids(turn);
     poll_watches(turn);
@@ -212,6 +224,7 @@ void TaskService::on_tick(const Turn& turn) {
 std::optional<BootTime> TaskService::next_deadline() const {
     std::optional<BootTime> next = polls_.next();
     if (!patience_.empty()) next = earlier(next, patience_.begin()->first);
+    next = earlier(next, earlier(peeked_.next_deadline(), deadlocks_.next_deadline()));
     return earlier(next, ends_.next_deadline());
 }
 
@@ -226,10 +239,13 @@ void TaskService::tell_acknowledged(const Turn& turn) {
         if (acknowledged.verdict == auction::AckVerdict::recorded && waits) {
             turn.out.stream(acknowledged.call, Ok{std::move(info)});
             found->second.acknowledged = true;
-            (void)auctions_.wait(acknowledged.call, acknowledged.task, turn.now, turn.out);
-            continue;
-        }
-        if (acknowledged.verdict == auction::AckVerdict::recorded) {
+            const auto verdict =
+                auctions_.wait(acknowledged.call, acknowledged.task, turn.now, turn.out);
+            if (verdict == auction::AskVerdict::asked) continue;
+            Failed refusal = too_many_calls();
+            refusal.error.changed = Changed::yes;
+            turn.out.answer(acknowledged.call, refusal);
+        } else if (acknowledged.verdict == auction::AckVerdict::recorded) {
             turn.out.answer(acknowledged.call, Ok{std::move(info)});
         } else if (acknowledged.verdict == auction::AckVerdict::unknown) {
             turn.out.answer(
@@ -312,6 +328,7 @@ void TaskService::tell_cancelled(const Turn& turn) {
 
 void TaskService::tell_shown(const Turn& turn) {
     for (const auction::Shown& shown : auctions_.take_shown()) {
+        if (deadlocks_.on_shown(shown, turn)) continue;
         const auto found = shows_.find(shown.call);
         if (found == shows_.end()) continue;
         const Wanted wanted = found->second;
@@ -320,6 +337,10 @@ void TaskService::tell_shown(const Turn& turn) {
         lookups_.erase(shown.call);
         if (wanted == Wanted::watch) {
             tell_watched(shown, turn);
+            continue;
+        }
+        if (wanted == Wanted::peek) {
+            tell_peeked(shown, turn);
             continue;
         }
         if (wanted == Wanted::reason) {
@@ -342,7 +363,7 @@ void TaskService::tell_shown(const Turn& turn) {
             if (wanted == Wanted::drop) auctions_.drop(letter, shown.call, turn.now, turn.out);
             continue;
         }
-        turn.out.answer(shown.call, Ok{shown_info(shown)});
+        tell_details(shown, turn);
     }
 }
 

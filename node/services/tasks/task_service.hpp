@@ -11,6 +11,7 @@
 //       seen (node/kit/position.hpp).
 //   I4  An offer with a malformed `require` or `prefer`, or a payload that breaks its contract, is
 //       refused before anything is stored.
+//   I5  Of the offers in a cycle of tasks that wait for each other, one ends with `deadlock`.
 //
 // Not thread safe.
 #pragma once
@@ -22,6 +23,7 @@
 #include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/gates/permits.hpp"
+#include "node/services/tasks/deadlock_search.hpp"
 
 #include <cstdint>
 #include <map>
@@ -44,7 +46,8 @@ public:
           decisions_(cores.decisions),
           causes_(cores.causes),
           permits_(cores.permits),
-          here_(cores.store) {}
+          here_(cores.store),
+          deadlocks_(cores.auctions, cores.calls) {}
 
     void on(CallId call, const TaskOfferAsk& ask, const Turn& turn);
     void on(CallId call, const TaskListAsk& ask, const Turn& turn);
@@ -56,6 +59,7 @@ public:
     void on(CallId call, const DeadLetterDropAsk& ask, const Turn& turn);
     void on(CallId call, const BidsAsk& ask, const Turn& turn);
     void on(CallId call, const TaskWatchAsk& ask, const Turn& turn);
+    void on(CallId call, const TaskPeekAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
 
     // Tells programs what the auctions did since the last call.
@@ -67,7 +71,16 @@ public:
     [[nodiscard]] const std::vector<std::uint64_t>& award_counts() const { return awards_; }
 
 private:
-    enum class Wanted : std::uint8_t { task, dead_letter, requeue, drop, reason, watch, cancel };
+    enum class Wanted : std::uint8_t {
+        task,
+        dead_letter,
+        requeue,
+        drop,
+        reason,
+        watch,
+        cancel,
+        peek
+    };
 
     struct Offer {
         std::string skill;
@@ -77,6 +90,7 @@ private:
         TaskId task{};
         std::optional<BootTime> until{};  // its caller waits so long
         std::optional<CallId> loan{};     // its SlotLendAsk
+        TaskId waiter{};                  // the running task whose handler waits in this call
     };
 
     // A call that names a task which has not been found yet.
@@ -129,7 +143,13 @@ private:
     void on_watched_end(CallId call, const Turn& turn);
     void tell_watched(const auction::Shown& shown, const Turn& turn);
 
+    // task_details.cpp
+    void tell_details(const auction::Shown& shown, const Turn& turn);
+    void tell_peeked(const auction::Shown& shown, const Turn& turn);
+    void tell_read_details(const Turn& turn);
+
     // task_waits.cpp
+    void end_deadlocks(const Turn& turn);
     void begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId& task, const Turn& turn);
     void end_wait(CallId call);
     [[nodiscard]] bool may_end_wait(CallId call, BootTime now);
@@ -143,6 +163,10 @@ private:
     CauseLog& causes_;
     Permits& permits_;
     Position here_;
+    DeadlockSearch deadlocks_;
+    BootTime ticked_{};
+    std::map<std::uint64_t, std::pair<CallId, TaskInfo>> details_;  // by the read of their steps
+    Early<std::pair<CallId, TaskInfo>> peeked_;
     Early<auction::Finished> ends_;
     // Ends whose handler waits for its permit, and whether this node is behind.
     std::vector<std::pair<auction::Finished, bool>> held_ends_;

@@ -9,6 +9,7 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/tasks/log_values.hpp"
 
 #include <algorithm>
 #include <string_view>
@@ -69,6 +70,18 @@ std::string reason_text(const auction::TaskView& view, const std::vector<std::st
             return "it waits for a permit, because the policy limits the rate of " + skill;
         case auction::WaitReason::paused:
             return "the skill " + skill + " is paused; starling skill pauses shows why";
+        case auction::WaitReason::sleep:
+            return "it sleeps";
+        case auction::WaitReason::event:
+            return "it waits for an event";
+        case auction::WaitReason::human:
+            return "it waits for an answer; starling inbox ls shows the question";
+        case auction::WaitReason::subtask:
+            return "it waits for a subtask";
+        case auction::WaitReason::dependency:
+            return "it waits for the tasks that must end before it";
+        case auction::WaitReason::check:
+            return "its result waits for the acceptance check";
         case auction::WaitReason::backoff:
             return "it is tried again later" +
                    (view.attempts.empty() ? "" : ", after: " + view.attempts.back().reason);
@@ -122,7 +135,46 @@ std::optional<Error> fault_in_terms(const TaskOffer& offer) {
     return error;
 }
 
+std::optional<Error> add_waits(auction::TaskSpec& spec, const TaskOffer& offer) {
+    const auto invalid = [](std::string message, std::string hint) {
+        return Error{ErrorCode::invalid, "invalid", std::move(message), std::move(hint),
+                     Changed::no};
+    };
+    if (offer.after.size() > limits::task_predecessors) {
+        return invalid("`after` names " + std::to_string(offer.after.size()) + " tasks",
+                       "name at most 256, and join more through tasks in between");
+    }
+    if (offer.after.empty() && offer.when != TaskWhen::done) {
+        return invalid("`when` has no effect without `after`",
+                       "name the tasks that must end first");
+    }
+    for (const std::string& name : offer.after) {
+        const TaskId task = task_named(name);
+        if (std::ranges::count(spec.after, task, &auction::Predecessor::task) > 0) continue;
+        spec.after.push_back({task, !TaskId::from_hex(name).has_value()});
+    }
+    spec.when = offer.when;
+    spec.at_ms = offer.at_ms;
+    spec.check = offer.check;
+    if (spec.has_waits() && spec.key.empty()) return needs_key("`at`, `after` or `check`");
+    return std::nullopt;
+}
+
 }  // namespace
+
+bool may_pass(const Error& error) {
+    return error.code == ErrorCode::no_quorum || error.code == ErrorCode::unknown ||
+           error.code == ErrorCode::overloaded;
+}
+
+TaskId task_named(const std::string& word) {
+    const bool is_marked = word.starts_with('\0') && TaskId::from_hex(word.substr(1));
+    return TaskId::from_hex(word).value_or(auction::keyed_id(word.substr(is_marked ? 1 : 0)));
+}
+
+std::string word_for_key(const std::string& key) {
+    return '\0' + key;
+}
 
 Failed task_failure(ErrorCode code, std::string name, std::string message, std::string hint,
                     Changed changed) {
@@ -168,11 +220,11 @@ Failed too_many_calls() {
 }
 
 Failed key_differs(const std::string& key, const TaskId& task) {
-    return task_failure(ErrorCode::conflict, "key_differs",
-                        "the key \"" + key +
-                            "\" was already used with a different payload or skill: task " +
-                            task.hex(),
-                        "use a different key for each distinct task");
+    return task_failure(
+        ErrorCode::conflict, "key_differs",
+        "the key \"" + key + "\" was already used with a different payload or skill: task " +
+            task.hex(),
+        "use a different key for each distinct task; after, when and check count too");
 }
 
 Failed not_ended(const auction::TaskView& view, const std::vector<std::string>& served) {
@@ -219,6 +271,15 @@ TaskInfo info_of(const auction::TaskView& view) {
     info.worker = view.worker;
     if (auction::is_final(view.state)) info.finished_ms = view.finished_ms;
     if (view.state == TaskState::running) info.note = view.text;
+    info.stuck = view.is_stuck;
+    for (const auction::Wait& wait : view.waits) {
+        const bool is_task = !wait.task.is_zero();
+        info.waits.push_back({wait.name, wait.kind, wait.until_ms, is_task ? wait.task.hex() : "",
+                              is_task ? "" : wait.subject});
+    }
+    info.step_count = view.log.steps;
+    if (const auto parent = auction::parent_in(view.key)) info.parent = parent->task.hex();
+    for (const auction::Predecessor& each : view.after) info.after.push_back(each.task.hex());
     return info;
 }
 
@@ -296,6 +357,7 @@ Result<auction::TaskSpec> spec_of(const TaskOffer& ask) {
     spec.backoff_max = ask.backoff_max;
     spec.within = auction::cut_text(ask.within);
     if (auto fault = fault_in_terms(ask)) return tl::unexpected(std::move(*fault));
+    if (auto fault = add_waits(spec, ask)) return tl::unexpected(std::move(*fault));
     spec.require = ask.require;
     spec.bid_within = ask.bid_within;
     if (ask.prefer.is_null()) return spec;
@@ -323,6 +385,10 @@ TaskOffer offer_of(const auction::TaskSpec& spec) {
     offer.require = spec.require;
     if (spec.prefer) offer.prefer = auction::value_of(*spec.prefer);
     offer.bid_within = spec.bid_within;
+    offer.at_ms = spec.at_ms;
+    for (const auction::Predecessor& each : spec.after) offer.after.push_back(each.task.hex());
+    offer.when = spec.when;
+    offer.check = spec.check;
     return offer;
 }
 

@@ -26,6 +26,14 @@ namespace starling::node {
 [[nodiscard]] Failed not_ended(const auction::TaskView& view,
                                const std::vector<std::string>& served);
 
+// Whether the same call may succeed later.
+[[nodiscard]] bool may_pass(const Error& error);
+
+// The task with this id, or else with this key.
+[[nodiscard]] TaskId task_named(const std::string& word);
+// The word for a key that looks like an id.
+[[nodiscard]] std::string word_for_key(const std::string& key);
+
 [[nodiscard]] Award award_text(const TaskId& task, const auction::Epoch& epoch);
 // award_malformed, task_malformed.
 [[nodiscard]] Result<auction::Award> award_of(const Award& award);
@@ -42,7 +50,7 @@ namespace starling::node {
 // The value in a result as auctions carry it (node/kit/position.hpp).
 [[nodiscard]] Value result_in(const Bytes& result);
 
-// Errors: condition_malformed, prefer_malformed, duration_out_of_range.
+// Errors: condition_malformed, prefer_malformed, duration_out_of_range, needs_key, invalid.
 [[nodiscard]] Result<auction::TaskSpec> spec_of(const TaskOffer& ask);
 // The other way round: what can be offered again.
 [[nodiscard]] TaskOffer offer_of(const auction::TaskSpec& spec);

@@ -16,10 +16,35 @@ void TaskService::begin_wait(CallId call, const TaskOfferAsk& ask, const TaskId&
         offer.until = turn.now.boot_time + ask.wait_for;
         patience_.emplace(*offer.until, call);
     }
-    if (!ask.task.within.empty()) offer.loan = calls_.ask(SlotLendAsk{ask.task.within});
+    // The step service knows whether the parent of a subtask waits for it.
+    if (ask.task.within.empty() || auction::parent_in(ask.task.key)) return;
+    offer.loan = calls_.ask(SlotLendAsk{ask.task.within});
+    const auto parent = TaskId::from_hex(ask.task.within);
+    if (!parent) return;
+    offer.waiter = *parent;
+    const auction::Wait wait{.name = ask.task.skill,
+                             .kind = TaskStepKind::offer,
+                             .task = task,
+                             .since_ms = wall_ms(turn.now.wall)};
+    auctions_.set_waits(*parent, call, {wait}, turn.now.boot_time);
     // An ask must end within its budget, so it could not wait to get the permit back.
-    const auto parent = ask.transient ? std::nullopt : TaskId::from_hex(ask.task.within);
-    if (parent) permits_.lend(call, *parent);
+    if (ask.transient) return;
+    permits_.lend(call, *parent);
+    deadlocks_.add(call, *parent, wait, turn.now.boot_time);
+}
+
+void TaskService::end_deadlocks(const Turn& turn) {
+    for (const DeadlockSearch::Victim& victim : deadlocks_.on_tick(turn)) {
+        if (!offers_.contains(victim.call)) continue;
+        Error error{ErrorCode::conflict, "deadlock",
+                    "task " + victim.cycle.front().hex() + " is one of " +
+                        std::to_string(victim.cycle.size()) + " tasks that wait for each other",
+                    "end this task without that result, or offer the other task without waiting",
+                    Changed::yes};
+        for (const TaskId& task : victim.cycle) error.cycle.push_back(task.hex());
+        turn.out.answer(victim.call, Failed{std::move(error)});
+        on_call_ended(victim.call);
+    }
 }
 
 bool TaskService::may_end_wait(CallId call, BootTime now) {
@@ -33,6 +58,9 @@ void TaskService::end_wait(CallId call) {
     if (offer.mapped().until) patience_.erase({*offer.mapped().until, call});
     if (offer.mapped().loan) calls_.end(*offer.mapped().loan);
     permits_.end_loan(call);
+    deadlocks_.remove(call);
+    if (!offer.mapped().waiter.is_zero())
+        auctions_.set_waits(offer.mapped().waiter, call, {}, ticked_);
 }
 
 void TaskService::expire_offers(const Turn& turn) {

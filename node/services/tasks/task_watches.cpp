@@ -16,7 +16,8 @@ constexpr Duration longest_poll = std::chrono::seconds{1};  // while nothing cha
 Bytes changing_part(const TaskInfo& info) {
     Bytes bytes;
     Writer out(bytes);
-    write_fields(out, info.state, info.why, info.winner, info.worker, info.note, info.attempts);
+    write_fields(out, info.state, info.why, info.winner, info.worker, info.note, info.attempts,
+                 info.stuck, info.step_count);
     return bytes;
 }
 

@@ -6,6 +6,7 @@
 #include "node/blobs/blobs.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/tasks/log_values.hpp"
 #include "node/services/tasks/task_values.hpp"
 #include "node/services/tasks/worker_bids.hpp"
 
@@ -16,6 +17,7 @@ namespace starling::node {
 namespace {
 
 constexpr Duration contract_comes_within = std::chrono::seconds{1};
+constexpr Duration review_poll_period = std::chrono::milliseconds{250};
 constexpr std::size_t described_result_bytes = 1024;
 
 // A result that is neither accepted nor refused by then goes on being offered, unheard.  Its
@@ -23,6 +25,35 @@ constexpr std::size_t described_result_bytes = 1024;
 Duration settle_within(const Bytes& result) {
     constexpr std::size_t fetched_a_second = 1024 * 1024;
     return std::chrono::seconds{5 + result.size() / fetched_a_second};
+}
+
+Failed unsettled_result(const TaskId& task) {
+    return task_failure(
+        ErrorCode::unknown, "finish_unknown",
+        "the task replicas have not yet accepted or refused the result of task " + task.hex(),
+        "the node has stored the result and keeps sending it; see starling task show",
+        Changed::unknown);
+}
+
+// The custodians have the large values of a task.
+void hint_blobs(Blobs& blobs, const auction::Assignment& assignment) {
+    const auto hint = [&](const Bytes& value) {
+        const auto blob = BlobRef::from_encoded(value);
+        if (!blob) return;
+        for (const NodeId& node : assignment.record.custodians) blobs.downloads.hint(*blob, node);
+    };
+    hint(assignment.record.spec.payload);
+    if (assignment.head != nullptr) hint(assignment.head->saved);
+    if (assignment.log == nullptr) return;
+    for (const auction::LogEntry& entry : *assignment.log) hint(entry.value);
+}
+
+// The task may be suspended all the same. If it is not, it runs again.
+Failed unsettled_suspension(const TaskId& task) {
+    return task_failure(ErrorCode::unknown, "finish_unknown",
+                        "the voters have not confirmed that task " + task.hex() + " is suspended",
+                        "do not repeat the call: the task continues in either case",
+                        Changed::unknown);
 }
 
 TaskStop stop_of(auction::StopReason reason) {
@@ -91,12 +122,17 @@ void WorkerService::on(CallId call, const TaskFinishAsk& ask, const Turn& turn) 
     if (!result) return turn.out.answer(call, Failed{result.error()});
     if (refuses_result(call, *award, ask.result, turn)) return;
     AttemptStep attempt = record_result(*award, ask.result, result->size(), turn);
+    if (begins_review(call, *award, ask.result, turn)) return;
     const auto verdict = auctions_.finish(*award, with_position(*result, here_.here(turn)),
                                           slots_.release(*award), turn.now, turn.out);
     if (verdict != auction::ReportVerdict::taken) return report(call, verdict, turn);
-    const BootTime until = turn.now.boot_time + settle_within(*result);
-    const auto later = std::ranges::upper_bound(finishes_, until, {}, &Finish::until);
-    finishes_.insert(later, Finish{call, *award, until, std::move(attempt)});
+    await_settlement(
+        {call, *award, turn.now.boot_time + settle_within(*result), std::move(attempt)});
+}
+
+void WorkerService::await_settlement(Finish finish) {
+    const auto later = std::ranges::upper_bound(finishes_, finish.until, {}, &Finish::until);
+    finishes_.insert(later, std::move(finish));
 }
 
 void WorkerService::on(CallId call, const TaskFailAsk& ask, const Turn& turn) {
@@ -177,12 +213,15 @@ void WorkerService::on_tick(const Turn& turn) {
     send_bid_requests(auctions_, slots_, turn);
     tell_settled(turn);
     tell_stopped(turn);
+    read_for_reviews(turn);
+    publish_stuck();
     if (!permitted_.empty()) follow_permits(turn);
 }
 
 std::optional<BootTime> WorkerService::next_deadline() const {
     std::optional<BootTime> next = assignments_.next_deadline();
     if (!finishes_.empty()) next = earlier(next, finishes_.front().until);
+    if (!reviews_.empty()) next = earlier(next, reviews_.front().looked + review_poll_period);
     return next;
 }
 
@@ -211,26 +250,27 @@ void WorkerService::tell_settled(const Turn& turn) {
                                {StepKind::failure, settled.task, {}, "its result came too late"},
                                turn);
         }
-        turn.out.answer(finish->call, Ok{TaskReport{settled.accepted}});
+        // A worker that is told that its result came too late may submit it again.
+        if (finish->is_review && !settled.accepted) {
+            turn.out.answer(finish->call, unsettled_suspension(settled.task));
+        } else {
+            turn.out.answer(finish->call, Ok{TaskReport{settled.accepted}});
+        }
         finishes_.erase(finish);
     }
     while (!finishes_.empty() && turn.now.boot_time >= finishes_.front().until) {
         const Finish finish = finishes_.front();
         finishes_.erase(finishes_.begin());
-        turn.out.answer(
-            finish.call,
-            task_failure(
-                ErrorCode::unknown, "finish_unknown",
-                "the task replicas have not yet accepted or refused the result of task " +
-                    finish.award.task.hex(),
-                "the node has stored the result and keeps sending it; see starling task show",
-                Changed::unknown));
+        const TaskId& task = finish.award.task;
+        turn.out.answer(finish.call,
+                        finish.is_suspension ? unsettled_suspension(task) : unsettled_result(task));
     }
 }
 
 void WorkerService::tell_assignments(const Turn& turn) {
     for (const auction::Assignment& assignment : auctions_.take_assignments()) {
-        assignments_.add({assignment, turn.now.boot_time}, assignment.record.spec.position,
+        assignments_.add({assignment, turn.now.boot_time},
+                         position_for(assignment.record, assignment.head),
                          assignment.record.announcer, turn.now.boot_time);
     }
     assignments_.tell(here_, turn,
@@ -248,12 +288,14 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
         slots_.occupy(assignment.worker, {task.id, assignment.epoch}, task.spec.skill,
                       left > Duration{0} ? std::optional(arrival.at + left) : std::nullopt,
                       step_of_attempt(assignment));
-    record_attempt(causes_, assignment, attempt,
-                   behind ? here_.lacked(task.spec.position) : std::vector<crdt::Dot>(), turn);
+    record_attempt(
+        causes_, assignment, attempt,
+        behind ? here_.lacked(position_for(task, assignment.head)) : std::vector<crdt::Dot>(),
+        turn);
     if (refuses_assignment(assignment, turn)) return;
-    if (const auto payload = BlobRef::from_encoded(task.spec.payload)) {
-        for (const NodeId& replica : task.custodians) blobs_.downloads.hint(*payload, replica);
-    }
+    hint_blobs(blobs_, assignment);
+    auctions_.expect_progress({task.id, assignment.epoch},
+                              rules_.policy().stuck_after(task.spec.skill), turn.now.boot_time);
     AssignmentNews told;
     told.assignment = {award_text(task.id, assignment.epoch),
                        task.spec.skill,
@@ -268,6 +310,7 @@ void WorkerService::tell_assignment(const Arrival& arrival, bool behind, const T
                        behind};
     told.assignment.traceparent = traceparent_of(attempt.own);
     if (assignment.price) told.assignment.bid = auction::public_bid(*assignment.price);
+    add_log(told.assignment, assignment);
     // The custodians have stored the task, so this need not wait for the local disk.
     turn.out.stream(*server, Ok{std::move(told)}, Gate::open);
 }
@@ -281,7 +324,7 @@ void WorkerService::fail_without_payload(const Turn& turn) {
         if (!news || news->bid_request) continue;
         const auto award = award_of(news->assignment.award);
         if (!award) continue;
-        const std::string reason = "the worker's node could not fetch the payload";
+        const std::string reason = "the worker's node could not fetch the payload or a step";
         record_failure(*award, reason, turn);
         auctions_.fail(*award, {reason, true, std::nullopt}, slots_.release(*award), turn.now,
                        turn.out);
@@ -326,11 +369,16 @@ void WorkerService::tell_stopped(const Turn& turn) {
             [&](const Arrival& each) { return each.assignment.worker == stopped.worker; });
         for (const Arrival& each : early) tell_assignment(each, true, turn);
         record_failure({stopped.task, stopped.epoch}, stop_in_words(stopped.reason), turn);
-        AssignmentNews told;
-        told.assignment.award = award_text(stopped.task, stopped.epoch);
-        told.stop = stop_of(stopped.reason);
-        turn.out.stream(*server, Ok{std::move(told)}, Gate::open);
+        tell_stop(*server, {stopped.task, stopped.epoch}, stop_of(stopped.reason), turn);
     }
+}
+
+void WorkerService::tell_stop(CallId server, const auction::Award& award, TaskStop why,
+                              const Turn& turn) {
+    AssignmentNews told;
+    told.assignment.award = award_text(award.task, award.epoch);
+    told.stop = why;
+    turn.out.stream(server, Ok{std::move(told)}, Gate::open);
 }
 
 }  // namespace starling::node

@@ -12,11 +12,13 @@
 //   I3  A task whose payload breaks its contract reaches no handler, and a result that breaks its
 //       contract fails the attempt.
 //   I4  A handler of a limited skill starts only with a permit, and one of a paused skill never.
+//   I5  The result of a task with a check is not reported: the task is suspended on that check.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/auctions.hpp"
+#include "base/blob_ref.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/position.hpp"
 #include "node/kit/service.hpp"
@@ -62,6 +64,12 @@ public:
     // The tasks of a serve call that has ended are handed back at the next tick.
     void on_call_ended(CallId call);
 
+    // These end the run and answer the call (worker_waits.cpp). REQUIRES: `waits` is not empty.
+    void suspend(CallId call, const auction::Award& award, std::vector<auction::Wait> waits,
+                 const Turn& turn);
+    void refuse_run(CallId call, const auction::Award& award, Error error, const Turn& turn);
+    void end_attempt_late(CallId call, const auction::Award& award, const Turn& turn);
+
     // A task runs here, or its result is not accepted yet.
     [[nodiscard]] bool is_busy() const;
 
@@ -82,6 +90,18 @@ private:
         auction::Award award;
         BootTime until;
         AttemptStep attempt{};
+        bool is_suspension = false;
+        bool is_review = false;
+    };
+
+    // A result whose check cannot be offered until the task's payload has been read.
+    struct Review {
+        CallId call;
+        auction::Award award;
+        Value result;
+        std::optional<BlobRef> payload;
+        BootTime since{};
+        BootTime looked{};
     };
 
     struct Arrival {
@@ -106,7 +126,18 @@ private:
     void tell_assignment(const Arrival& arrival, bool behind, const Turn& turn);
     void fail_without_payload(const Turn& turn);
     void tell_stopped(const Turn& turn);
+    static void tell_stop(CallId server, const auction::Award& award, TaskStop why,
+                          const Turn& turn);
+    void await_settlement(Finish finish);
     void tell_settled(const Turn& turn);
+
+    // worker_waits.cpp
+    [[nodiscard]] bool begins_review(CallId call, const auction::Award& award, const Value& result,
+                                     const Turn& turn);
+    void read_for_reviews(const Turn& turn);
+    void offer_review(const Review& review, Value payload, const Turn& turn);
+    void refuse_check(CallId call, const auction::Award& award, Error error, const Turn& turn);
+    void publish_stuck();
 
     // worker_permits.cpp
     void admit(const Arrival& arrival, bool behind, const Turn& turn);
@@ -133,6 +164,7 @@ private:
     Early<Arrival> assignments_;
     WorkerSlots slots_;
     std::vector<Finish> finishes_;  // by `until`
+    std::vector<Review> reviews_;
     std::map<PermitId, Permitted> permitted_;
 };
 

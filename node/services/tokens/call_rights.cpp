@@ -17,6 +17,7 @@
 #include "node/calls/policy.hpp"
 #include "node/calls/questions.hpp"
 #include "node/calls/schedules.hpp"
+#include "node/calls/steps.hpp"
 #include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/reserved.hpp"
@@ -24,6 +25,7 @@
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/tokens/call_check.hpp"
 #include "node/services/tokens/console_rights.hpp"
+#include "node/services/tokens/wait_rights.hpp"
 
 #include <algorithm>
 #include <concepts>
@@ -253,6 +255,24 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
 }
 
+template <OneOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk> Ask>
+void token_rule(CallCheck& check, Ask& ask) {
+    check.needs(scope::work);
+    check.presents({Presented::award, ask.award.task, ask.award.epoch});
+}
+
+void token_rule(CallCheck& check, WaitOpenAsk& ask) {
+    check.needs(scope::work);
+    check.presents({Presented::award, ask.award.task, ask.award.epoch});
+    check_wait(check, ask.wait);
+}
+
+void token_rule(CallCheck& check, TaskSuspendAsk& ask) {
+    check.needs(scope::work);
+    check.presents({Presented::award, ask.award.task, ask.award.epoch});
+    if (ask.wait) check_wait(check, *ask.wait);
+}
+
 void token_rule(CallCheck& check, SkillPauseAsk& ask) {
     check.needs(scope::admin);
     check.acts_as(ask.options.agent);
@@ -312,7 +332,8 @@ void token_rule(CallCheck& check, Ask& ask) {
 // Only a pattern with the reserved prefix matches messages and their receipts.
 void token_rule(CallCheck& check, EventsAsk& ask) {
     const std::string& type = ask.query.type;
-    if (!type.starts_with(reserved_prefix) || type.starts_with(gap_types)) {
+    if (!type.starts_with(reserved_prefix) || type.starts_with(gap_types) ||
+        type.starts_with(stuck_types)) {
         return check.needs(scope::read | scope::events);
     }
     const bool is_received =
@@ -449,6 +470,7 @@ std::vector<RightsRow> all_rights_rows() {
     add_ruled<AgentAttachAsk, TaskOfferAsk, BidsAsk, OneAnswerAsk, AllAnswersAsk, TaskCancelAsk,
               TaskServeAsk, TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk,
               TaskHandBackAsk, BidAnswerAsk, BidAnswersAsk, WorkersDrainAsk>(rows);
+    add_ruled<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk>(rows);
     add_ruled<TaskFailAndPauseAsk, SkillPauseAsk>(rows);
     add_scoped<SkillPausesAsk>(rows, scope::read | scope::work);
     add_ruled<ConsultServeAsk, ConsultAnswerAsk, ConsultDrainAsk, FeatureServeAsk, FeatureReportAsk,

@@ -4,6 +4,7 @@
 #include "node/calls/groups.hpp"
 #include "node/calls/questions.hpp"
 #include "node/calls/state.hpp"
+#include "node/calls/steps.hpp"
 #include "node/calls/work.hpp"
 
 #include <algorithm>
@@ -25,6 +26,7 @@ constexpr auto console_actions = std::to_array<ConsoleAction>({
     {TaskOfferAsk::call.number, "work"},
     {TaskCancelAsk::call.number, "admin"},  // of any agent's task
     {DeadLetterRequeueAsk::call.number, "admin"},
+    {GraphRequeueAsk::call.number, "admin"},
     {GroupResetAsk::call.number, "admin"},
     {GroupRequeueAsk::call.number, "admin"},
     {DeadEventAsk::call.number, "admin"},

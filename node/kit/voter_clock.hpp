@@ -1,10 +1,11 @@
 // The time of day that a majority of the voters' clocks has reached.
 //
 // A schedule never goes back, so one clock that is a year ahead would silence it for a year. A node
-// therefore compares its clock with those of the voters before it writes a time into a schedule.
+// therefore compares its clock with those of the voters before it writes a time into a schedule,
+// or ends a sleep. The schedule service passes it its frames and ticks.
 //
 // Invariants:
-//   I1  A reading is at most `tolerance` ahead of the clocks of a majority of the voters.
+//   I1  A reading is within `tolerance` of the time that a majority of the voters has reported.
 //   I2  It sends frames only for a reading, and a comparison serves all readings for 10 s.
 //
 // Error: no_quorum. Not thread safe.
@@ -28,9 +29,10 @@ struct VoterTime {
     static constexpr std::string_view name = "voter_time";
     static constexpr std::size_t body_bytes = 32;
 
+    Duration asked{};  // by the boot-time clock of the node that asks
     std::optional<std::uint64_t> wall_ms{};
 
-    STARLING_FIELDS(wall_ms)
+    STARLING_FIELDS(asked, wall_ms)
 };
 
 class VoterClock {
@@ -39,7 +41,8 @@ public:
 
     static constexpr std::int64_t tolerance_ms = 1000;
 
-    explicit VoterClock(const Cores& cores) : gossip_(cores.gossip), quorum_(cores.quorum) {}
+    VoterClock(const gossip::Gossip& gossip, const quorum::Quorum& quorum)
+        : gossip_(gossip), quorum_(quorum) {}
 
     // `then` runs once, perhaps inside this call.
     void read(Then then, const Turn& turn);

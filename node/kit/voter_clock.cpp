@@ -1,4 +1,4 @@
-#include "node/services/schedules/voter_clock.hpp"
+#include "node/kit/voter_clock.hpp"
 
 #include "base/mutant.hpp"
 #include "quorum/quorum.hpp"
@@ -32,10 +32,13 @@ void VoterClock::read(Then then, const Turn& turn) {
     on_tick(turn);
 }
 
-// A delayed response only makes its clock seem slower, so responses need no round number.
+// A delayed response would make its clock seem slow.
 void VoterClock::on(const NodeId& from, const VoterTime& frame, const Turn& turn) {
-    if (!frame.wall_ms) return turn.out.send(from, VoterTime{wall_ms(turn.now.wall)});
-    if (!waiting_.empty()) leads_[from] = lead_over_boot_time(*frame.wall_ms, turn.now);
+    if (!frame.wall_ms) return turn.out.send(from, VoterTime{frame.asked, wall_ms(turn.now.wall)});
+    const bool is_prompt =
+        count_ms(turn.now.boot_time.time_since_epoch() - frame.asked) <= tolerance_ms;
+    if (is_prompt && !waiting_.empty())
+        leads_[from] = lead_over_boot_time(*frame.wall_ms, turn.now);
 }
 
 std::optional<std::int64_t> VoterClock::lead_of_majority() const {
@@ -62,14 +65,20 @@ void VoterClock::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     const auto voters = quorum_.registers().voter_nodes();
     const auto lead = lead_of_majority();
-    const bool is_confirmed = lead && *lead + tolerance_ms >= leads_.at(gossip_.id());
+    const auto agrees = [&](const NodeId& voter) {
+        const auto found = leads_.find(voter);
+        return found != leads_.end() &&
+               std::abs(found->second - leads_.at(gossip_.id())) <= tolerance_ms;
+    };
+    const bool is_confirmed = static_cast<std::size_t>(std::ranges::count_if(voters, agrees)) >=
+                              quorum_.registers().needed();
     const bool have_all_answered =
         std::ranges::all_of(voters, [&](const NodeId& voter) { return leads_.contains(voter); });
     if (!is_confirmed && !have_all_answered && now < give_up_at_) {
         if (now < ask_at_) return;
         ask_at_ = now + voter_time_repeat;
         for (const NodeId& voter : voters) {
-            if (!leads_.contains(voter)) turn.out.send(voter, VoterTime{});
+            if (!leads_.contains(voter)) turn.out.send(voter, VoterTime{now.time_since_epoch()});
         }
         return;
     }

@@ -1,0 +1,124 @@
+// The entry points of Auctions that concern steps and suspended tasks.
+#include "auction/auctions.hpp"
+#include "auction/auctions_step.hpp"
+#include "base/limits.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::auction {
+namespace {
+
+// The coordinator may be outbid without this voter hearing of it.
+constexpr Duration wakeup_repeated_after = std::chrono::seconds{5};
+constexpr Duration wakeup_postponed_by = std::chrono::milliseconds{2};
+
+}  // namespace
+
+Verdict Auctions::on_log_write(const NodeId& from, const LogWrite& message, Moment now,
+                               Effects& out) {
+    if (const auto awaited = unless_dormant(message.task, from, message, out)) return *awaited;
+    return step(now, out, [&] {
+        if (custodian_.must_copy(message)) {
+            copying_.request(message.task, Waiting{from, message}, now.boot_time, out);
+        }
+        return custodian_.on_log_write(from, message, now, out);
+    });
+}
+
+// The coordinator and the winner of an epoch may be the same node, but they write in turn.
+Verdict Auctions::on_log_written(const NodeId& from, const LogWritten& message, Moment now,
+                                 Effects& out) {
+    return step(now, out, [&] {
+        const Verdict written = participant_.on_log_written(from, message, now, out);
+        if (written == Verdict::done) return written;
+        return announcer_.on_log_written(from, message, now, out);
+    });
+}
+
+Verdict Auctions::on_log_wanted(const NodeId& from, const LogWanted& message, Moment /*now*/,
+                                Effects& out) {
+    return log_reads_.on_wanted(from, message, out);
+}
+
+Verdict Auctions::on_log_given(const NodeId& /*from*/, const LogGiven& message, Moment now,
+                               Effects& out) {
+    const Verdict verdict = log_reads_.on_given(message, now.boot_time, out);
+    use_log_reads(now, out);
+    return verdict;
+}
+
+void Auctions::use_log_reads(Moment now, Effects& out) {
+    for (LogReads::Ended& read : log_reads_.take_ended()) {
+        if (read.wish.reader == LogReader::program) {
+            steps_read_.push_back(
+                {read.read, entries_in(read.segments.value_or(std::vector<Bytes>()))});
+        } else if (read.wish.reader == LogReader::worker) {
+            step(now, out, [&] { participant_.on_log_read(read, now, out); });
+        } else {
+            custodian_.on_log_read(std::move(read), now.boot_time, out);
+        }
+    }
+    for (const auto& [task, waiting] : custodian_.take_ready()) ask_again(task, waiting, now, out);
+}
+
+void Auctions::forget_offer(CallId call, const TaskId& task) {
+    announcer_.forget(call, task);
+    ledger_.forget_watch(call, task);
+    pickups_.forget(call);
+}
+
+std::uint64_t Auctions::read_last_steps(const TaskId& task, const LogTip& tip) {
+    // A wait takes two segments.
+    constexpr auto most = static_cast<std::uint32_t>(2 * limits::steps_shown);
+    const std::uint32_t first = tip.segments - std::min(tip.segments, most) + 1;
+    return log_reads_.begin(
+        {LogReader::program, task, first, tip.segments, tip.hash, tip.segments * 1024ULL});
+}
+
+ReportVerdict Auctions::suspend(const Award& award, LogChange change, Afterwards afterwards,
+                                Moment now, Effects& out) {
+    return step(now, out, [&] {
+        announcer_.on_capacity();
+        return participant_.suspend(award, std::move(change), afterwards, now, out);
+    });
+}
+
+// The others stay on the disk until workers have taken these.
+std::size_t Auctions::room_for_wakeups(std::size_t wanted) const {
+    return announcer_.woken_count() < limits::auctions_open ? wanted : 0;
+}
+
+void Auctions::wake(const Custody& custody, Wakeup wakeup, Moment now, Effects& out) {
+    const TaskId& task = custody.record.id;
+    if (!custodian_.is_suspended_under(task, custody.highest)) return;
+    step(now, out, [&] {
+        const bool has_begun = announcer_.wake(custody, std::move(wakeup), now, out);
+        const Work* busy = has_begun ? nullptr : announcer_.work_of(task);
+        // This node's coordinator is usually about to finish its write, but may lack a majority.
+        const Duration rest = busy == nullptr
+                                  ? wakeup_repeated_after
+                                  : std::clamp(now.boot_time - busy->since, wakeup_postponed_by,
+                                               wakeup_repeated_after);
+        look_again(task, now.boot_time + rest);
+    });
+}
+
+// Answers another voter's list of dormant tasks, and uses its answer to this voter's list.
+bool Auctions::compare_suspended(const Duty& duty, Progress& answer, BootTime now, Effects& out) {
+    if (duty.note == DutyNote::suspended) {
+        if (custodian_.outdates(duty)) {
+            answer.duties.push_back({duty.task, duty.epoch, DutyNote::outdated});
+        } else if (votes() && !custodian_.is_suspended_under(duty.task, duty.epoch)) {
+            copying_.request(duty.task, std::nullopt, now, out);
+        }
+        return true;
+    }
+    const bool has_missed_end =
+        duty.note == DutyNote::finished && custodian_.dormant().contains(duty.task);
+    if (duty.note != DutyNote::outdated && !has_missed_end) return false;
+    copying_.request(duty.task, std::nullopt, now, out);
+    return true;
+}
+
+}  // namespace starling::auction

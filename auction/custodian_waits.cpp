@@ -1,0 +1,194 @@
+// Custodian: suspended tasks, and subtasks whose parent has ended (alarms.hpp, dormant_tasks.hpp).
+#include "auction/custodian.hpp"
+#include "base/limits.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::auction {
+namespace {
+
+constexpr Duration dormant_page_period = std::chrono::milliseconds{500};
+constexpr Duration dormant_round_period = std::chrono::minutes{1};
+
+}  // namespace
+
+// ------------------------------------------------------------------------------------ the indexes
+
+void Custodian::reindex(Custody& entry, BootTime now) {
+    const TaskId& task = entry.record.id;
+    count_log(entry);
+    if (const auto parent = parent_in(entry.record.spec.key)) {
+        if (entry.accepted) subtasks_.erase({parent->task, task});
+        if (!entry.accepted) subtasks_.emplace(parent->task, task);
+    }
+    const HeadPtr suspended = entry.is_suspended() ? entry.head : nullptr;
+    if (suspended == entry.indexed) return;
+    if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
+    entry.indexed = suspended;
+    if (suspended == nullptr) return;
+    alarms_.add(task, *suspended, now);
+    if (entry.deadline) alarms_.look_at(task, *entry.deadline);
+    look_for_parent(entry, now);
+}
+
+void Custodian::unindex(Custody& entry) {
+    const TaskId& task = entry.record.id;
+    if (entry.indexed != nullptr) alarms_.remove(task, *entry.indexed);
+    if (const auto parent = parent_in(entry.record.spec.key)) subtasks_.erase({parent->task, task});
+    if (const auto catch_up = catch_ups_.extract(task)) log_reads_.cancel(catch_up.mapped().read);
+    ended_log_bytes_ -= entry.counted_log_bytes;
+}
+
+std::optional<bool> Custodian::has_ended(const Parent& parent) const {
+    if (const Custody* entry = find(parent.task)) {
+        const std::uint32_t life = entry->record.home.life;
+        return life > parent.life || (life == parent.life && entry->accepted);
+    }
+    const auto dormant = dormant_.rows().find(parent.task);
+    if (dormant == dormant_.rows().end()) return std::nullopt;
+    return dormant_.epoch_of(dormant->second).life() > parent.life;
+}
+
+void Custodian::look_for_parent(const Custody& entry, BootTime now) {
+    const auto parent = parent_in(entry.record.spec.key);
+    if (parent && has_ended(*parent).value_or(true)) alarms_.look_at(entry.record.id, now);
+}
+
+bool Custodian::is_awaited(const Custody& entry) const {
+    const TaskId& task = entry.record.id;
+    const auto subtask = subtasks_.lower_bound({task, TaskId{}});
+    return (subtask != subtasks_.end() && subtask->first == task) ||
+           (entry.head != nullptr && entry.head->wakeups > 0) ||
+           alarms_.is_awaited(topic_of_task(task));
+}
+
+void Custodian::look_at_subtasks(const TaskId& parent, BootTime now) {
+    auto subtask = subtasks_.lower_bound({parent, TaskId{}});
+    for (; subtask != subtasks_.end() && subtask->first == parent; ++subtask) {
+        alarms_.look_at(subtask->second, now);
+    }
+}
+
+void Custodian::announce_end(const Custody& entry, BootTime now) {
+    const TaskId& task = entry.record.id;
+    if (entry.record.spec.key.empty()) return;
+    alarms_.notify(topic_of_task(task), now);
+    look_at_subtasks(task, now);
+    if (entry.head == nullptr) return;
+    if (entry.head->has_questions) alarms_.look_at(task, now);
+    if (entry.head->wakeups > 0) resumed_ends_.push_back(task);
+}
+
+std::vector<Custody> Custodian::take_due(std::size_t room, Moment now, Effects& out) {
+    alarms_.on_tick(now);
+    while (due_.size() < room) {
+        const auto task = alarms_.take_due(now.boot_time);
+        if (!task) break;
+        due_.insert(*task);
+        if (dormant_.contains(*task)) dormant_.await(*task, std::nullopt, out);
+    }
+    std::vector<Custody> due;
+    std::erase_if(due_, [&](const TaskId& task) {
+        const Custody* entry = find(task);
+        if (entry != nullptr) due.push_back(*entry);
+        return !dormant_.contains(task);
+    });
+    for (const Custody& entry : due) {
+        if (entry.is_suspended() && entry.deadline && *entry.deadline > now.boot_time) {
+            alarms_.look_at(entry.record.id, *entry.deadline);
+        }
+    }
+    return due;
+}
+
+bool Custodian::is_suspended_under(const TaskId& task, const Epoch& epoch) const {
+    if (const Custody* entry = find(task)) return entry->is_suspended() && entry->highest == epoch;
+    const auto dormant = dormant_.rows().find(task);
+    return dormant != dormant_.rows().end() && dormant_.epoch_of(dormant->second) == epoch;
+}
+
+// ---------------------------------------------------------------------------------- dormant tasks
+
+// I12
+void Custodian::make_dormant(const TaskId& task, BootTime now) {
+    const Custody& entry = entries_.at(task);
+    if (catch_ups_.contains(task) || due_.contains(task) || dormant_.is_read(task)) {
+        return watch(entry, now);
+    }
+    if (dormant_.rows().empty()) compare_at_ = std::max(compare_at_, now + dormant_page_period);
+    dormant_.put(*view(task, now), entry.deadline,
+                 entry.record.spec.payload.size() + encoded(*entry.head).size());
+    unfinished_.erase(task);
+    orphans_.erase(task);
+    timers_.clear(task);
+    entries_.erase(task);
+}
+
+bool Custodian::on_dormant_read(std::uint64_t tag, std::span<const ByteView> stored, BootTime now,
+                                Effects& out) {
+    auto read = dormant_.take(tag, out);
+    if (!read) return false;
+    const TaskId& task = read->task;
+    for (Waiting& asked : read->waiting) ready_.emplace_back(task, std::move(asked));
+    if (!dormant_.contains(task)) return true;
+    auto entry = stored.size() == 2 ? custody_from(stored[0], stored[1]) : std::nullopt;
+    if (!entry || !entry->is_suspended()) {
+        ++counters_.malformed;
+        erase(task, out);
+        return true;
+    }
+    dormant_.erase(task);
+    entry->deadline = read->deadline;
+    entry->indexed = entry->head;
+    members_.update_custodians(entry->record);
+    unfinished_.insert(task);
+    Custody& restored = entries_[task] = std::move(*entry);
+    if (unskipped_.erase(task) > 0) skip_rounds_of(restored, now, out);
+    watch(restored, now);
+    return true;
+}
+
+// Its alarms are not known here. They stay until a restart, and find nothing when they are due.
+void Custodian::erase_dormant(const TaskId& task, Effects& out) {
+    if (!dormant_.contains(task)) return;
+    const TaskView shown = dormant_.view(task, {});
+    if (const auto parent = parent_in(shown.key)) subtasks_.erase({parent->task, task});
+    erase_segments(task, shown.log.segments, out);
+    dormant_.erase(task);
+}
+
+// A dormant task has no coordinator to ask, so voters compare its epoch with each other. That is
+// how a voter learns of a cancellation that it has missed.
+void Custodian::compare_dormant(BootTime now, Effects& out) {
+    if (!compares_dormant() || now < compare_at_) return;
+    Progress page;
+    auto row = dormant_.rows().upper_bound(compared_);
+    for (; row != dormant_.rows().end() && page.duties.size() < limits::list_entries; ++row) {
+        page.duties.push_back({row->first, dormant_.epoch_of(row->second), DutyNote::suspended});
+    }
+    const bool has_more = row != dormant_.rows().end();
+    compared_ = has_more ? page.duties.back().task : TaskId{};
+    compare_at_ = now + (has_more ? dormant_page_period : dormant_round_period);
+    for (const NodeId& voter : members_.seats().seated) {
+        const bool is_asked = voter != members_.self() && members_.is_alive(voter);
+        if (is_asked && !page.duties.empty()) out.send(voter, page);
+    }
+}
+
+bool Custodian::compares_dormant() const {
+    return !dormant_.rows().empty() && members_.seats().size > 1;
+}
+
+bool Custodian::outdates(const Duty& duty) const {
+    const auto ended = tombstones_.last_life_of(duty.task);
+    if (ended && *ended >= duty.epoch.life()) return true;
+    if (const Custody* entry = find(duty.task)) {
+        return entry->highest > duty.epoch ||
+               (entry->accepted && entry->record.home.life >= duty.epoch.life());
+    }
+    const auto dormant = dormant_.rows().find(duty.task);
+    return dormant != dormant_.rows().end() && dormant_.epoch_of(dormant->second) > duty.epoch;
+}
+
+}  // namespace starling::auction

@@ -1,0 +1,123 @@
+// Records the steps of local handlers and follows their waits (starling/task_wait.hpp). On a voter
+// it also wakes suspended tasks (voter_duties.hpp).
+//
+//   open ──> the opening is confirmed ──> the question is asked, the subtask offered ──> open
+//   open ──its end is found──> the result is confirmed ──> the calls that await it are answered
+//
+// Invariants:
+//   I1  A handler learns of a step or the end of a wait only after a majority has recorded it.
+//   I2  A question or subtask is recorded before it exists, so every run finds the same one.
+//   I3  A task is suspended only on questions and subtasks that exist.
+//   I4  Every call is answered, with `counts` false if the run is over first.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/kit/position.hpp"
+#include "node/services/gates/permits.hpp"
+#include "node/services/steps/run_steps.hpp"
+#include "node/services/steps/voter_duties.hpp"
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace starling::node {
+
+class StepService : public Service {
+public:
+    using Asks = std::tuple<StepRecordAsk, TaskSaveAsk, WaitOpenAsk, WaitsAwaitAsk, TaskSuspendAsk>;
+
+    // Gets the waits on which the run is to be suspended: none if it is over.
+    using Suspend = std::function<void(const auction::Award& award,
+                                       Result<std::vector<auction::Wait>> waits, const Turn& turn)>;
+
+    explicit StepService(const Cores& cores);
+
+    void on(CallId call, const StepRecordAsk& ask, const Turn& turn);
+    void on(CallId call, const TaskSaveAsk& ask, const Turn& turn);
+    void on(CallId call, const WaitOpenAsk& ask, const Turn& turn);
+    void on(CallId call, const WaitsAwaitAsk& ask, const Turn& turn);
+    // The worker service ends the run. This answers the call only if its award is malformed.
+    void prepare(CallId call, const TaskSuspendAsk& ask, const Suspend& suspend, const Turn& turn);
+    void on_call_ended(CallId call);
+
+    bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn) {
+        return probes_.events.on_fetched(tag, records, turn);
+    }
+
+    void on_tick(const Turn& turn);
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    // A step of a run, which may be over by the time this is used.
+    struct Place {
+        auction::Award award;
+        std::string name;
+    };
+
+    using StepKey = std::pair<TaskId, std::string>;
+
+    struct Await {
+        auction::Award award;
+        std::vector<std::string> names;
+        std::optional<CallId> loan{};  // its SlotLendAsk, if the handler is idle
+        bool is_late = false;
+    };
+
+    // step_service.cpp
+    // Null: the run is over. Error: needs_key.
+    [[nodiscard]] Result<RunSteps*> run_for(const auction::Award& award, const Turn& turn);
+    // Answers the call unless it returns a run.
+    template <class Report>
+    [[nodiscard]] RunSteps* run_for(CallId call, const Award& text, const Turn& turn);
+    [[nodiscard]] RunSteps* find(const auction::Award& award);
+    [[nodiscard]] NamedStep* find(const Place& place);
+    // Returns the number of the change, which is never confirmed if the run is over.
+    std::uint64_t write(RunSteps& run, auction::LogChange change, const Turn& turn);
+    static void after(RunSteps& run, std::uint64_t change,
+                      std::function<void(bool counts, const Turn& turn)> then, const Turn& turn);
+    void end_run(const TaskId& task, const Turn& turn);
+    void answer_await(CallId call, const Turn& turn);
+    void end_await(CallId call);
+    [[nodiscard]] Result<std::vector<auction::Wait>> waits_of(RunSteps& run,
+                                                              const std::vector<std::string>& names,
+                                                              Moment now);
+
+    // step_waits.cpp
+    void open(RunSteps& run, const TaskWait& wait, WaitOpened opened, const Turn& turn);
+    void go_on_opening(const Place& place, const Turn& turn);
+    void try_earlier_life(const Place& place, const Turn& turn);
+    void record_opening(const Place& place, std::uint64_t now_ms, const Turn& turn);
+    void start(const Place& place, const Turn& turn);
+    void on_started(const Place& place, const std::optional<Error>& fault, const Turn& turn);
+    void tell_opened(const Place& place, const std::optional<Error>& fault, const Turn& turn);
+    void follow(const Place& place, const Turn& turn);
+    void on_followed(const Place& place, Probed probed, const Turn& turn);
+    void complete(const Place& place, Probed probed, const Turn& turn);
+    void on_timer(const StepKey& key, const Turn& turn);
+
+    auction::Auctions& auctions_;
+    ServiceCalls& calls_;
+    Blobs& blobs_;
+    Permits& permits_;
+    VoterClock& clock_;
+    Position here_;
+    WaitProbes probes_;
+    VoterDuties duties_;
+    std::map<TaskId, RunSteps> runs_;
+    auction::Timers<StepKey> timers_;                        // of sleeps, timeouts and retries
+    std::set<std::pair<std::uint64_t, StepKey>> listeners_;  // open waits for events, by topic
+    std::map<CallId, Await> awaits_;
+    auction::Timers<CallId> timeouts_;
+    std::set<CallId> answerable_;  // some of these wait for their permit
+    bool has_new_answers_ = false;
+    BootTime ticked_{};
+};
+
+}  // namespace starling::node

@@ -1,0 +1,264 @@
+// Step service: opening the waits of a handler, and following them until they end.
+#include "base/hash.hpp"
+#include "node/kit/carried_causes.hpp"
+#include "node/kit/voter_clock.hpp"
+#include "node/services/steps/step_service.hpp"
+#include "node/services/tasks/task_values.hpp"
+
+#include <algorithm>
+#include <memory>
+
+namespace starling::node {
+namespace {
+
+constexpr Duration wait_retried_after = std::chrono::milliseconds{500};
+
+// Whether a later run needs to know how the wait began.
+bool needs_opening(const TaskWait& wait) {
+    return wait.kind != TaskStepKind::event || wait.duration.has_value() || wait.since_ms != 0;
+}
+
+// `subject` holds the key of a subtask. The epoch makes its key and the id of a question unique.
+auction::Wait first_wait_of(const TaskWait& request, const RunSteps& run, std::uint64_t now_ms) {
+    auction::Wait wait{.name = request.name, .kind = request.kind, .since_ms = request.since_ms};
+    if (request.duration) {
+        const auto length = std::chrono::ceil<std::chrono::milliseconds>(*request.duration);
+        // The current millisecond has already begun.
+        wait.until_ms =
+            now_ms + (length.count() > 0 ? static_cast<std::uint64_t>(length.count()) + 1 : 0);
+    }
+    const auction::Parent parent{run.award.task, run.epoch.life()};
+    const std::string suffix = Hasher("starling/v1/wait")
+                                   .add(encoded(run.epoch))
+                                   .add(request.name)
+                                   .finish()
+                                   .hex()
+                                   .substr(0, wait_suffix_digits);
+    if (request.question) wait.subject = question_prefix_of(parent) + suffix;
+    if (request.task) {
+        wait.subject = auction::subtask_key(parent, suffix);
+        wait.task = auction::keyed_id(wait.subject);
+    }
+    return wait;
+}
+
+}  // namespace
+
+// ---------------------------------------------------------------------------------------- opening
+
+void StepService::open(RunSteps& run, const TaskWait& wait, WaitOpened opened, const Turn& turn) {
+    if (const auto fault = fault_in_wait(wait)) return opened(fault, turn);
+    const auto is_parent = [&](const std::string& name) {
+        return task_named(name) == run.award.task;
+    };
+    if (wait.task && std::ranges::any_of(wait.task->after, is_parent)) {
+        return opened(step_malformed("a subtask cannot run after its parent"), turn);
+    }
+    const auto claimed = run.claim(wait.name, wait.kind);
+    if (!claimed) return opened(claimed.error(), turn);
+    NamedStep& step = **claimed;
+    const Place place{run.award, wait.name};
+    step.openers.push_back(std::move(opened));
+    if (step.openers.size() > 1) return;
+    if (step.result || step.is_open) return tell_opened(place, std::nullopt, turn);
+    step.request = wait;
+    step.traceparent = traceparent_of(cause_of_call(turn));
+    if (wait.task) adopt_cause_of_call(step.request->task->trace, turn);
+    go_on_opening(place, turn);
+}
+
+void StepService::go_on_opening(const Place& place, const Turn& turn) {
+    const NamedStep& step = *find(place);
+    if (step.wait && step.is_of_earlier_life) return try_earlier_life(place, turn);
+    if (step.wait) return start(place, turn);
+    if (!step.request->duration) return record_opening(place, 0, turn);
+    const auto on_time = [this, place](const Result<std::uint64_t>& now_ms, const Turn& later) {
+        if (now_ms) return record_opening(place, *now_ms, later);
+        on_started(place, now_ms.error(), later);
+    };
+    clock_.read(on_time, turn);
+}
+
+// A subtask that was done, or a question that was answered, still counts after a requeue.
+void StepService::try_earlier_life(const Place& place, const Turn& turn) {
+    const auto on_probed = [this, place](Probed probed, const Turn& later) {
+        NamedStep* step = find(place);
+        if (step == nullptr) return;
+        if (probed.state == Probed::State::succeeded) {
+            complete(place, std::move(probed), later);
+            return tell_opened(place, step->fault, later);
+        }
+        if (probed.is_retry) {
+            return timers_.set({place.award.task, place.name}, later.now.boot_time + *probed.left);
+        }
+        step->wait.reset();
+        step->is_of_earlier_life = false;
+        go_on_opening(place, later);
+    };
+    probes_.probe(auction::Wait(*find(place)->wait), on_probed, turn);
+}
+
+// I2
+void StepService::record_opening(const Place& place, std::uint64_t now_ms, const Turn& turn) {
+    NamedStep* step = find(place);
+    if (step == nullptr) return;
+    RunSteps& run = *find(place.award);
+    const auction::Wait wait = first_wait_of(*step->request, run, now_ms);
+    if (needs_opening(*step->request)) {
+        auction::LogEntry entry{wait.name,     wait.kind, true,
+                                encoded(wait), {},        wall_ms(turn.now.wall)};
+        if (step->request->question || step->request->task) entry.only_life = run.epoch.life();
+        if (const auto fault = run.admit(entry)) return tell_opened(place, fault, turn);
+        step->change = write(run, {{}, std::move(entry)}, turn);
+    }
+    step->wait = wait;
+    const auto on_confirmed = [this, place](bool counts, const Turn& later) {
+        if (counts) start(place, later);
+    };
+    after(run, step->change, on_confirmed, turn);
+}
+
+void StepService::start(const Place& place, const Turn& turn) {
+    NamedStep& step = *find(place);
+    auction::Wait& wait = *step.wait;
+    TaskWait request = *step.request;
+    if (request.question) {
+        request.question->id = wait.subject;
+        const auto on_asked = [this, place](const Result<HumanQuestion>& asked, const Turn& later) {
+            on_started(place, asked ? std::nullopt : std::optional(asked.error()), later);
+        };
+        calls_.ask(QuestionOpenAsk{std::move(*request.question), step.traceparent}, on_asked);
+        return;
+    }
+    if (request.task) {
+        request.task->key = wait.subject;
+        request.task->within = place.award.task.hex();
+        const auto on_news = [this, place](const Result<TaskInfo>& task, const Turn& later) {
+            NamedStep* followed = find(place);
+            if (followed == nullptr) return;
+            if (!task || auction::is_final(task->state)) followed->follower.reset();
+            if (followed->is_open) {
+                return on_followed(place, probes_.of_task(*followed->wait, task, later), later);
+            }
+            on_started(place, task ? std::nullopt : std::optional(task.error()), later);
+        };
+        step.follower = calls_.ask(TaskOfferAsk{std::move(*request.task), true}, on_news);
+        return;
+    }
+    wait.types = std::move(request.types);
+    wait.subject = std::move(request.subject);
+    for (const std::uint64_t topic : wait.topics()) {
+        listeners_.insert({topic, {place.award.task, place.name}});
+    }
+    on_started(place, std::nullopt, turn);
+}
+
+// If an earlier run has used other arguments, its question or subtask is the one that counts.
+void StepService::on_started(const Place& place, const std::optional<Error>& fault,
+                             const Turn& turn) {
+    NamedStep* step = find(place);
+    if (step == nullptr) return;
+    if (fault && may_pass(*fault)) {
+        return timers_.set({place.award.task, place.name}, turn.now.boot_time + wait_retried_after);
+    }
+    if (fault && fault->name != "key_differs" && fault->name != "id_differs") {
+        return tell_opened(place, fault, turn);
+    }
+    step->is_open = true;
+    step->request.reset();
+    const bool is_tested = step->kind == TaskStepKind::sleep || step->kind == TaskStepKind::event;
+    if (!step->follower) follow(place, turn);
+    if (!is_tested) tell_opened(place, std::nullopt, turn);
+}
+
+void StepService::tell_opened(const Place& place, const std::optional<Error>& fault,
+                              const Turn& turn) {
+    NamedStep& step = *find(place);
+    step.request.reset();
+    const auto tell = [openers = std::exchange(step.openers, {}), fault](bool /*counts*/,
+                                                                         const Turn& later) {
+        for (const WaitOpened& opened : openers) opened(fault, later);
+    };
+    after(*find(place.award), step.change, tell, turn);
+}
+
+// -------------------------------------------------------------------------------------- following
+
+// A question or subtask has a call that waits for its end. Other waits are tested.
+void StepService::follow(const Place& place, const Turn& turn) {
+    NamedStep& step = *find(place);
+    const auto on_end = [this, place](const auto& ended, const Turn& later) {
+        NamedStep* followed = find(place);
+        if (followed == nullptr) return;
+        followed->follower.reset();
+        if constexpr (std::same_as<decltype(ended), const Result<TaskInfo>&>) {
+            on_followed(place, probes_.of_task(*followed->wait, ended, later), later);
+        } else {
+            on_followed(place, WaitProbes::of_question(*followed->wait, ended, later.now), later);
+        }
+    };
+    if (step.kind == TaskStepKind::subtask) {
+        step.follower = calls_.ask(TaskWatchAsk{step.wait->task.hex()}, on_end);
+    } else if (step.kind == TaskStepKind::human) {
+        step.follower = calls_.ask(QuestionWaitAsk{step.wait->subject}, on_end);
+    } else if (std::exchange(step.is_probing, true)) {
+        step.probes_again = true;
+    } else {
+        const auto on_probed = [this, place](Probed probed, const Turn& later) {
+            on_followed(place, std::move(probed), later);
+        };
+        probes_.probe(find(place.award)->wait_of(step), on_probed, turn);
+    }
+}
+
+void StepService::on_followed(const Place& place, Probed probed, const Turn& turn) {
+    NamedStep* step = find(place);
+    if (step == nullptr) return;
+    step->is_probing = false;
+    const bool probes_again = std::exchange(step->probes_again, false);
+    // Another wait of this run may have taken the event meanwhile.
+    if (find(place.award)->has_taken(probed.entry.event)) return follow(place, turn);
+    const bool is_abandoned = step->awaits.empty() && step->openers.empty();
+    if (step->kind == TaskStepKind::event && is_abandoned) return;
+    if (probed.has_entry()) {
+        complete(place, std::move(probed), turn);
+    } else {
+        if (probed.state == Probed::State::missing) probed.left = 10 * wait_retried_after;
+        if (probes_again) probed.left = Duration{0};
+        if (probed.left)
+            timers_.set({place.award.task, place.name}, turn.now.boot_time + *probed.left);
+    }
+    if (!step->openers.empty()) tell_opened(place, step->fault, turn);
+}
+
+void StepService::complete(const Place& place, Probed probed, const Turn& turn) {
+    RunSteps& run = *find(place.award);
+    NamedStep& step = *run.find(place.name);
+    if (step.result) return;
+    if (probed.state == Probed::State::failed) probed.entry.only_life = run.epoch.life();
+    step.fault = run.admit(probed.entry);
+    if (!step.fault) {
+        step.result = probed.entry;
+        step.change = write(run, {{}, std::move(probed.entry)}, turn);
+    }
+    const auto on_confirmed = [this, place](bool /*counts*/, const Turn& /*later*/) {
+        const NamedStep* ended = find(place);
+        if (ended == nullptr) return;
+        answerable_.insert(ended->awaits.begin(), ended->awaits.end());
+        has_new_answers_ = true;
+    };
+    after(run, step.change, on_confirmed, turn);
+}
+
+void StepService::on_timer(const StepKey& key, const Turn& turn) {
+    RunSteps& run = runs_.at(key.first);
+    const NamedStep& step = *run.find(key.second);
+    const Place place{run.award, key.second};
+    if (step.result || step.follower) return;
+    if (step.request) return go_on_opening(place, turn);
+    const bool is_tested = step.kind == TaskStepKind::sleep || step.kind == TaskStepKind::event;
+    if (step.is_open && (!is_tested || step.is_probing || !step.awaits.empty()))
+        follow(place, turn);
+}
+
+}  // namespace starling::node

@@ -1,0 +1,132 @@
+#include "node/services/steps/voter_duties.hpp"
+
+#include "node/services/steps/wakeup_rules.hpp"
+#include "node/services/tasks/log_values.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace starling::node {
+namespace {
+
+constexpr std::size_t voter_looks_max = 128;
+constexpr Duration duty_retried_after = std::chrono::seconds{1};
+
+}  // namespace
+
+// A voter that is still copying tasks or catching up could miss what has already happened.
+std::size_t VoterDuties::room() const {
+    const bool is_ready = auctions_.votes() && store_.has_caught_up();
+    return is_ready ? voter_looks_max - std::min(looks_, voter_looks_max) : 0;
+}
+
+bool VoterDuties::has_majority(const Look& look, const Turn& turn) const {
+    return !auctions_.members().lacks_majority(look.task.record, turn.now.boot_time);
+}
+
+void VoterDuties::on_tick(const Turn& turn) {
+    for (auction::Custody& task : auctions_.take_due(room(), turn.now, turn.out)) {
+        const auto look = std::make_shared<Look>(Look{std::move(task)});
+        ++looks_;
+        if (look->task.accepted) {
+            withdraw_questions(look);
+        } else {
+            look_for_parent(look, turn);
+        }
+    }
+    decided_.tell(here_, turn, [&](const LookPtr& look, bool /*behind*/) {  // I2
+        look->wakeup.position = here_.here(turn);
+        auctions_.wake(look->task, std::move(look->wakeup), turn.now, turn.out);
+        end(*look, std::nullopt, turn);
+    });
+}
+
+std::optional<BootTime> VoterDuties::next_deadline() const {
+    return earlier(auctions_.next_due(room()), decided_.next_deadline());
+}
+
+void VoterDuties::end(const Look& look, std::optional<Duration> retry, const Turn& turn) {
+    --looks_;
+    if (retry) auctions_.look_again(look.task.record.id, turn.now.boot_time + *retry);
+}
+
+// --------------------------------------------------------------------------------------- subtasks
+
+void VoterDuties::look_for_parent(const LookPtr& look, const Turn& turn) {
+    const auto parent = auction::parent_in(look->task.record.spec.key);
+    const auto has_ended = parent ? auctions_.has_ended(*parent) : false;
+    if (has_ended) return *has_ended ? cancel_orphan(look) : test_waits(look, turn);
+    calls_.ask(TaskPeekAsk{parent->task},
+               [this, look, parent](const Result<TaskInfo>& shown, const Turn& later) {
+                   if (shown) auctions_.copy_task(parent->task, later.now, later.out);
+                   const bool is_gone = !shown && shown.error().code == ErrorCode::not_found;
+                   if (is_gone && has_majority(*look, later)) return cancel_orphan(look);  // I3
+                   test_waits(look, later);
+               });
+}
+
+void VoterDuties::cancel_orphan(const LookPtr& look) {
+    calls_.ask(TaskCancelAsk{look->task.record.id.hex(), "its parent task has ended"},
+               [this, look](const Result<TaskInfo>& cancelled, const Turn& turn) {
+                   end(*look, cancelled ? std::nullopt : std::optional(duty_retried_after), turn);
+               });
+}
+
+// ------------------------------------------------------------------------------------------ waits
+
+void VoterDuties::test_waits(const LookPtr& look, const Turn& turn) {
+    if (!look->task.is_suspended()) return end(*look, std::nullopt, turn);
+    const std::vector<auction::Wait>& waits = look->task.head->waits;
+    look->probed.resize(waits.size());
+    look->awaited = waits.size();
+    for (std::size_t i = 0; i < waits.size(); ++i) {
+        const auto on_probed = [this, look, i](Probed probed, const Turn& later) {
+            if (probed.state == Probed::State::missing && !has_majority(*look, later)) {  // I3
+                probed = {.left = duty_retried_after, .is_retry = true};
+            }
+            look->probed[i] = std::move(probed);
+            if (--look->awaited == 0) decide(look, later);
+        };
+        if (waits[i].has_failed) {
+            on_probed({}, turn);
+        } else {
+            probes_.probe(waits[i], on_probed, turn);
+        }
+    }
+}
+
+void VoterDuties::decide(const LookPtr& look, const Turn& turn) {
+    const auction::Custody& task = look->task;
+    // An alarm goes off only once, and this node's clock may have been ahead.
+    std::optional<Duration> retry;
+    for (const Probed& probed : look->probed) {
+        if (probed.left) retry = std::min(retry.value_or(*probed.left), *probed.left);
+    }
+    auto wakeup = wakeup_for(task, std::move(look->probed));
+    // Its coordinator dead-letters a task whose deadline has passed.
+    if (!wakeup && task.deadline && *task.deadline <= turn.now.boot_time) {
+        wakeup = auction::Wakeup{task.head, {}, task.head->waits};
+    }
+    if (!wakeup) return end(*look, retry, turn);
+    look->wakeup = std::move(*wakeup);
+    const NodeId& writer =
+        task.attempts.empty() ? task.record.announcer : task.attempts.back().node;
+    decided_.add(look, position_for(task.record, task.head), writer, turn.now.boot_time);
+}
+
+// -------------------------------------------------------------------------------------- questions
+
+void VoterDuties::withdraw_questions(const LookPtr& look) {
+    const auction::Record& task = look->task.record;
+    const QuestionQuery query{.prefix = question_prefix_of({task.id, task.home.life})};
+    calls_.ask(QuestionListAsk{query},
+               [this, look](const Result<QuestionPage>& page, const Turn& turn) {
+                   if (page && page->questions.empty()) return end(*look, std::nullopt, turn);
+                   for (const HumanQuestion& question : page.value_or(QuestionPage{}).questions) {
+                       calls_.ask(QuestionWithdrawAsk{question.id, {}, "its task has ended"});
+                   }
+                   end(*look, duty_retried_after, turn);
+               });
+}
+
+}  // namespace starling::node

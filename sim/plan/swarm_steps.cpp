@@ -1,0 +1,20 @@
+#include "sim/plan/swarm_steps.hpp"
+
+#include "base/limits.hpp"
+#include "sim/plan/swarm_author.hpp"
+
+namespace starling::sim {
+
+void add_steps(Plan& plan, Rng rng) {
+    if (rng.chance(1, 4)) plan.load.steps = static_cast<std::uint32_t>(scaled(rng, 200, 1000));
+}
+
+void focus_on_steps(Plan& plan, Rng rng) {
+    plan.load = {};
+    for (const LoadRow& row : load_rows) plan.load.*row.rate = 0;
+    plan.load.steps = static_cast<std::uint32_t>(scaled(rng, 300, 750));
+    plan.disk.event_log = limits::log_bytes / limits::event_bytes_part;
+    plan.disk.journal = rng.chance(1, 8);
+}
+
+}  // namespace starling::sim

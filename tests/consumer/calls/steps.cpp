@@ -1,0 +1,29 @@
+#include "tests/consumer/calls/use.hpp"
+
+namespace consumer {
+
+void use_step_calls(starling::Node& node, const starling::Award& award) {
+    namespace calls = starling::calls;
+    using starling::TaskWait;
+    use(node.ask(calls::record_step(award, "quote", 7)));
+    use(node.ask(calls::save_task(award, "state")));
+    use(node.ask(calls::open_wait(award, TaskWait::human("approval", {.text = "ship it?"}))));
+    use(node.ask(calls::open_wait(award, TaskWait::subtask("pack", {.skill = "pack"}))));
+    use(node.ask(calls::await_waits(award, {"approval", "pack"}, {.timeout = 10s})));
+    use(node.ask(calls::suspend_task(award, {"approval"})));
+    use(node.ask(calls::suspend_until(award, TaskWait::sleep("rest", 10min))));
+    use(node.ask(calls::requeue_with_dependents(award.task)));
+}
+
+void use_steps_of_task(starling::Task& task) {
+    if (!task.recorded("quote")) use(task.record("quote", task.steps().size()));
+    if (task.saved().is_null()) use(task.save(task.inputs().size() + task.feedback().size()));
+    use(task.suspend(starling::TaskWait::event("payment", {"order.paid"})));
+}
+
+bool use_step_names() {
+    return starling::task_when(starling::name_of(starling::TaskWhen::failed)).has_value() &&
+           starling::name_of(starling::TaskStepKind::sleep) == "sleep";
+}
+
+}  // namespace consumer
