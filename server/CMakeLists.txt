@@ -73,6 +73,7 @@ target_sources(starling_server PRIVATE
   routes/routes_recovery.cpp
   routes/routes_schedules.cpp
   routes/routes_state.cpp
+  routes/routes_steps.cpp
   routes/routes_tasks.cpp
   routes/routes_tokens.cpp
   routes/routes_transfer.cpp

@@ -409,6 +409,24 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
     {"E526", "bid_malformed", Exit::usage,
      "The bid is not valid. It counts as failed, and the task loses no attempt.",
      "use a cost and seconds from 0 to 1e9, and a confidence from 0 to 1"},
+    {"E527", "needs_key", Exit::usage,
+     "Only a task with a key can have steps, waits, predecessors, a start time or a check.",
+     "offer the task with a key"},
+    {"E528", "step_malformed", Exit::usage,
+     "The name of a step or wait is invalid, or the fields of a wait do not fit its kind.",
+     "correct the part that the message names; a name has 1 to 256 bytes"},
+    {"E529", "step_repeated", Exit::precondition,
+     "The task already has a step of this name, with another value or of another kind.",
+     "give each step and wait of a task its own name, such as turn-3"},
+    {"E530", "steps_full", Exit::failed,
+     "The task has reached 10,000 steps, or 64 MiB of steps, saved value and payload.",
+     "record less, or offer a successor task that continues the work"},
+    {"E531", "wait_unknown", Exit::usage,
+     "The task has no step of this name, and this attempt has opened no such wait.",
+     "open the wait first; every run of a task opens its waits again"},
+    {"E532", "deadlock", Exit::precondition,
+     "Tasks wait for each other in a cycle. This wait was ended so that the others can continue.",
+     "see what each task waits for with starling task show ID, and remove one of the waits"},
     {"E540", "ask_malformed", Exit::usage,
      "An option of the ask is out of range, or does not fit the others. No agent was asked.",
      "correct the option that the message names"},
@@ -713,6 +731,9 @@ Value::Map document_of(const Error& error) {
                         {"changed", std::string(name_of(error.changed))}};
     if (!error.agent.empty()) document["agent"] = harmless(error.agent);
     if (!error.rule.empty()) document["rule"] = harmless(error.rule);
+    if (!error.cycle.empty()) {
+        document["cycle"] = Value::List(error.cycle.begin(), error.cycle.end());
+    }
     return document;
 }
 

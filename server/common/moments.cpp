@@ -8,11 +8,9 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::uint64_t day_ms = 24ULL * 3600 * 1000;
-
-std::optional<std::uint64_t> ms_of(std::time_t seconds) {
+std::optional<std::uint64_t> ms_of(std::time_t seconds, std::uint64_t ms = 0) {
     if (seconds < 0) return std::nullopt;
-    return static_cast<std::uint64_t>(seconds) * 1000;
+    return static_cast<std::uint64_t>(seconds) * 1000 + ms;
 }
 
 // The rest of the text behind what was read; null: it is not of this form.
@@ -20,8 +18,8 @@ const char* read_as(const std::string& text, const char* form, std::tm& out) {
     return strptime(text.c_str(), form, &out);
 }
 
-// Today, or yesterday if that is still to come.
-std::optional<std::uint64_t> time_of_day(const std::string& text, std::uint64_t now_ms) {
+// This local time, `days` after today.
+std::optional<std::uint64_t> time_of_day(const std::string& text, std::uint64_t now_ms, int days) {
     const auto now = static_cast<std::time_t>(now_ms / 1000);
     for (const char* form : {"%H:%M:%S", "%H:%M"}) {
         std::tm day{};
@@ -30,8 +28,8 @@ std::optional<std::uint64_t> time_of_day(const std::string& text, std::uint64_t 
         const char* rest = read_as(text, form, day);
         if (rest == nullptr || *rest != 0) continue;
         day.tm_isdst = -1;
-        const auto moment = ms_of(std::mktime(&day));
-        return moment && *moment > now_ms ? *moment - day_ms : moment;
+        day.tm_mday += days;
+        return ms_of(std::mktime(&day));
     }
     return std::nullopt;
 }
@@ -52,15 +50,18 @@ std::optional<std::uint64_t> date_and_time(const std::string& text) {
         std::tm date{};
         const char* rest = read_as(text, form, date);
         if (rest == nullptr) continue;
+        std::uint64_t ms = 0;
         if (*rest == '.') {
-            ++rest;
-            while (std::isdigit(static_cast<unsigned char>(*rest)) != 0) ++rest;
+            for (std::uint64_t unit = 100; std::isdigit(static_cast<unsigned char>(*++rest)) != 0;
+                 unit /= 10) {
+                ms += unit * static_cast<std::uint64_t>(*rest - '0');
+            }
         }
         const std::string_view zone = rest;
-        if (zone == "Z") return ms_of(timegm(&date));
-        if (const auto offset = offset_of(zone)) return ms_of(timegm(&date) - *offset);
+        if (zone == "Z") return ms_of(timegm(&date), ms);
+        if (const auto offset = offset_of(zone)) return ms_of(timegm(&date) - *offset, ms);
         date.tm_isdst = -1;
-        if (zone.empty()) return ms_of(std::mktime(&date));
+        if (zone.empty()) return ms_of(std::mktime(&date), ms);
     }
     return std::nullopt;
 }
@@ -72,8 +73,18 @@ std::optional<std::uint64_t> parse_moment(const std::string& text, std::uint64_t
         const auto ms = static_cast<std::uint64_t>(ago->count());
         return ms < now_ms ? now_ms - ms : 0;
     }
-    if (const auto moment = time_of_day(text, now_ms)) return moment;
-    return date_and_time(text);
+    const auto today = time_of_day(text, now_ms, 0);
+    if (!today) return date_and_time(text);
+    return *today > now_ms ? time_of_day(text, now_ms, -1) : today;
+}
+
+std::optional<std::uint64_t> parse_coming_moment(const std::string& text, std::uint64_t now_ms) {
+    if (const auto delay = parse_duration(text)) {
+        return now_ms + static_cast<std::uint64_t>(delay->count());
+    }
+    const auto today = time_of_day(text, now_ms, 0);
+    if (!today) return date_and_time(text);
+    return *today < now_ms ? time_of_day(text, now_ms, 1) : today;
 }
 
 }  // namespace starling::cli

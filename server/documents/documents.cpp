@@ -72,6 +72,13 @@ Value::Map document_of(const RegisterState& state) {
     return document;
 }
 
+Value::Map document_of(const TaskOffer& offer) {
+    Value::Map document = all_fields(offer);
+    document.erase(shown_name<std::uint64_t>("at_ms"));
+    document["at_ms"] = number_value(offer.at_ms);
+    return document;
+}
+
 Value::Map document_of(const TaskInfo& task) {
     Value::Map document = all_fields(task);
     if (!task.result) document.erase("result");
@@ -81,25 +88,36 @@ Value::Map document_of(const TaskInfo& task) {
 }
 
 Value::Map document_of(const Task& task) {
-    return {{"id", task.award().task},
-            {"epoch", task.award().epoch},
-            {"skill", task.skill()},
-            {"payload", task.payload()},
-            {"key", task.key()},
-            {"scheduled_at", time_value(scheduled_ms(task.key()))},
-            {"trace", task.trace()},
-            {"traceparent", task.traceparent()},
-            {"attempt", number_value(task.attempt())},
-            {"deadline_ms", ms_value(task.deadline())},
-            {"run_limit_ms", ms_value(task.run_limit())},
-            {"agent", task.agent()},
-            {"deadline_left_ms", ms_value(task.deadline_left())},
-            {"behind", task.behind()},
-            {"bid", shown("bid", task.bid())}};
+    Value::Map document{{"id", task.award().task},
+                        {"epoch", task.award().epoch},
+                        {"skill", task.skill()},
+                        {"payload", task.payload()},
+                        {"key", task.key()},
+                        {"scheduled_at", time_value(scheduled_ms(task.key()))},
+                        {"trace", task.trace()},
+                        {"traceparent", task.traceparent()},
+                        {"attempt", number_value(task.attempt())},
+                        {"deadline_ms", ms_value(task.deadline())},
+                        {"run_limit_ms", ms_value(task.run_limit())},
+                        {"agent", task.agent()},
+                        {"deadline_left_ms", ms_value(task.deadline_left())},
+                        {"behind", task.behind()},
+                        {"bid", shown("bid", task.bid())}};
+    if (!task.steps().empty()) document["steps"] = shown("steps", task.steps());
+    if (!task.saved().is_null()) document["saved"] = task.saved();
+    if (!task.inputs().empty()) document["inputs"] = values_by_name(task.inputs());
+    if (!task.feedback().empty()) document["feedback"] = texts_value(task.feedback());
+    return document;
 }
 
 Value::Map document_of(const Award& award, TaskStop why) {
     return {{"id", award.task}, {"epoch", award.epoch}, {"why", std::string(name_of(why))}};
+}
+
+Value::Map values_by_name(const std::vector<TaskStep>& steps) {
+    Value::Map values;
+    for (const TaskStep& step : steps) values[step.name] = step.value;
+    return values;
 }
 
 std::string operation_text(const std::string& operation) {

@@ -18,6 +18,7 @@
 #include <starling/value.hpp>
 
 #include <string>
+#include <vector>
 
 namespace starling::cli {
 
@@ -27,6 +28,7 @@ namespace starling::cli {
 [[nodiscard]] Value::Map document_of(const PastChange& change);  // `act` only when there
 [[nodiscard]] Value::Map document_of(const StateChange& change);
 [[nodiscard]] Value::Map document_of(const RegisterState& state);  // with `present`
+[[nodiscard]] Value::Map document_of(const TaskOffer& offer);      // as POST /v1/tasks takes it
 [[nodiscard]] Value::Map document_of(const TaskInfo& task);  // `result`, `offer` only when there
 [[nodiscard]] Value::Map document_of(const Task& task);      // an assignment
 [[nodiscard]] Value::Map document_of(const Award& award, TaskStop why);
@@ -101,6 +103,9 @@ template <Paged T>
 
 // For answer_with() of server/routes/handlers.hpp.
 inline constexpr auto shown_document = [](const auto& answer) { return document_of(answer); };
+
+// The values of steps, as an object from name to value.
+[[nodiscard]] Value::Map values_by_name(const std::vector<TaskStep>& steps);
 
 // The name of an operation as text and back: what is no plain text becomes hex:0a1b...
 [[nodiscard]] std::string operation_text(const std::string& operation);

@@ -114,6 +114,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"tasks_reassigned", "Tasks reassigned to another worker."},
     {"tasks_retried", "Task attempts that followed a failure."},
     {"tasks_running", "Tasks running on this node."},
+    {"tasks_suspended", "Suspended tasks that this replica keeps only on its disk."},
     {"tasks_waiting", "Tasks that no worker can currently accept."},
     {"task_tombstones", "Expired tasks with a key whose end not all voters have confirmed."},
     {"unreached", "1 while this node connects to others, but none of them can connect to it."},

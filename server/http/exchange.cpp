@@ -78,7 +78,13 @@ void Exchange::begin_stream(std::function<void()> ended) const {
 
 void Exchange::push(std::string_view event, std::string_view text, std::string_view id) const {
     auto* client = server_->client(connection_, request_);
-    if (client != nullptr) server_->push(*client, event, text, id);
+    if (client == nullptr) return;
+    server_->push(*client, http_event(event, text, id), text.size() >= http_large_event_bytes);
+}
+
+void Exchange::push_assignment(std::string_view event, std::string_view text) const {
+    auto* client = server_->client(connection_, request_);
+    if (client != nullptr) server_->push(*client, http_event(event, text, {}), true);
 }
 
 bool Exchange::has_room() const {

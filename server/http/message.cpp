@@ -136,8 +136,11 @@ bool takes_large_values(std::string_view target) {
     constexpr auto paths =
         std::to_array<std::string_view>({"/v1/state", "/v1/events", "/v1/mail", "/v1/tasks",
                                          "/v1/ask", "/v1/ask-all", "/v1/bids", "/v1/import"});
+    constexpr auto actions = std::to_array<std::string_view>(
+        {"/finish", "/step", "/save", "/wait", "/await", "/suspend"});
     const std::string_view path = without_host(target.substr(0, target.find('?')));
-    return path.starts_with("/v1/state/") || path.ends_with("/finish") ||
+    const auto is_action = [path](std::string_view action) { return path.ends_with(action); };
+    return path.starts_with("/v1/state/") || std::ranges::any_of(actions, is_action) ||
            std::ranges::find(paths, path) != paths.end();
 }
 
@@ -241,7 +244,9 @@ unsigned ResponseReader::status() const {
     return has_head() ? parser_->get().result_int() : 0;
 }
 
+// The limit starts again, because a stream may carry any number of bytes over time.
 std::string ResponseReader::take_body() {
+    parser_->body_limit(http_answer_bytes);
     return std::exchange(parser_->get().body(), {});
 }
 

@@ -57,6 +57,9 @@ Error error_of_problem(std::string_view body) {
     const std::string changed = text_at(*document, "changed");
     if (changed == "yes") error.changed = Changed::yes;
     if (changed == "unknown") error.changed = Changed::unknown;
+    for (const Value& task : list_at(*document, "cycle")) {
+        if (const auto* id = task.as<std::string>()) error.cycle.push_back(*id);
+    }
     return error;
 }
 

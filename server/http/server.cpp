@@ -361,19 +361,17 @@ void HttpServer::send(Client& client, const HttpResponse& response) {
     client.since = Clock::now();
 }
 
-void HttpServer::push(Client& client, std::string_view event, std::string_view text,
-                      std::string_view id) {
+void HttpServer::push(Client& client, const std::string& event, bool is_exempt) {
     if (client.state != State::streaming) return;
     if (client.output.empty()) client.since = Clock::now();  // it was quiet, not stalled
     if (client.output.empty()) client.large_bytes = 0;
-    if (text.size() >= http_large_event_bytes &&
-        queued_bytes() + text.size() <= http_all_queued_bytes) {
-        client.large_bytes += text.size();
+    if (is_exempt && queued_bytes() + event.size() <= http_all_queued_bytes) {
+        client.large_bytes += event.size();
     }
     const std::size_t room =
         std::min(http_queued_bytes + client.large_bytes, http_all_queued_bytes);
-    if (client.output.empty() || client.output.size() - client.sent + text.size() <= room) {
-        client.output += http_event(event, text, id);
+    if (client.output.empty() || client.output.size() - client.sent + event.size() <= room) {
+        client.output += event;
         return;
     }
     client.output += http_event("lagged", "{}");  // I2

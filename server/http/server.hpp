@@ -11,8 +11,8 @@
 //       Others of this machine can dial a port: one beside a Unix socket has 64 connections in all,
 //       and so never takes the seats of the socket.
 //   I2  At most 1 MiB, or one event, waits for a reader of a stream; past that it gets the event
-//       `lagged` and the end. Events with large values do not count, as long as at most 1 GiB waits
-//       for all clients together.
+//       `lagged` and the end. Assignments and events with large values do not count, as long as at
+//       most 1 GiB waits for all clients together.
 //   I3  A request is handled after the one before it on its connection was answered.
 //   I4  A connection that stalls is closed: 10 s for a request, 60 s idle, 30 s for handling or
 //       writing.  Whoever is refused while it writes has 10 s to read why, if there are not more
@@ -88,6 +88,8 @@ public:
     void begin_stream(std::function<void()> ended) const;
     // A client that reconnects sends the last `id` as the header Last-Event-ID.
     void push(std::string_view event, std::string_view text, std::string_view id = {}) const;
+    // The same for a worker's assignment, which may wait in any size: its slots bound their number.
+    void push_assignment(std::string_view event, std::string_view text) const;
 
     // Little waits for the reader of the stream: whoever has a choice pushes only then.
     [[nodiscard]] bool has_room() const;
@@ -195,7 +197,7 @@ private:
         std::string input{};
         std::string output{};
         std::size_t sent = 0;         // of a long output, which is not moved after each send
-        std::size_t large_bytes = 0;  // of the large events since the output was last empty
+        std::size_t large_bytes = 0;  // of the exempt events since the output was last empty
         State state = State::reading;
         bool keep_alive = true;
         Body body = Body::whole;  // what it gets of an answer
@@ -229,7 +231,7 @@ private:
     static void part_from(Client& client);
     [[nodiscard]] static Error full(std::string_view what);
     void send(Client& client, const HttpResponse& response);
-    void push(Client& client, std::string_view event, std::string_view text, std::string_view id);
+    void push(Client& client, const std::string& event, bool is_exempt);  // from the 1 MiB of I2
     [[nodiscard]] std::size_t queued_bytes() const;
     void send_heartbeats();
     [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;

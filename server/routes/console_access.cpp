@@ -18,6 +18,7 @@ namespace {
 // The node checks their calls too (node/services/tokens/console_rights.hpp).
 constexpr auto console_action_routes = std::to_array<std::string_view>({
     "POST /v1/dead-letters/{task}/requeue",
+    "POST /v1/dead-letters/{task}/requeue-graph",
     "POST /v1/groups/{group}/requeue",
     "POST /v1/groups/{group}/reset",
     "POST /v1/questions/{id}/answer",

@@ -8,8 +8,10 @@
 #include "server/routes/fields.hpp"
 #include "server/routes/routes.hpp"
 #include <starling/listing.hpp>
+#include <starling/question.hpp>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -25,6 +27,25 @@ void answer_with(Pending<T> pending, const Exchange& exchange, Show show) {
         else
             exchange.fail(result.error());
     });
+}
+
+// Ends the call of a Watch when the client has been answered, or disconnects.
+inline void keep_while_connected(Result<Watch> watch, const Exchange& exchange) {
+    if (!watch) return exchange.fail(watch.error());
+    const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
+    exchange.when_abandoned([kept] { kept->reset(); });
+}
+
+// As answer_with(), for a call that ends in the node when its client disconnects.
+template <class T, class Show>
+void answer_while_connected(Node& node, calls::Request<T> request, const Exchange& exchange,
+                            Show show) {
+    const auto answered = [exchange, show](const Result<T>& result) {
+        if (!result) return exchange.fail(result.error());
+        exchange.reply(Value(show(*result)));
+    };
+    calls::Stream<T> stream{std::move(request.call), std::move(request.read)};
+    keep_while_connected(node.follow(std::move(stream), answered), exchange);
 }
 
 // A change that did not happen, or may have: an error that carries what is there as `current`.
@@ -49,6 +70,18 @@ void answer_with_prefixes(Node& node, const PrefixQuery& query, const Exchange& 
 
 // A moment that a request names: start, or a time such as 10:00.  Nothing for now, or without it.
 [[nodiscard]] std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key);
+
+// A time in milliseconds since 1970, given as that number or as a text; 0 if it is missing. The
+// texts "5m" and "10:00" are in the past or in the future, as `tense` says.
+enum class Tense : std::uint8_t { past, future };
+[[nodiscard]] std::uint64_t time_ms_in(Fields& in, std::string_view key, Tense tense);
+
+// The fields of POST /v1/tasks without its wait options, and those of POST /v1/questions.
+[[nodiscard]] TaskOffer offer_in(Fields& in);
+[[nodiscard]] QuestionRequest question_in(Fields& in);
+
+inline constexpr Field epoch_field{"epoch", "the epoch from the task's assignment", Field::text,
+                                   Field::required};
 
 // A stream of events, as fast as the client reads them. It resumes after the request's
 // Last-Event-ID (routes_events.cpp).

@@ -31,8 +31,12 @@ Value::Map schema_of(Field::Kind kind) {
             return schema_of_type("bool");
         case Field::duration:
             return {{"type", "integer"}, {"format", "int64"}, {"minimum", 0}};
+        case Field::moment:
+            return schema_of_type("int|string");
         case Field::value:
             return {};
+        case Field::object:
+            return schema_of_type("object");
         case Field::maps:
             return schema_of_type("[object]");
     }

@@ -145,6 +145,11 @@ std::optional<Error> missing_field(const Route& route, const HttpRequest& reques
     return in.error();
 }
 
+std::uint64_t wall_clock_ms() {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    return static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
+}
+
 }  // namespace
 
 // The longest tail wins: "/v1/registers/a/settle" settles a; the register "a/settle" is a%2Fsettle.
@@ -165,13 +170,27 @@ std::optional<std::uint64_t> moment_in(Fields& in, std::string_view key) {
     const std::string from = in.text(key);
     if (from.empty() || from == "now") return std::nullopt;
     if (from == "start") return 0;
-    const auto now = std::chrono::system_clock::now().time_since_epoch();
-    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-    const auto moment = parse_moment(from, static_cast<std::uint64_t>(ms));
+    const auto moment = parse_moment(from, wall_clock_ms());
     if (!moment) {
         in.fault(fmt::format("{} must be start, now or a time such as {}", key, moment_forms));
     }
     return moment;
+}
+
+std::uint64_t time_ms_in(Fields& in, std::string_view key, Tense tense) {
+    const Value given = in.value(key);
+    const auto* text = given.as<std::string>();
+    if (text == nullptr || parse_number(*text)) return in.number(key, 0);
+    if (*text == "start") return 0;
+    const std::uint64_t now = wall_clock_ms();
+    if (*text == "now") return now;
+    const bool is_past = tense == Tense::past;
+    const auto moment = is_past ? parse_moment(*text, now) : parse_coming_moment(*text, now);
+    if (!moment) {
+        in.fault(fmt::format("{} must be milliseconds since 1970, now or a time such as {}", key,
+                             is_past ? moment_forms : coming_moment_forms));
+    }
+    return moment.value_or(0);
 }
 
 std::span<const Route> routes() {
@@ -186,7 +205,7 @@ std::span<const Route> routes() {
               task_routes(),     bid_routes(),       ask_routes(),      consult_routes(),
               feature_routes(),  agent_routes(),     tool_routes(),     connect_routes(),
               watch_routes(),    endpoint_routes(),  doctor_routes(),   overview_routes(),
-              recovery_routes(), schedule_routes(),  pause_routes()}) {
+              recovery_routes(), schedule_routes(),  pause_routes(),    step_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

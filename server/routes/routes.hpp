@@ -35,7 +35,9 @@ struct Field {
         number,
         flag,
         duration,  // milliseconds
+        moment,    // milliseconds since 1970, or a time as text
         value,     // any JSON
+        object,
         maps,
     };
 
@@ -110,6 +112,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> group_routes();      // routes_groups.cpp
 [[nodiscard]] std::span<const Route> mail_routes();       // routes_mail.cpp
 [[nodiscard]] std::span<const Route> task_routes();       // routes_tasks.cpp
+[[nodiscard]] std::span<const Route> step_routes();       // routes_steps.cpp
 [[nodiscard]] std::span<const Route> schedule_routes();   // routes_schedules.cpp
 [[nodiscard]] std::span<const Route> listing_routes();    // routes_listings.cpp
 [[nodiscard]] std::span<const Route> ask_routes();        // routes_asks.cpp

@@ -1,11 +1,13 @@
-// Routes that ask one agent or several for an answer.
+// Routes that ask one agent or several for an answer. An ask ends when its client disconnects,
+// which cancels its tasks.
 #include "node/calls/asking.hpp"
 #include "server/documents/documents.hpp"
 #include "server/routes/bids.hpp"
 #include "server/routes/handlers.hpp"
 #include "server/routes/read_into.hpp"
 
-#include <memory>
+#include <optional>
+#include <utility>
 
 namespace starling::cli {
 namespace {
@@ -41,20 +43,6 @@ Value::Map answer_document(const AskResult& result) {
             {"agent", result.agent},
             {"reason", result.reason},
             {"behind", result.behind}};
-}
-
-// The ask ends when its client disconnects, which cancels its tasks.
-template <class T>
-void answer_while_connected(Node& node, calls::Request<T> request, const Exchange& exchange,
-                            Value::Map (*show)(const T&)) {
-    auto watch = node.follow(calls::Stream<T>{std::move(request.call), std::move(request.read)},
-                             [exchange, show](const Result<T>& result) {
-                                 if (!result) return exchange.fail(result.error());
-                                 exchange.reply(Value(show(*result)));
-                             });
-    if (!watch) return exchange.fail(watch.error());
-    const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
-    exchange.when_abandoned([kept] { kept->reset(); });
 }
 
 void ask_one_agent(Node& node, const HttpRequest& request, const Exchange& exchange) {

@@ -22,7 +22,9 @@ void list_tasks(Node& node, const HttpRequest& request, const Exchange& exchange
                           .agent = in.text("agent"),
                           .node = in.text("node"),
                           .trace = in.text("trace"),
-                          .text = in.text("q")};
+                          .text = in.text("q"),
+                          .stuck = in.flag("stuck"),
+                          .follows = in.text("follows")};
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.tasks(query), exchange, shown_document);
 }
@@ -56,6 +58,8 @@ const std::vector<Route> listing_route_table{
       {"agent", "only tasks that this agent offered, runs or finished"},
       {"node", "only tasks that were offered, run or were finished at this node: a name or an id"},
       {"trace", "only tasks of this trace"},
+      {"stuck", "only tasks whose handlers have made no progress for `stuck_after`", Field::flag},
+      {"follows", "only the subtasks and dependents of the task with this id or key"},
       {"q",
        "only tasks with this text in their skill, key, agents or node names, or at the start of "
        "their id or trace"}}},

@@ -108,16 +108,7 @@ QuestionVote cited_vote_in(Fields& in) {
 
 void post_question(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
-    const QuestionRequest asked{.id = in.text("id"),
-                                .text = in.required("question"),
-                                .options = in.texts("options"),
-                                .default_answer = in.value("default"),
-                                .within = in.duration("within_ms", std::chrono::hours{24}),
-                                .to = in.text("to"),
-                                .agent = in.text("agent"),
-                                .evidence = {.votes = evidence_items(in, "votes", cited_vote_in),
-                                             .keys = evidence_items(in, "keys", cited_key_in),
-                                             .details = in.value("details")}};
+    const QuestionRequest asked = question_in(in);
     if (const auto error = in.error()) return exchange.fail(*error);
     answer_with(node.ask(calls::ask_human(asked)), exchange, human_question_document);
 }
@@ -240,6 +231,19 @@ const std::vector<Route> question_route_table{
 };
 
 }  // namespace
+
+QuestionRequest question_in(Fields& in) {
+    return {.id = in.text("id"),
+            .text = in.required("question"),
+            .options = in.texts("options"),
+            .default_answer = in.value("default"),
+            .within = in.duration("within_ms", std::chrono::hours{24}),
+            .to = in.text("to"),
+            .agent = in.text("agent"),
+            .evidence = {.votes = evidence_items(in, "votes", cited_vote_in),
+                         .keys = evidence_items(in, "keys", cited_key_in),
+                         .details = in.value("details")}};
+}
 
 std::span<const Route> question_routes() {
     return question_route_table;

@@ -18,15 +18,6 @@ constexpr std::string_view task_path = "/v1/tasks/";
 constexpr std::string_view dead_letter_path = "/v1/dead-letters/";
 constexpr std::uint64_t tasks_page_max = 256;
 
-TaskOffer offer_in(Fields& in) {
-    TaskOffer task;
-    read_into(in, task,
-              {{.field = "skill", .is_required = true},
-               {.field = "priority", .max = 9},
-               {.field = "attempts", .max = 255}});
-    return task;
-}
-
 // With wait the answer is the end; what fails before the acknowledgement comes at once.
 void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_body(request);
@@ -37,13 +28,18 @@ void offer_task(Node& node, const HttpRequest& request, const Exchange& exchange
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!wait) return answer_with(node.offer(task), exchange, shown_document);
     if (!exchange.be_patient()) return;
-    node.offer_and_wait(task, wait_for)
-        .finished.then([exchange, skill = task.skill, key = task.key](Result<TaskInfo> info) {
-            if (!info) return exchange.fail(info.error());
-            info->skill = skill;
-            info->key = key;
-            exchange.reply(Value(document_of(*info)));
-        });
+    const auto ended = [exchange, skill = task.skill, key = task.key](Result<TaskInfo> info) {
+        if (!info) return exchange.fail(info.error());
+        info->skill = skill;
+        info->key = key;
+        exchange.reply(Value(document_of(*info)));
+    };
+    if (task.within.empty()) return node.offer_and_wait(task, wait_for).finished.then(ended);
+    // The parent counts as waiting, and lends its slot, only while its handler is connected.
+    const auto answered = [ended, is_acknowledged = false](const Result<TaskInfo>& info) mutable {
+        if (std::exchange(is_acknowledged, true) || !info) ended(info);
+    };
+    keep_while_connected(node.follow(calls::offer_and_wait(task, wait_for), answered), exchange);
 }
 
 void get_task(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -148,7 +144,7 @@ void serve_tasks(Node& node, const HttpRequest& request, const Exchange& exchang
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto assigned = [exchange, weak](Task task) {
         begin_worker_stream(weak);
-        exchange.push("task", json_text(document_of(task)));
+        exchange.push_assignment("task", json_text(document_of(task)));
         static_cast<void>(task.release());  // whoever reads the stream reports
     };
     const auto refused = [exchange, weak](const Error& error) {
@@ -191,9 +187,6 @@ void drop_letter(Node& node, const HttpRequest& request, const Exchange& exchang
                 shown_document);
 }
 
-constexpr Field epoch_field{"epoch", "the epoch from the task's assignment", Field::text,
-                            Field::required};
-
 const std::vector<Route> task_route_table{
     {"POST",
      "/v1/tasks",
@@ -216,6 +209,15 @@ const std::vector<Route> task_route_table{
       require_field,
       prefer_field,
       bid_within_field,
+      {"at_ms",
+       "start no earlier than this: milliseconds since 1970, an RFC 3339 time, or a delay such as "
+       "5m; needs a key",
+       Field::moment},
+      {"after", "the ids or keys of at most 256 tasks that must end first; needs a key",
+       Field::texts},
+      {"when",
+       "done (the default): run if all of `after` are done; failed: if one is not; ended: always"},
+      {"check", "the skill of an agent that must accept the result; needs a key"},
       {"within", "the parent task, which lends its slot while it waits and limits the deadline"},
       {"agent", "the agent name to act as"},
       {"trace", "W3C trace id"}}},
@@ -290,6 +292,17 @@ const std::vector<Route> task_route_table{
 };
 
 }  // namespace
+
+TaskOffer offer_in(Fields& in) {
+    TaskOffer task;
+    read_into(in, task,
+              {{.field = "skill", .is_required = true},
+               {.field = "priority", .max = 9},
+               {.field = "attempts", .max = 255},
+               {.field = "at_ms", .is_elsewhere = true}});
+    task.at_ms = time_ms_in(in, "at_ms", Tense::future);
+    return task;
+}
 
 std::span<const Route> task_routes() {
     return task_route_table;

@@ -41,6 +41,7 @@ constexpr auto next_steps = std::to_array<Step>({
     {"task_not_found", "list the stored tasks with task_list"},
     {"message_missing", "mail_list shows your unread messages"},
     {"key_differs", "offer it under another key, or without one"},
+    {"needs_key", "call again with a key; the tasks in after need keys too"},
     {"task_ended", "no further action is needed"},
     {"finish_unknown",
      "no further action is needed: the node stores the result and keeps submitting it"},
@@ -50,6 +51,7 @@ constexpr auto next_steps = std::to_array<Step>({
 std::string_view kind_name(Field::Kind kind) {
     switch (kind) {
         case Field::text:
+        case Field::moment:
             return "string";
         case Field::texts:
         case Field::maps:
@@ -59,6 +61,8 @@ std::string_view kind_name(Field::Kind kind) {
             return "integer";
         case Field::flag:
             return "boolean";
+        case Field::object:
+            return "object";
         case Field::value:
             return "any JSON";
     }

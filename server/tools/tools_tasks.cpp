@@ -1,6 +1,7 @@
 // Tools of a model: work that others do for it, and work that it does for others.
 #include "server/common/words.hpp"
 #include "server/routes/bids.hpp"
+#include "server/routes/handlers.hpp"
 #include "server/routes/read_into.hpp"
 #include "server/tools/tools.hpp"
 
@@ -9,6 +10,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <span>
 #include <utility>
 
 namespace starling::cli {
@@ -24,6 +26,7 @@ constexpr std::uint64_t hold_seconds_max = 86'400;
 constexpr std::uint64_t deadline_seconds_max = 30ULL * 86'400;
 constexpr std::uint64_t listed_tasks_max = 100;
 constexpr std::uint64_t listed_tasks = 20;
+constexpr std::size_t shown_steps_max = 20;  // the latest ones
 constexpr std::chrono::minutes decline_lasts{1};
 constexpr const char* declined_before = "it has declined this task before";
 
@@ -36,22 +39,46 @@ Value::Map shown_task(const TaskInfo& task) {
     if (!task.winner.empty()) shown["worker"] = "node " + task.winner.substr(0, 8);
     if (!task.worker.empty()) shown["worker"] = task.worker;
     if (!task.note.empty()) shown["progress"] = task.note;
+    if (task.stuck) shown["stuck"] = true;
+    if (!task.parent.empty()) shown["parent"] = task.parent;
     if (task.result) shown["result"] = *task.result;
     return shown;
 }
 
 // Without the fields that are empty, which would only cost tokens.
+Value::Map without_empty_fields(Value::Map item) {
+    std::erase_if(item, [](const auto& field) {
+        return field.second.is_null() || field.second == Value("");
+    });
+    return item;
+}
+
 Value::List shown_bids(const std::vector<BidEntry>& bids) {
     Value::List items;
     for (const BidEntry& bid : bids) {
         Value::Map item = document_of(bid);
         item["node"] = bid.node.substr(0, 8);
-        std::erase_if(item, [](const auto& field) {
-            return field.second.is_null() || field.second == Value("");
-        });
-        items.emplace_back(std::move(item));
+        items.emplace_back(without_empty_fields(std::move(item)));
     }
     return items;
+}
+
+void add_steps_and_waits(Value::Map& shown, const TaskInfo& task) {
+    Value::List waits;
+    for (const TaskWaitInfo& wait : task.waits) {
+        waits.emplace_back(without_empty_fields(document_of(wait)));
+    }
+    Value::List steps;
+    for (const TaskStepInfo& step :
+         std::span(task.steps).last(std::min(task.steps.size(), shown_steps_max))) {
+        Value::Map item = document_of(step);
+        item.erase("bytes");
+        steps.emplace_back(without_empty_fields(std::move(item)));
+    }
+    if (!task.after.empty()) shown["after"] = texts_value(task.after);
+    if (!waits.empty()) shown["waits"] = std::move(waits);
+    if (task.step_count > steps.size()) shown["steps_omitted"] = task.step_count - steps.size();
+    if (!steps.empty()) shown["steps"] = std::move(steps);
 }
 
 Value::Map shown_attempts(const TaskInfo& task) {
@@ -66,6 +93,7 @@ Value::Map shown_attempts(const TaskInfo& task) {
     if (!attempts.empty()) shown["attempts"] = std::move(attempts);
     if (!task.bids.empty()) shown["bids"] = shown_bids(task.bids);
     if (task.bids_omitted > 0) shown["bids_omitted"] = task.bids_omitted;
+    add_steps_and_waits(shown, task);
     return shown;
 }
 
@@ -118,6 +146,10 @@ void offer_work(ToolCall& call) {
     Fields& in = call.arguments;
     TaskOffer task = auction_arguments(call);
     task.key = in.text("key");
+    task.at_ms = time_ms_in(in, "at", Tense::future);
+    task.after = in.texts("after");
+    task.when = named_in<TaskWhen>(in, "when").value_or(task.when);
+    task.check = in.text("check");
     task.deadline = std::chrono::seconds(in.number("within_seconds", 0, {0, deadline_seconds_max}));
     const std::chrono::seconds wait(
         in.number("wait_seconds", offer_wait_seconds, {0, tool_wait_seconds_max}));
@@ -153,6 +185,8 @@ void show_work(ToolCall& call) {
 void list_work(ToolCall& call) {
     TaskQuery query;
     query.state = named_in<TaskState>(call.arguments, "state");
+    query.stuck = call.arguments.flag("stuck");
+    query.follows = call.arguments.text("follows");
     query.after = call.arguments.text("after");
     query.max = static_cast<std::uint32_t>(
         call.arguments.number("max", listed_tasks, {1, listed_tasks_max}));
@@ -203,6 +237,8 @@ Value::Map shown_assignment(const Task& task, std::chrono::seconds hold) {
     if (!task.key().empty()) shown["key"] = task.key();
     if (!task.agent().empty()) shown["offered_by"] = task.agent();
     if (task.attempt() > 1) shown["attempt"] = std::int64_t{task.attempt()};
+    if (!task.inputs().empty()) shown["inputs"] = values_by_name(task.inputs());
+    if (!task.feedback().empty()) shown["rejected_because"] = texts_value(task.feedback());
     return shown;
 }
 
@@ -342,6 +378,11 @@ const std::vector<Tool> task_tool_table{
       require_argument,
       prefer_argument,
       bid_seconds_argument,
+      {"at", "start no earlier: an RFC 3339 time, or a delay such as 5m; needs key", Field::moment},
+      {"after", "keys or ids of tasks that must end first; their results are its inputs; needs key",
+       Field::texts},
+      {"when", "how the tasks in after must end: done (default), failed or ended"},
+      {"check", "skill of another agent that must accept the result; needs key"},
       {"wait_seconds", "how long to wait for the result, 0 to 50; default 10", Field::number},
       {"within_seconds", "dead-letter the task after this time; default never", Field::number}}},
     {"task_bids",
@@ -354,7 +395,7 @@ const std::vector<Tool> task_tool_table{
       prefer_argument,
       bid_seconds_argument}},
     {"task_show",
-     "Returns a task's state, result and bids, and the error of each attempt.",
+     "Returns a task's state, result, steps, waits and bids, and the error of each attempt.",
      Tool::reads,
      show_work,
      {task_field, {"wait_seconds", "wait for its end, 0 to 50; default 0", Field::number}}},
@@ -363,6 +404,8 @@ const std::vector<Tool> task_tool_table{
      Tool::reads,
      list_work,
      {{"state", "filter: waiting, open, awarded, running, done, dead (dead-lettered) or cancelled"},
+      {"stuck", "only running tasks that make no progress", Field::flag},
+      {"follows", "only subtasks and dependents of this task"},
       {"max", "page size, 1 to 100; default 20", Field::number},
       {"after", "cursor: more_after of the previous page"}}},
     {"task_cancel",

@@ -166,6 +166,15 @@ TEST_CASE("a stream ends with its connection", "[cli][http]") {
     CHECK(reader.end() == Reading::complete);
 }
 
+TEST_CASE("a stream may carry more than the longest answer over time", "[cli][http]") {
+    ResponseReader reader;
+    std::string text = http_stream_head();
+    for (std::size_t taken = 0; taken <= http_answer_bytes; taken += reader.take_body().size()) {
+        text.append(http_body_bytes, 'x');
+        REQUIRE(reader.feed(text) == Reading::more);
+    }
+}
+
 TEST_CASE("an answer that breaks off is no answer", "[cli][http]") {
     ResponseReader reader;
     std::string text = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf";

@@ -2,6 +2,7 @@
 // nested members that a mesh of one node does not produce.
 #include "server/routes/response_schemas.hpp"
 
+#include "node/calls/steps.hpp"
 #include "server/documents/documents.hpp"
 
 #include <catch2/catch.hpp>
@@ -71,6 +72,11 @@ TEST_CASE("a schema lists exactly the members of its document", "[cli][openapi]"
         {"Task", names_of(task)},
         {"Offer", names_of(TaskOffer{})},
         {"Attempt", names_of(TaskAttempt{})},
+        {"TaskStep", names_of(TaskStep{})},
+        {"TaskStepInfo", names_of(TaskStepInfo{})},
+        {"TaskWaitInfo", names_of(TaskWaitInfo{})},
+        {"WaitReport", names_of(WaitReport{})},
+        {"RequeuedTasks", names_of(RequeuedTasks{})},
         {"Worker", names_of(WorkerInfo{})},
         {"Bid", names_of(Bid{})},
         {"BidRequest", names_of(BidRequest{})},

@@ -148,6 +148,13 @@ TEST_CASE("a field that stands twice in a query is refused, unless it is a list"
           "slots must be a whole number");
 }
 
+TEST_CASE("the cycle of a deadlock survives the error document", "[cli][routes]") {
+    Error error{ErrorCode::conflict, "deadlock", "a waits for b", "", Changed::no};
+    CHECK_FALSE(document_of(error).contains("cycle"));
+    error.cycle = {"a", "b"};
+    CHECK(error_of_problem(problem(error).body).cycle == error.cycle);
+}
+
 TEST_CASE("HEAD of a stream needs what GET needs", "[cli][routes]") {
     const ServedAlone served;
     CHECK(served.ask("GET", "/v1/inbox").message == "the field agent is missing");

@@ -8,6 +8,7 @@
 #include <future>
 #include <regex>
 #include <set>
+#include <thread>
 
 namespace starling::cli::tools_test {
 namespace {
@@ -226,6 +227,62 @@ TEST_CASE("a task that cannot be done ends with the worker's reason", "[cli][too
     });
     CHECK(text_at(ended, "state") == "dead");
     CHECK(has(ended, "why", "no wings"));
+}
+
+// A task shows its first waits shortly after the offer was acknowledged.
+Value shown_with_waits(const ServedAlone& served, const std::string& key) {
+    const auto deadline = std::chrono::steady_clock::now() + 60s;
+    while (true) {
+        Value shown = done(served, "task_show", Value::Map{{"task", key}});
+        if (!list_at(shown, "waits").empty()) return shown;
+        REQUIRE(std::chrono::steady_clock::now() < deadline);
+        std::this_thread::sleep_for(5ms);
+    }
+}
+
+TEST_CASE("a model offers a graph, and a worker gets the earlier results", "[cli][tools]") {
+    const ServedAlone served;
+    const Value first = done(served, "task_offer",
+                             Value::Map{{"skill", "fetch"}, {"key", "a"}, {"wait_seconds", 0}});
+    Value::Map second{
+        {"skill", "sum"}, {"after", Value::List{"a"}}, {"when", "ended"}, {"wait_seconds", 0}};
+    CHECK(text_at(refused(served, "task_offer", second), "error") == "needs_key");
+    second["key"] = "b";
+    done(served, "task_offer", second);
+    const Value shown = shown_with_waits(served, "b");
+    CHECK(list_at(shown, "after") == Value::List{at(first, "task")});
+    CHECK(shown["waits"][0]["kind"] == Value("dependency"));
+    CHECK(done(served, "task_list", Value::Map{{"follows", "a"}})["items"][0]["key"] == Value("b"));
+    CHECK(list_at(done(served, "task_list", Value::Map{{"stuck", true}}), "items").empty());
+    const Value taken = done(served, "task_take", Value::Map{{"skill", "fetch"}});
+    done(served, "task_finish", Value::Map{{"handle", at(taken, "handle")}, {"result", 7}});
+    CHECK(done(served, "task_take", Value::Map{{"skill", "sum"}})["inputs"]["a"] == Value(7));
+}
+
+TEST_CASE("a model sees why a check rejected its result", "[cli][tools]") {
+    const ServedAlone served;
+    const auto take = [&](const char* agent, const char* skill) {
+        const Value::Map call{{"arguments", Value::Map{{"skill", skill}}}, {"agent", agent}};
+        return told_by(HttpClient(served.socket(), 30s).post("/v1/tools/task_take", call)).document;
+    };
+    const auto finish = [&](const Value& task, const Value& result) {
+        done(served, "task_finish", Value::Map{{"handle", at(task, "handle")}, {"result", result}});
+    };
+    done(served, "task_offer",
+         Value::Map{{"skill", "write"}, {"key", "a"}, {"check", "review"}, {"wait_seconds", 0}});
+    finish(take("ann", "write"), "draft");
+    finish(take("bob", "review"), Value::Map{{"accept", false}, {"reason", "too short"}});
+    CHECK(list_at(take("ann", "write"), "rejected_because") == Value::List{"too short"});
+}
+
+TEST_CASE("a model offers a task for later", "[cli][tools]") {
+    const ServedAlone served;
+    done(served, "task_offer",
+         Value::Map{{"skill", "call"}, {"key", "a"}, {"at", "1h"}, {"wait_seconds", 0}});
+    const Value shown = shown_with_waits(served, "a");
+    CHECK(shown["waits"][0]["kind"] == Value("sleep"));
+    CHECK(has(refused(served, "task_offer", Value::Map{{"skill", "call"}, {"at", "soon"}}),
+              "message", "at must be"));
 }
 
 TEST_CASE("a task that nobody does yet says so, and can be cancelled", "[cli][tools]") {

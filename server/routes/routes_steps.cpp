@@ -1,0 +1,179 @@
+// The steps and waits of a running task (starling/task_wait.hpp).
+#include "node/calls/steps.hpp"
+#include "server/documents/documents.hpp"
+#include "server/routes/fields.hpp"
+#include "server/routes/handlers.hpp"
+#include <starling/task_wait.hpp>
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace starling::cli {
+namespace {
+
+// The task is in the path, before `action`.
+Award award_in(Fields& in, const HttpRequest& request, std::string_view action) {
+    return {path_rest(request, "/v1/tasks/", action), in.required("epoch")};
+}
+
+// Reads the object under `key` with `read`, and refuses the fields that `read` does not take.
+template <class T>
+std::optional<T> nested_object_in(Fields& in, const std::string& key, T (*read)(Fields&)) {
+    const Value given = in.value(key);
+    const auto* map = given.as<Value::Map>();
+    if (map == nullptr) {
+        if (!given.is_null()) in.fault(key + " must be a JSON object");
+        return std::nullopt;
+    }
+    Fields fields(*map);
+    T object = read(fields);
+    if (const auto error = fields.error()) in.fault(key + ": " + error->message);
+    return object;
+}
+
+// Takes the last fields of a request, so that an unknown field is reported before a wrong kind.
+TaskWait task_wait_in(Fields& in) {
+    TaskWait wait{.name = in.required("name"),
+                  .types = in.texts("types"),
+                  .subject = in.text("subject"),
+                  .since_ms = time_ms_in(in, "since_ms", Tense::past),
+                  .question = nested_object_in(in, "question", question_in),
+                  .task = nested_object_in(in, "task", offer_in)};
+    if (in.has("duration_ms")) wait.duration = in.duration("duration_ms", {});
+    if (wait.question && !wait.question->id.empty()) {
+        in.fault("question: the node chooses the id; remove it");
+    }
+    if (wait.task && !wait.task->key.empty()) in.fault("task: the node chooses the key; remove it");
+    const std::string kind = in.required("kind");
+    for (const TaskStepKind each :
+         {TaskStepKind::sleep, TaskStepKind::event, TaskStepKind::human, TaskStepKind::subtask}) {
+        if (name_of(each) == kind) wait.kind = each;
+    }
+    if (name_of(wait.kind) != kind && !in.error()) {
+        in.fault("kind must be sleep, event, human or subtask");
+    }
+    return wait;
+}
+
+void post_task_step(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/step");
+    const std::string name = in.required("name");
+    const Value value = in.value("value");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::record_step(award, name, value)), exchange, shown_document);
+}
+
+void post_task_save(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/save");
+    const Value value = in.value("value");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::save_task(award, value)), exchange, shown_document);
+}
+
+void post_task_wait(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/wait");
+    const TaskWait wait = task_wait_in(in);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(node.ask(calls::open_wait(award, wait)), exchange, shown_document);
+}
+
+// A call that outlived its client would take events, and keep the slot lent.
+void post_task_await(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/await");
+    if (!in.has("names")) in.fault("the field names is missing");
+    const std::vector<std::string> names = in.texts("names");
+    AwaitOptions options;
+    options.idle = in.flag("idle", options.idle);
+    options.timeout = in.duration("timeout_ms", {});
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_while_connected(node, calls::await_waits(award, names, options), exchange,
+                           shown_document);
+}
+
+void post_task_suspension(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_body(request);
+    const Award award = award_in(in, request, "/suspend");
+    const std::vector<std::string> names = in.texts("names");
+    const auto wait = nested_object_in(in, "wait", task_wait_in);
+    if (names.empty() != wait.has_value() && !in.error()) in.fault("give either names or wait");
+    if (const auto error = in.error()) return exchange.fail(*error);
+    answer_with(
+        node.ask(wait ? calls::suspend_until(award, *wait) : calls::suspend_task(award, names)),
+        exchange, shown_document);
+}
+
+void post_graph_requeue(Node& node, const HttpRequest& request, const Exchange& exchange) {
+    const std::string id = path_rest(request, "/v1/dead-letters/", "/requeue-graph");
+    answer_with(node.ask(calls::requeue_with_dependents(id)), exchange, shown_document);
+}
+
+const std::vector<Route> step_route_table{
+    {"POST",
+     "/v1/tasks/{task}/step",
+     "records a step, which later runs of the task get with their assignment",
+     post_task_step,
+     {epoch_field,
+      {"name", "1 to 256 bytes; unique within the task", Field::text, Field::required},
+      {"value", "any JSON", Field::value}}},
+    {"POST",
+     "/v1/tasks/{task}/save",
+     "replaces the value that the next run of the task gets as `saved`",
+     post_task_save,
+     {epoch_field, {"value", "any JSON", Field::value}}},
+    {"POST",
+     "/v1/tasks/{task}/wait",
+     "opens a wait, or joins the one that an earlier run opened, and returns without waiting",
+     post_task_wait,
+     {epoch_field,
+      {"name", "1 to 256 bytes; unique within the task", Field::text, Field::required},
+      {"kind", "sleep, event, human or subtask", Field::text, Field::required},
+      {"duration_ms", "the length of a sleep, or the timeout for an event; at most 366 days",
+       Field::duration},
+      {"types", "for an event: 1 to 16 types, without wildcards", Field::texts},
+      {"subject", "for an event: only this subject"},
+      {"since_ms",
+       "for an event: ignore those before this time, in milliseconds since 1970 or as in RFC 3339",
+       Field::moment},
+      {"question", "for a human: the fields of `POST /v1/questions`, without `id`", Field::object},
+      {"task",
+       "for a subtask: the fields of `POST /v1/tasks`, without `key`, `wait` and `timeout_ms`",
+       Field::object}}},
+    {"POST",
+     "/v1/tasks/{task}/await",
+     "responds when one of the named waits has ended, or at once with a recorded step",
+     post_task_await,
+     {epoch_field,
+      {"names", "1 to 1,000 open waits or recorded steps", Field::texts, Field::required},
+      {"idle", "the handler only waits, so its slot may take another task; default true",
+       Field::flag},
+      {"timeout_ms", "respond without steps after this time; default never", Field::duration}},
+     Answer::late},
+    {"POST",
+     "/v1/tasks/{task}/suspend",
+     "ends the run without using up an attempt; the task runs again when a wait has ended",
+     post_task_suspension,
+     {epoch_field,
+      {"names", "the open waits", Field::texts},
+      {"wait", "instead of names: a wait to open, with the fields of `/wait` except `epoch`",
+       Field::object}}},
+    {"POST",
+     "/v1/dead-letters/{task}/requeue-graph",
+     "retries a dead-lettered task, and those that were dead-lettered because they depend on it",
+     post_graph_requeue,
+     {},
+     Answer::late},
+};
+
+}  // namespace
+
+std::span<const Route> step_routes() {
+    return step_route_table;
+}
+
+}  // namespace starling::cli
