@@ -70,7 +70,8 @@ std::span<const Command> commands() {
               event_commands(),       group_commands(),      mail_commands(),
               wait_commands(),        backup_commands(),     transfer_commands(),
               inbox_commands(),       doctor_commands(),     overview_commands(),
-              cause_commands(),       schedule_commands(),   pause_commands()}) {
+              cause_commands(),       schedule_commands(),   pause_commands(),
+              step_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

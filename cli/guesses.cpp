@@ -15,6 +15,8 @@ std::span<const Guess> guesses() {
         {{"tasks", "jobs", "queue"}, "task ls"},
         {{"task get", "task status", "task logs"}, "task show"},
         {{"task wait"}, "task result"},
+        {{"step"}, "task step"},
+        {{"task checkpoint"}, "task save"},
         {{"bids", "task why"}, "task bids"},
         {{"cancel", "task kill", "task stop"}, "task cancel"},
         {{"retry", "requeue", "task retry", "dead retry", "dlq requeue"}, "dead requeue"},

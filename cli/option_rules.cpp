@@ -8,6 +8,10 @@
 namespace starling::cli {
 namespace {
 
+constexpr auto commands_in_task = std::to_array<std::string_view>(
+    {"task step", "task save", "task saved", "task inputs", "task feedback", "task sleep",
+     "task wait-event", "task ask-human"});
+
 std::vector<OptionRule> command_rules() {
     return {
         {{"run"},
@@ -35,17 +39,20 @@ std::vector<OptionRule> command_rules() {
          "messages are handled one at a time"},
         {{"run"}, {"acp"}, OptionRule::excludes, {"on", "on-mail"}, "use it with --skill"},
         {{"run"}, {"allow-tools"}, OptionRule::needs, {"acp"}},
-        {{"get", "register get", "feature get"},
+        {{"get", "register get", "feature get", "task saved", "task inputs", "task wait-event"},
          {"json-value"},
          OptionRule::excludes,
          {"raw", "json"}},
-        {{"get", "register get", "feature get", "task offer", "task result"},
+        {{"get", "register get", "feature get", "task offer", "task result", "task saved",
+          "task inputs", "task wait-event"},
          {"raw"},
          OptionRule::excludes,
          {"json"}},
-        {{"run"}, {"description", "label", "bid", "bid-with"}, OptionRule::needs, {"skill"}},
+        {{"run"},
+         {"description", "label", "bid", "bid-with", "suspend-after"},
+         OptionRule::needs,
+         {"skill"}},
         {{"run"}, {"bid"}, OptionRule::excludes, {"bid-with"}, "a bid is either fixed or computed"},
-        {{"task offer"}, {"raw"}, OptionRule::needs, {"wait"}, "it formats the result"},
         {{"register cas"},
          {"text", "json-value", "bytes", "raw"},
          OptionRule::excludes,
@@ -72,6 +79,21 @@ std::vector<OptionRule> command_rules() {
          OptionRule::excludes,
          {"no-run"},
          "pass it to starling node instead"},
+    };
+}
+
+std::vector<OptionRule> task_option_rules() {
+    return {
+        {{"task offer"}, {"raw"}, OptionRule::needs, {"wait", "name"}, "it formats the result"},
+        {{"task offer"}, {"when"}, OptionRule::needs, {"after"}},
+        {{"task offer"}, {"key"}, OptionRule::excludes, {"name"}, "the node chooses the key"},
+        {{"task offer"}, {"timeout"}, OptionRule::excludes, {"name"}, "use --deadline"},
+        {{"dead requeue"}, {"dependents"}, OptionRule::excludes, {"all"}},
+        {{commands_in_task.begin(), commands_in_task.end()},
+         {"timeout"},
+         OptionRule::unused,
+         {},
+         "it waits for the node as long as the task runs"},
     };
 }
 
@@ -115,9 +137,10 @@ std::vector<OptionRule> common_rules() {
 // Whether the result of the command has no name for `-o name` to print.
 bool is_nameless(const Invocation& call) {
     constexpr auto nameless = std::to_array<std::string_view>(
-        {"apply", "policy show", "export", "import", "act", "claim", "invite", "new", "openapi",
-         "backup", "restore", "journal check", "dev heal", "load", "acp", "mcp", "mcp config",
-         "cluster secret"});
+        {"apply",     "policy show", "export",      "import",       "act",        "claim",
+         "invite",    "new",         "openapi",     "backup",       "restore",    "journal check",
+         "dev heal",  "load",        "acp",         "mcp",          "mcp config", "cluster secret",
+         "task save", "task saved",  "task inputs", "task feedback"});
     const std::string_view name = call.command->name;
     const auto is_under = [&](std::string_view word) { return name.starts_with(word); };
     return std::ranges::find(nameless, name) != nameless.end() || is_under("sim ") ||
@@ -168,6 +191,7 @@ Error no_effect(const Invocation& call, std::string_view option, std::string_vie
 std::span<const OptionRule> option_rules() {
     static const std::vector<OptionRule> all = [] {
         std::vector<OptionRule> rules = command_rules();
+        std::ranges::move(task_option_rules(), std::back_inserter(rules));
         std::ranges::move(common_rules(), std::back_inserter(rules));
         return rules;
     }();
@@ -214,6 +238,12 @@ std::string unused_node_warning(const Invocation& call, std::span<const std::str
     if (describes_program && is_listed_in(flags, option)) {
         return fmt::format("--{} has no effect on starling {}; it sends no request to a node",
                            option, command.name);
+    }
+    const bool is_in_task = is_listed_in(commands_in_task, command.name) ||
+                            (command.name == "task offer" && call.has("name"));
+    if (is_in_task && is_listed_in(flags, option)) {
+        return fmt::format("--{} has no effect; a step goes to the node of its task's worker",
+                           option);
     }
     const bool has_both = is_listed_in(flags, "node") && is_listed_in(flags, "url");
     return has_both ? "--url has no effect with --node" : "";

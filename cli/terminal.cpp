@@ -112,6 +112,10 @@ void Terminal::error(const Error& error) {
     }
     const CatalogueEntry& entry = entry_of(error);
     line(err_, fmt::format("error {}: {}", entry.code, without_tokens(error.message)));
+    if (!error.cycle.empty()) {
+        line(err_, printable(fmt::format("  cycle: {} -> {}", fmt::join(error.cycle, " -> "),
+                                         error.cycle.front())));
+    }
     line(err_, "  try: " + without_tokens(next_step(error)));
     line(err_, fmt::format("  see: starling explain {}", entry.code));
 }

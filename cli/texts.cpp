@@ -1,6 +1,7 @@
 #include "cli/texts.hpp"
 
 #include "cli/bid_texts.hpp"
+#include "cli/task_steps/texts.hpp"
 #include "cli/terminal.hpp"
 #include "cli/vote_texts.hpp"
 #include "server/common/json.hpp"
@@ -225,6 +226,7 @@ std::string task_text(const Value& task) {
     if (!due.empty()) text += "  scheduled at " + due + "\n";
     if (!text_at(task, "worker").empty()) text += "  worker " + worker_text(task, "winner") + "\n";
     if (!note.empty()) text += "  progress " + note + "\n";
+    text += task_waits_text(task);
     const auto* map = task.as<Value::Map>();
     if (map != nullptr && map->contains("result")) {
         text += "  result " + cut(value_line(at(task, "result"))) + "\n";
@@ -236,6 +238,7 @@ std::string task_text(const Value& task) {
         text += fmt::format("  {} late results rejected\n", number_at(task, "stale_refused"));
     }
     if (flag_at(task, "partial")) text += "  some task replicas did not respond\n";
+    text += task_steps_text(task);
     const auto& bids = list_at(task, "bids");
     if (!bids.empty()) text += '\n' + bids_text(bids, number_at(task, "bids_omitted"));
     return text;
@@ -248,11 +251,11 @@ std::string tasks_text(const Value::List& tasks, std::uint64_t now_ms) {
     for (const Value& task : tasks) {
         const std::uint64_t offered = ms_since_1970(text_at(task, "offered_at")).value_or(now_ms);
         const auto age = std::chrono::milliseconds(now_ms - std::min(now_ms, offered));
-        rows.push_back(
-            {offered,
-             {text_at(task, "id").substr(0, brief_task_digits), duration_text(age),
-              shortened(printable(text_at(task, "skill")), skill_max), text_at(task, "state"),
-              shortened(brief_at(task, "winner"), node_max), printable(text_at(task, "why"))}});
+        rows.push_back({offered,
+                        {text_at(task, "id").substr(0, brief_task_digits), duration_text(age),
+                         shortened(printable(text_at(task, "skill")), skill_max),
+                         text_at(task, "state"), shortened(brief_at(task, "winner"), node_max),
+                         flag_at(task, "stuck") ? "stuck" : printable(text_at(task, "why"))}});
     }
     std::ranges::stable_sort(rows, std::greater(), [](const auto& row) { return row.first; });
     std::vector<std::vector<std::string>> shown{{"TASK", "AGE", "SKILL", "STATE", "NODE", "WHY"}};

@@ -145,8 +145,10 @@ Result<Exit> find_named(const Invocation& call, Terminal& terminal) {
 Result<Exit> count_tasks(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
+    const auto filters = task_filters(call, *client);
+    if (!filters) return tl::unexpected(filters.error());
     const auto page =
-        client->get("/v1/tasks" + task_query(call, {{"counts", "true"}, {"max", "1"}}));
+        client->get("/v1/tasks" + task_query(*filters, {{"counts", "true"}, {"max", "1"}}));
     if (!page) return tl::unexpected(page.error());
     return print(at(*page, "counts"), terminal, [](const Value& counts) {
         ListingRows rows{{"STATE", "TASKS"}};

@@ -7,13 +7,16 @@
 #include "cli/client/values.hpp"
 #include "cli/commands.hpp"
 #include "cli/commands/tasks.hpp"
+#include "cli/task_steps/step_client.hpp"
 #include "server/common/json.hpp"
+#include "server/common/moments.hpp"
 #include "server/common/places.hpp"
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
 #include "server/http/message.hpp"
 #include "server/http/server.hpp"
+#include <starling/task_step.hpp>
 
 #include <fmt/format.h>
 #include <sys/random.h>
@@ -37,6 +40,10 @@ constexpr Option prefer_option{
     "prefer", "RULE", "cheapest, fastest, confident, reliable, or weights: cost=1,seconds=0.1"};
 constexpr Option bid_within_option{"bid-within", "TIME",
                                    "how long to wait for bid functions, up to 30s (default 1s)"};
+
+constexpr Option offer_flag(std::string_view name, std::string_view value, std::string_view help) {
+    return {.name = name, .value = value, .help = help, .only_flag = true};
+}
 
 // With a key, an offer whose response was lost can be repeated.
 std::string fresh_key() {
@@ -83,14 +90,42 @@ Result<Value::Map> auction_of(const Invocation& call) {
                       {"agent", call.text("as")}};
 }
 
-Result<Value::Map> offer_of(const Invocation& call) {
+// Only the fields that are used, because nodes of earlier releases reject them.
+Result<void> add_start_and_check(const Invocation& call, const HttpClient& client,
+                                 Value::Map& body) {
+    if (call.has("at")) {
+        const auto now = std::chrono::system_clock::now().time_since_epoch();
+        const auto start = parse_coming_moment(
+            call.text("at"), static_cast<std::uint64_t>(now / std::chrono::milliseconds(1)));
+        if (!start) {
+            return failure(ErrorCode::invalid, "bad_option",
+                           fmt::format("--at: must be a time such as {}", coming_moment_forms),
+                           "starling help task offer");
+        }
+        body["at_ms"] = number_value(*start);
+    }
+    if (call.has("when") && !task_when(call.text("when"))) {
+        return failure(ErrorCode::invalid, "bad_option", "--when: must be done, failed or ended",
+                       "starling help task offer");
+    }
+    Value::List after;
+    for (const std::string& word : call.texts("after")) {
+        auto task = task_reference(word, client);
+        if (!task) return tl::unexpected(task.error());
+        after.emplace_back(std::move(*task));
+    }
+    if (!after.empty()) body["after"] = std::move(after);
+    for (const char* option : {"when", "check"}) {
+        if (call.has(option)) body[option] = call.text(option);
+    }
+    return {};
+}
+
+// Without the key and the fields about waiting, which a subtask does not have.
+Result<Value::Map> offer_of(const Invocation& call, const HttpClient& client) {
     auto auction = auction_of(call);
     if (!auction) return auction;
     Value::Map body = std::move(*auction);
-    body["key"] = call.has("key") ? call.text("key") : fresh_key();
-    body["wait"] = call.has("wait");
-    if (call.has("wait")) body["within"] = environment_value("STARLING_TASK_ID").value_or("");
-    if (call.has("wait") && call.timeout_given) body["timeout_ms"] = timeout_value(call);
     for (const auto& [option, field] :
          {std::pair{"deadline", "deadline_ms"}, std::pair{"run-limit", "run_limit_ms"},
           std::pair{"estimate", "estimate_ms"}}) {
@@ -104,7 +139,9 @@ Result<Value::Map> offer_of(const Invocation& call) {
     const auto attempts = call.number("attempts", 1, limits::task_failures);
     if (!attempts) return tl::unexpected(attempts.error());
     body["attempts"] = static_cast<std::int64_t>(*attempts);
-    if (const auto added = add_backoff(call, body); !added) return tl::unexpected(added.error());
+    const auto added =
+        add_backoff(call, body).and_then([&] { return add_start_and_check(call, client, body); });
+    if (!added) return tl::unexpected(added.error());
     return body;
 }
 
@@ -159,12 +196,35 @@ Result<Exit> print_task_end(const Invocation& call, const HttpClient& client, co
     return Exit::ok;
 }
 
+Result<Exit> offer_subtask(const Invocation& call, Terminal& terminal) {
+    auto steps = StepClient::open(terminal);
+    if (!steps) return tl::unexpected(steps.error());
+    const auto path = steps->node_path();
+    if (!path) return tl::unexpected(path.error());
+    auto body = offer_of(call, HttpClient(*path, call.timeout));
+    if (!body) return tl::unexpected(body.error());
+    const auto step =
+        steps->wait({{"name", call.text("name")}, {"kind", "subtask"}, {"task", std::move(*body)}});
+    if (!step) return tl::unexpected(step.error());
+    Value::Map task = map_of(at(*step, "details"));
+    if (auto error = task_end_error(task)) return tl::unexpected(std::move(*error));
+    const Value& result = at(*step, "value");
+    task["result"] = result;
+    print_value(task, result, call.has("raw") ? ValueForm::raw : ValueForm::line, terminal);
+    return Exit::ok;
+}
+
 Result<Exit> offer(const Invocation& call, Terminal& terminal) {
+    if (call.has("name")) return offer_subtask(call, terminal);
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto body = offer_of(call);
+    auto body = offer_of(call, *client);
     if (!body) return tl::unexpected(body.error());
-    const std::string key = text_at(*body, "key");
+    const std::string key = call.has("key") ? call.text("key") : fresh_key();
+    body->insert({{"key", key}, {"wait", call.has("wait")}});
+    if (call.has("wait")) (*body)["within"] = environment_value("STARLING_TASK_ID").value_or("");
+    if (call.has("wait") && call.timeout_given) (*body)["timeout_ms"] = timeout_value(call);
+    const auto pin = RunLog::pin();  // a later run would offer another task
     auto answer =
         call.has("wait") && !call.timeout_given
             ? await_task_end(*client, http_request_text("POST", "/v1/tasks", json_text(*body)),
@@ -269,6 +329,16 @@ const std::vector<Command> offer_table{
          {{"key", "KEY", "idempotency key: the same key refers to the same task for 24 h"},
           {"wait", "", "wait for the result and print it; only --timeout limits the wait"},
           raw_result_option,
+          offer_flag("name", "NAME",
+                     "in a task: offer a subtask as the step NAME, and wait for it"),
+          offer_flag("at", "TIME", "start no earlier than TIME, such as 10:00, or 5m for in 5m"),
+          {.name = "after",
+           .value = "ID",
+           .help = "start only after this task has ended; may be repeated",
+           .repeats = true,
+           .only_flag = true},
+          offer_flag("when", "done|failed|ended", "with --after: how they must end (default done)"),
+          offer_flag("check", "SKILL", "another agent with SKILL must accept the result"),
           require_option,
           prefer_option,
           bid_within_option,
@@ -283,11 +353,18 @@ const std::vector<Command> offer_table{
      .examples = {"starling task offer upper '{\"text\":\"hello\"}' --wait",
                   "starling task offer render - --key job-17 --deadline 10m < job.json",
                   "starling task offer sync 7 --attempts 9 --backoff 1s..5m --run-limit 1h",
-                  "starling task offer ocr scan.png --require '.gpu >= 16' --prefer fastest"},
-     .notes = "PAYLOAD is parsed like the VALUE of starling set. Offering a key again returns the "
-              "same result, or retries the task if it was dead-lettered. Exit code 7: the task was "
-              "dead-lettered (see starling dead show); 1: it was cancelled; 5: the key belongs to "
-              "a different task.",
+                  "starling task offer ocr scan.png --require '.gpu >= 16' --prefer fastest",
+                  "starling task offer link null --key link --after compile-a --after compile-b",
+                  "starling task offer write owls --at 2027-03-27T12:00:00Z --check review",
+                  "starling task offer pack item-1 --name pack-1"},
+     .notes =
+         "PAYLOAD is parsed like the VALUE of starling set. Offering a key again returns the "
+         "same result, or retries the task if it was dead-lettered. Exit code 7: the task was "
+         "dead-lettered (see starling dead show); 1: it was cancelled; 5: the key belongs to "
+         "a different task. The tasks in --after must exist. With --when done, the task is "
+         "dead-lettered unless all of them succeed; with failed, it runs only if one does not. "
+         "With --name, every run of a program of starling run gets the same subtask, and is "
+         "suspended as in starling task sleep. The subtask is cancelled when its parent ends.",
      .run = offer},
     {.name = "task quote",
      .group = "work",

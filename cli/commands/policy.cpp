@@ -162,8 +162,8 @@ constexpr std::string_view policy_notes =
     "\"conflicts\": {\"merge\": latest, max, min, union, owner or priority, \"negotiate\": TIME, "
     "\"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" may "
     "have \"contract\", \"keep\", \"notify\" and \"max_lag\". A skill under \"skills\" may have "
-    "\"contract\", \"prefer\", \"max_running\", \"rate\" and \"per\". docs/reference/policy.md "
-    "explains each field.";
+    "\"contract\", \"prefer\", \"max_running\", \"rate\", \"per\" and \"stuck_after\". "
+    "docs/reference/policy.md explains each field.";
 
 const std::vector<Command> policy_table{
     {.name = "apply",

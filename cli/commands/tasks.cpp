@@ -31,19 +31,19 @@ constexpr Option skill_option{.name = "skill",
                               .only_flag = true};
 
 // Every task of a listing; `partial` when some custodians did not answer.
-Result<Value::List> all_tasks(const Invocation& call, const HttpClient& client,
+Result<Value::List> all_tasks(const QueryFields& filters, const HttpClient& client,
                               const std::string& path, bool& partial) {
     return all_pages(
         client,
         [&](const std::string& after) {
-            const QueryFields cursor{{"after", after}};
-            return path + (path == task_path ? task_query(call, cursor) : query_of(cursor));
+            return path + task_query(filters, {{"after", after}});
         },
         [&](const Value& page) { partial = partial || flag_at(page, "partial"); });
 }
 
 // The newest tasks, up to --limit.
-Result<Value::List> newest_tasks(const Invocation& call, const HttpClient& client, bool& partial) {
+Result<Value::List> newest_tasks(const Invocation& call, const QueryFields& filters,
+                                 const HttpClient& client, bool& partial) {
     constexpr std::uint64_t page_max = 256;
     const auto most = call.number("limit", 1, INT64_MAX);
     if (!most) return tl::unexpected(most.error());
@@ -51,7 +51,7 @@ Result<Value::List> newest_tasks(const Invocation& call, const HttpClient& clien
     for (std::optional<std::string> after = ""; after && tasks.size() < *most;) {
         const std::string max = std::to_string(std::min(page_max, *most - tasks.size()));
         const auto page = client.get(
-            task_path + task_query(call, {{"newest", "true"}, {"max", max}, {"after", *after}}));
+            task_path + task_query(filters, {{"newest", "true"}, {"max", max}, {"after", *after}}));
         if (!page) return tl::unexpected(page.error());
         const auto& items = list_at(*page, "items");
         tasks.insert(tasks.end(), items.begin(), items.end());
@@ -92,9 +92,11 @@ std::string listing_text(const Value& listing) {
 Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string& path) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
+    const auto filters = path == task_path ? task_filters(call, *client) : QueryFields();
+    if (!filters) return tl::unexpected(filters.error());
     bool partial = false;
-    auto items = call.has("limit") ? newest_tasks(call, *client, partial)
-                                   : all_tasks(call, *client, path, partial);
+    auto items = call.has("limit") ? newest_tasks(call, *filters, *client, partial)
+                                   : all_tasks(*filters, *client, path, partial);
     if (!items) return tl::unexpected(items.error());
     const std::string skill = call.text("skill");
     if (path == dead_path && !skill.empty()) {
@@ -120,16 +122,15 @@ Result<Exit> list(const Invocation& call, Terminal& terminal, const std::string&
 }
 
 // The task that a key, an id or the beginning of an id names. The node resolves the first two.
-Result<std::string> task_named(const Invocation& call, const HttpClient& client,
+Result<std::string> task_named(const std::string& word, const HttpClient& client,
                                const std::string& path) {
     constexpr std::size_t digits = 32;
-    const std::string& word = call.words[0];
     const std::size_t slash = path == dead_path ? word.find('/') : std::string::npos;
     const bool is_beginning =
         word.size() < digits && word.find_first_not_of("0123456789abcdef") == std::string::npos;
     if (!is_beginning && slash == std::string::npos) return word;
     const auto keyed = client.get(fmt::format("{}/{}", task_path, percent_encoded(word)));
-    if (keyed && !word.empty()) return text_at(*keyed, "id");
+    if (keyed && !word.empty()) return path == task_path ? word : text_at(*keyed, "id");
     if (slash != std::string::npos) {
         return failure(ErrorCode::not_found, "task_not_found",
                        "no task has the key " + printable(word) + ", and there is no group " +
@@ -137,7 +138,7 @@ Result<std::string> task_named(const Invocation& call, const HttpClient& client,
                        "list the dead letters with starling dead ls");
     }
     bool partial = false;
-    const auto tasks = all_tasks(call, client, path, partial);
+    const auto tasks = all_tasks({}, client, path, partial);
     if (!tasks) return tl::unexpected(tasks.error());
     std::vector<std::string> ids;
     for (const Value& task : *tasks) {
@@ -162,13 +163,41 @@ Result<Exit> dead_ls(const Invocation& call, Terminal& terminal) {
     return list(call, terminal, dead_path);
 }
 
+// A subtask is a step or a wait of its parent, unless the parent ended before it. Other tasks cost
+// no second request. Nodes of earlier releases send no step_count.
+bool may_have_subtasks(const Value& task) {
+    const std::string state = text_at(task, "state");
+    if (at(task, "step_count").is_null() || text_at(task, "key").empty()) return false;
+    return number_at(task, "step_count") > 0 || !list_at(task, "waits").empty() ||
+           state == "dead" || state == "cancelled";
+}
+
+Value with_subtasks(const Value& task, const HttpClient& client) {
+    if (!may_have_subtasks(task)) return task;
+    const std::string id = text_at(task, "id");
+    bool partial = flag_at(task, "partial");
+    const auto followers = all_tasks({{"follows", id}}, client, task_path, partial);
+    Value::List subtasks;
+    for (const Value& each : followers.value_or(Value::List())) {
+        if (text_at(each, "parent") != id) continue;
+        Value::Map brief;
+        for (const char* field : {"id", "skill", "state", "why"}) brief[field] = at(each, field);
+        subtasks.emplace_back(std::move(brief));
+    }
+    Value::Map document = map_of(task);
+    if (!subtasks.empty()) document["subtasks"] = std::move(subtasks);
+    document["partial"] = partial || !followers;
+    return document;
+}
+
 Result<Exit> show(const Invocation& call, Terminal& terminal, const std::string& path) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto id = task_named(call, *client, path);
+    const auto id = task_named(call.words[0], *client, path);
     if (!id) return tl::unexpected(id.error());
-    return print_named(*client, client->get(path + "/" + percent_encoded(*id)), terminal,
-                       task_text);
+    const auto task = client->get(path + "/" + percent_encoded(*id));
+    if (!task) return tl::unexpected(task.error());
+    return print_named(*client, with_subtasks(*task, *client), terminal, task_text);
 }
 
 Result<Exit> task_show(const Invocation& call, Terminal& terminal) {
@@ -207,6 +236,30 @@ bool has_group(const HttpClient& client, const std::string& name) {
     return groups && std::ranges::any_of(list_at(*groups, "items"), is_named);
 }
 
+std::string requeued_graph_text(const Value& requeued) {
+    const auto& tasks = list_at(requeued, "tasks");
+    std::string text;
+    for (const Value& each : tasks) {
+        if (const auto* id = each.as<std::string>()) text += *id + "  requeued\n";
+    }
+    const auto more = number_at(requeued, "count") - static_cast<std::int64_t>(tasks.size());
+    return more > 0 ? text + fmt::format("and {} more\n", more) : text;
+}
+
+Result<Exit> requeue_graph(const Invocation& call, const HttpClient& client, Terminal& terminal) {
+    const std::string& word = call.words[0];  // with a slash it is a key, never a dead event
+    const auto id =
+        word.find('/') == std::string::npos ? task_named(word, client, dead_path) : word;
+    if (!id) return tl::unexpected(id.error());
+    const auto requeued = client.post(
+        fmt::format("{}/{}/requeue-graph", dead_path, percent_encoded(*id)), Value::Map{});
+    if (!requeued || call.format != Format::name) {
+        return print(requeued, terminal, requeued_graph_text);
+    }
+    for (const Value& each : list_at(*requeued, "tasks")) terminal.item({{"id", each}}, {});
+    return Exit::ok;
+}
+
 Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -217,8 +270,9 @@ Result<Exit> dead_requeue(const Invocation& call, Terminal& terminal) {
                 return fmt::format("{} events will be redelivered", number_at(changed, "events"));
             });
     }
+    if (call.has("dependents")) return requeue_graph(call, *client, terminal);
     if (auto exit = run_on_dead_event(DeadEventAction::requeue, call, terminal)) return *exit;
-    const auto id = task_named(call, *client, dead_path);
+    const auto id = task_named(call.words[0], *client, dead_path);
     if (!id) return tl::unexpected(id.error());
     const std::string target = fmt::format("{}/{}/requeue", dead_path, percent_encoded(*id));
     const auto requeued = client->post(target, Value::Map{});
@@ -235,7 +289,7 @@ Result<Exit> dead_drop(const Invocation& call, Terminal& terminal) {
     if (auto exit = run_on_dead_event(DeadEventAction::drop, call, terminal)) return *exit;
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto id = task_named(call, *client, dead_path);
+    const auto id = task_named(call.words[0], *client, dead_path);
     if (!id) return tl::unexpected(id.error());
     const std::string target = fmt::format("{}/{}", dead_path, percent_encoded(*id));
     return print(client->remove(target, Value::Map{}), terminal,
@@ -245,7 +299,7 @@ Result<Exit> dead_drop(const Invocation& call, Terminal& terminal) {
 Result<Exit> cancel(const Invocation& call, Terminal& terminal) {
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    const auto id = task_named(call, *client, task_path);
+    const auto id = task_named(call.words[0], *client, task_path);
     if (!id) return tl::unexpected(id.error());
     Value::Map fields{{"reason", call.text("reason")}};
     if (call.has("as")) fields["agent"] = call.text("as");
@@ -265,12 +319,13 @@ const std::vector<Command> task_table{
            "waiting, open, awarded, running, done, dead or cancelled; several with commas"},
           {"limit", "N", "show only the newest N tasks (default all)"}}),
      .examples = {"starling task ls --state waiting", "starling task ls --skill render",
-                  "starling task ls --agent pricing --limit 20", "starling task ls -o jsonl"},
+                  "starling task ls --agent pricing --limit 20", "starling task ls -o jsonl",
+                  "starling task ls --stuck", "starling task ls --follows job-17"},
      .notes = "Commands that take a task id also accept a prefix of it, or the task's key.",
      .run = task_ls},
     {.name = "task show",
      .group = "work",
-     .summary = "show a task with its worker, attempts, bids and result",
+     .summary = "show a task with its attempts, steps, waits, bids and result",
      .usage = "ID",
      .examples = {"starling task show 0f3a..."},
      .run = task_show},
@@ -311,11 +366,15 @@ const std::vector<Command> task_table{
      .group = "work",
      .summary = "retry a dead-lettered task or event with a full set of attempts",
      .usage = "ID",
-     .options = {{"all", "", "treat ID as a consumer group and retry all events that it rejected"}},
+     .options = {{"all", "", "treat ID as a consumer group and retry all events that it rejected"},
+                 {.name = "dependents",
+                  .value = "",
+                  .help = "also retry the tasks that were dead-lettered because they depend on it",
+                  .only_flag = true}},
      .examples = {"starling dead requeue 0f3a...", "starling dead requeue parse/line-17",
-                  "starling dead requeue parse --all"},
+                  "starling dead requeue parse --all", "starling dead requeue link --dependents"},
      .notes = "To requeue all tasks: starling dead ls -o name | xargs -n1 starling dead requeue. "
-              "A dead event is named GROUP/EVENT_ID.",
+              "A task keeps its steps. A dead event is named GROUP/EVENT_ID.",
      .run = dead_requeue},
     {.name = "dead drop",
      .group = "work",
@@ -349,23 +408,42 @@ std::vector<Option> task_filters_and(std::vector<Option> options) {
         {skill_option, filter("agent", "AGENT", "only tasks that this agent offered or won"),
          filter("at", "NODE", "only tasks that were offered or won at this node"),
          filter("trace", "ID", "only tasks of this trace"),
-         filter("match", "TEXT",
-                "only tasks with this text in their skill, key, agents or nodes")});
+         filter("match", "TEXT", "only tasks with this text in their skill, key, agents or nodes"),
+         filter("stuck", "", "only tasks without progress for their skill's stuck_after"),
+         filter("follows", "ID", "only the subtasks and dependents of this task")});
     return options;
 }
 
-std::string task_query(const Invocation& call, QueryFields fields) {
-    fields.insert(fields.end(), {{"state", call.text("state")},
-                                 {"skill", call.text("skill")},
-                                 {"agent", call.text("agent")},
-                                 {"node", call.text("at")},
-                                 {"trace", call.text("trace")},
-                                 {"q", call.text("match")}});
-    return query_of(fields);
+Result<QueryFields> task_filters(const Invocation& call, const HttpClient& client) {
+    const auto followed =
+        call.has("follows") ? task_reference(call.text("follows"), client) : std::string();
+    if (!followed) return tl::unexpected(followed.error());
+    return QueryFields{{"state", call.text("state")},
+                       {"skill", call.text("skill")},
+                       {"agent", call.text("agent")},
+                       {"node", call.text("at")},
+                       {"trace", call.text("trace")},
+                       {"q", call.text("match")},
+                       {"stuck", call.has("stuck") ? "true" : ""},
+                       {"follows", *followed}};
+}
+
+std::string task_query(QueryFields filters, const QueryFields& more) {
+    filters.insert(filters.end(), more.begin(), more.end());
+    return query_of(filters);
+}
+
+Result<std::string> task_reference(const std::string& word, const HttpClient& client) {
+    // An unset shell variable must not select a task.
+    if (word.empty()) {
+        return failure(ErrorCode::invalid, "task_malformed", "the id or key of a task is empty",
+                       "starling task ls shows the ids");
+    }
+    return task_named(word, client, task_path);
 }
 
 Result<std::string> task_target(const Invocation& call, const HttpClient& client) {
-    return task_named(call, client, task_path).map([](const std::string& id) {
+    return task_named(call.words[0], client, task_path).map([](const std::string& id) {
         return fmt::format("{}/{}", task_path, percent_encoded(id));
     });
 }

@@ -55,7 +55,8 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
                                 fmt::format("the program was killed by signal {}", end.number));
         case ProgramEnd::How::output_too_long:
             return unsuccessful("reject",
-                                fmt::format("the program printed more than {} bytes", printed_max));
+                                fmt::format("the program printed more than {} bytes{}", printed_max,
+                                            setup.is_mail ? "; a reply has at most 32 KiB" : ""));
         case ProgramEnd::How::over_limit:
             return unsuccessful("failed", "the program exceeded --limit");
         case ProgramEnd::How::halted:
@@ -67,8 +68,8 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
         const auto wait = parse_duration(without_newline(end.output));
         return {{"end", "retry"}, {"after_ms", std::int64_t{wait ? wait->count() : 1000}}};
     }
-    if (end.number != 0) {
-        return unsuccessful(setup.retries_exit_codes ? "failed" : "reject",
+    if (end.number != 0) {  // a rejected message cannot be requeued
+        return unsuccessful(setup.retries_exit_codes || setup.is_mail ? "failed" : "reject",
                             end.last_words.empty() ? fmt::format("exit code {}", end.number)
                                                    : printable(end.last_words));
     }
@@ -76,14 +77,12 @@ Value::Map report_of_end(ProgramEnd end, const EventRunner::Setup& setup) {
     return {{"end", "done"}, {"output", printed_value(std::move(end.output)).value}};
 }
 
-// The same report with the fields of a mailbox. A rejected message could not be requeued, so a
-// program's error is a failed attempt instead.
+// The same report with the fields of a mailbox.
 Value::Map mail_report(Value::Map report) {
     for (const auto& [from, to] :
          {std::pair("output", "reply"), std::pair("after_ms", "again_ms")}) {
         if (auto field = report.extract(from)) report[to] = std::move(field.mapped());
     }
-    if (report["end"] == Value("reject")) report["end"] = "failed";
     return report;
 }
 
@@ -271,7 +270,9 @@ void EventRunner::handle(Slot& slot, KeptProgram& kept) {
     if (ending_ && report["end"] != Value("done")) return;  // I3
     Result<Value> answer = deliver(slot.delivery->id, report);
     if (!answer && answer.error().changed == Changed::no && !ending_) {
-        report = unsuccessful("reject", "the node rejected the output: " + answer.error().message);
+        const bool is_final = !setup_.is_mail || answer.error().name == "value_too_long";
+        report = unsuccessful(is_final ? "reject" : "failed",
+                              "the node rejected the output: " + answer.error().message);
         answer = deliver(slot.delivery->id, report);
     }
     const bool counts = answer && flag_at(*answer, "counts");

@@ -52,9 +52,10 @@ void LastWords::finish() {
 void LastWords::keep(std::string_view text) {
     for (const char each : text) {
         if (each == '\n' || each == '\r') {
-            // The two lines that follow an error of starling itself do not give its cause.
+            // The lines that follow an error of starling itself do not give its cause.
             const bool is_hint = last_.starts_with("error E") &&
-                                 (next_.starts_with("  try: ") || next_.starts_with("  see: "));
+                                 (next_.starts_with("  try: ") || next_.starts_with("  see: ") ||
+                                  next_.starts_with("  cycle: "));
             if (!next_.empty() && !is_hint) last_ = next_;
             next_.clear();
         } else if (next_.size() < line_max) {

@@ -3,6 +3,7 @@
 #include "cli/exec/child_end.hpp"
 #include "cli/exec/group_guard.hpp"
 #include "cli/exec/programs.hpp"
+#include "cli/task_steps/run_log.hpp"
 #include "server/common/descriptor.hpp"
 #include "server/common/words.hpp"
 
@@ -131,6 +132,7 @@ Result<bool> wait_for_grant(const LeaseKeeper& keeper, const Signals& signals) {
 Result<TenantEnd> run_tenant(const std::vector<std::string>& words,
                              const std::vector<std::string>& variables, const LeaseKeeper& keeper,
                              const Signals& signals) {
+    const auto pin = RunLog::pin();  // a suspension would release the lease
     const auto tenant = Tenant::start(words, environment_with(variables));
     if (!tenant) return tl::unexpected(tenant.error());
     // The guard inherits the connection, so the node releases the lease only after the kill.

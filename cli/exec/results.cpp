@@ -34,6 +34,7 @@ bool Results::keep(const Value& task, const Value& result) const {
     const Value kept = Value::Map{{"id", text_at(task, "id")},
                                   {"skill", text_at(task, "skill")},
                                   {"payload", at(task, "payload")},
+                                  {"feedback", at(task, "feedback")},
                                   {"result", result}};
     return write_text(path_of(text_at(task, "id")), json_text(kept) + "\n").has_value();
 }
@@ -45,6 +46,7 @@ std::optional<Value> Results::find(const Value& task) const {
     const auto kept = text ? json_value(*text) : Result<Value>(Value());
     if (!kept || text_at(*kept, "id") != id) return std::nullopt;
     if (json_text(at(*kept, "payload")) != json_text(at(task, "payload"))) return std::nullopt;
+    if (at(*kept, "feedback") != at(task, "feedback")) return std::nullopt;  // it was rejected
     return at(*kept, "result");
 }
 

@@ -24,7 +24,7 @@ public:
     // `task` as it was assigned.  False: it could not be written.
     [[nodiscard]] bool keep(const Value& task, const Value& result) const;
 
-    // The result kept for a task of this id with the same payload.
+    // The result kept for a task of this id with the same payload and feedback.
     [[nodiscard]] std::optional<Value> find(const Value& task) const;
     void forget(const std::string& task) const;
 

@@ -11,6 +11,7 @@
 #include "cli/exec/runner.hpp"
 #include "cli/exec/worker.hpp"
 #include "cli/signals.hpp"
+#include "cli/task_steps/run_log.hpp"
 #include "cli/typed.hpp"
 #include "server/common/json.hpp"
 #include "server/common/places.hpp"
@@ -19,7 +20,9 @@
 #include "server/http/message.hpp"
 
 #include <fmt/format.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <csignal>
 #include <utility>
 #include <vector>
@@ -117,6 +120,16 @@ Result<std::vector<std::string>> words_of(const Invocation& call) {
     return all;
 }
 
+// A program takes seven descriptors here, and the usual limit is 1,024. Programs inherit the limit,
+// and a huge one slows some of them down.
+void make_room_for_programs() {
+    constexpr rlim_t wanted = 4096;
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) return;
+    limit.rlim_cur = std::min(wanted, limit.rlim_max);
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (answers_consultations(call)) return run_consultations(call, terminal);
     if (call.has("on") || call.has("on-mail")) return run_events(call, terminal);
@@ -133,6 +146,8 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     if (!limit) return tl::unexpected(limit.error());
     const auto grace = duration_option(call, "grace", true);
     if (!grace) return tl::unexpected(grace.error());
+    const auto suspend_after = duration_option(call, "suspend-after", true);
+    if (!suspend_after) return tl::unexpected(suspend_after.error());
     auto words = words_of(call);
     if (!words) return tl::unexpected(words.error());
     const auto terms = worker_parameters(call);
@@ -140,7 +155,8 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
     auto bid_words = call.has("bid-with") ? Programs::check({call.text("bid-with")})
                                           : std::vector<std::string>();
     if (!bid_words) return tl::unexpected(bid_words.error());
-    const auto signals = Signals::block({SIGINT, SIGTERM});  // before the first thread
+    make_room_for_programs();
+    const auto signals = Signals::block({SIGINT, SIGTERM, run_log_signal});  // before any thread
     if (!signals) return tl::unexpected(signals.error());
     const auto status = client->get("/v1/status");
     if (!status) return tl::unexpected(status.error());
@@ -158,7 +174,8 @@ Result<Exit> run(const Invocation& call, Terminal& terminal) {
                             .report_of = report_of,
                             .session = session,
                             .limit = *limit,
-                            .bid_words = std::move(*bid_words)};
+                            .bid_words = std::move(*bid_words),
+                            .suspend_after = *suspend_after};
     Worker worker(*client, work, results_of(*client, text_at(*status, "mesh"), call.text("skill")),
                   terminal);
     return serve_with(worker, *client, call, {target, "tasks", *grace}, *signals);
@@ -189,6 +206,8 @@ const std::vector<Command> run_table{
            .value = "PROGRAM",
            .help = "with --skill: a program that reads each payload and prints a bid as JSON",
            .only_flag = true},
+          {"suspend-after", "TIME", "with --skill: suspend a task that has only waited for TIME",
+           "10s"},
           {"on", "TYPE", "the event type to handle, or a pattern such as log.*"},
           {"group", "NAME", "with --on: the consumer group; its consumers divide the events"},
           {"out", "TYPE", "with --on: publish the program's output as an event of this type"},
@@ -237,6 +256,7 @@ const std::vector<Command> run_table{
          "environment has STARLING_TASK_ID, STARLING_SKILL, STARLING_NODE and STARLING_SOCKET, and "
          "STARLING_BEHIND=1 if the node is still missing state that the task depends on. While the "
          "program waits for a subtask (starling task offer --wait), its slot can run other tasks. "
+         "To resume a task where it stopped, see starling help task step and task sleep. "
          "If its work is cancelled, reassigned or timed out, it receives SIGTERM, then SIGKILL 2 s "
          "later. On SIGTERM the worker takes no new work and waits for up to --grace; a second "
          "signal kills the programs at once. Neither costs an attempt. If the node restarts, the "

@@ -1,5 +1,6 @@
 #include "cli/exec/runner.hpp"
 
+#include "cli/task_steps/run_log.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/lasting.hpp"
@@ -73,6 +74,10 @@ private:
 
     void on_signal(const Signals& signals) {
         while (const auto number = signals.take()) {
+            if (*number == run_log_signal) {
+                runner_.on_run_log();
+                continue;
+            }
             is_over_ = is_over_ || is_draining_ || *number != SIGTERM;
             if (std::exchange(is_draining_, true)) continue;
             runner_.drain(impatient_);

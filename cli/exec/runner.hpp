@@ -43,6 +43,9 @@ public:
     // The node is gone, and has forgotten what is in flight.
     virtual void on_node_lost() = 0;
 
+    // A program has sent run_log_signal (cli/task_steps/run_log.hpp).
+    virtual void on_run_log() {}
+
     // Starts no further program, and tells the node through `client` that this is a clean stop.
     virtual void drain(const HttpClient& client) = 0;
 

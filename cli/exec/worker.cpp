@@ -2,6 +2,7 @@
 
 #include "cli/causes/traces.hpp"
 #include "server/common/json.hpp"
+#include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 #include "server/http/lasting.hpp"
 
@@ -20,6 +21,25 @@ using ReportClock = std::chrono::steady_clock;
 constexpr auto reported_within = std::chrono::seconds(5);  // once the worker leaves
 constexpr const char* worker_stopped = "stopped: the worker is shutting down";
 
+// Each program that waits lends its slot to another one. Beyond this many, they suspend at once.
+constexpr std::size_t waiting_programs_max = 64;
+
+// The shorter of the task's run limit and the worker's timeout. Zero means none.
+std::chrono::milliseconds timeout_of(const Value& task, std::chrono::milliseconds of_worker) {
+    const std::chrono::milliseconds limit(number_at(task, "run_limit_ms"));
+    if (limit.count() == 0) return of_worker;
+    return of_worker.count() == 0 ? limit : std::min(limit, of_worker);
+}
+
+// A program that only waits is suspended shortly before its timeout. Returns that time in
+// milliseconds of the steady clock, which all processes of a machine share, or zero.
+std::int64_t suspension_deadline(std::chrono::milliseconds timeout) {
+    if (timeout.count() == 0) return 0;
+    const auto margin = std::min<std::chrono::milliseconds>(std::chrono::seconds(5), timeout / 2);
+    return (ReportClock::now().time_since_epoch() + timeout - margin) /
+           std::chrono::milliseconds(1);
+}
+
 const char* stop_text(const std::string& why) {
     if (why == "cancelled") return "stopped: the task was cancelled or dead-lettered";
     if (why == "run_limit") return "stopped: the program exceeded its timeout";
@@ -29,6 +49,26 @@ const char* stop_text(const std::string& why) {
 
 Report stopped_report(const char* why) {
     return {"fail", {{"reason", why}, {"retry", true}}, why, true};
+}
+
+Report suspended_report(Value::List waits) {
+    const auto* first = waits.front().as<std::string>();
+    std::string said = "suspended: it waits for " + (first == nullptr ? "" : printable(*first));
+    if (waits.size() > 1) said += fmt::format(" and {} more", waits.size() - 1);
+    return {"suspend", {{"names", std::move(waits)}}, std::move(said), true};
+}
+
+// The report that takes the place of one that the node has refused.
+Report report_instead_of(const Report& refused, const Error& why) {
+    if (refused.action == "finish") {  // no attempt would fare better
+        const std::string reason = "the result cannot be stored: " + why.message;
+        return {"fail", {{"reason", reason}, {"retry", false}}, reason};
+    }
+    const std::string reason = "the task could not be suspended: " + why.message;
+    Report report{"fail", {{"reason", reason}, {"retry", true}}, reason};
+    // A later award has not opened the waits. A delay makes that cost no attempt.
+    if (why.name == "wait_unknown") report.body["retry_after_ms"] = std::int64_t{1};
+    return report;
 }
 
 // Another worker of the same node may have finished the task. A node that has restarted may have
@@ -72,8 +112,16 @@ void Worker::begin(const Value& task) {
     std::unique_lock held(lock_);
     for (Run& run : runs_) {
         if (run.id != id || run.done || run.stopped) continue;
+        if (run.log && !run.log->continues(run.task, task)) {  // I6
+            run.why = "stopped: the task starts again with the steps of another attempt";
+            run.stopped = true;
+            run.halt.ask();
+            continue;
+        }
         run.epoch = text_at(task, "epoch");
+        run.later = task;
         run.lost = false;
+        log_award(run);
         changed_.notify_all();
         return;
     }
@@ -109,6 +157,31 @@ void Worker::on_node_lost() {
     for (Run& run : runs_) run.lost = true;
 }
 
+void Worker::on_run_log() {
+    const std::scoped_lock held(lock_);
+    for (Run& run : runs_) {
+        if (!run.log || !run.has_slot || run.stopped || !run.waits.empty() || ending_) continue;
+        if (run.log->has("lost", run.epoch)) {
+            run.why = stop_text("lost");
+            run.stopped = true;
+        } else {
+            run.waits = run.log->waits_to_suspend();
+        }
+        if (run.stopped || !run.waits.empty()) run.halt.ask();  // I5
+    }
+}
+
+// REQUIRES: the lock is held.
+void Worker::log_award(const Run& run) const {
+    if (!run.log) return;
+    const std::string node = node_variable(client_.path());
+    run.log->append("award", Value::Map{{"id", run.id},
+                                        {"epoch", run.epoch},
+                                        {"node", node.substr(node.find('=') + 1)},
+                                        {"suspend_after_ms", run.suspend_after.count()},
+                                        {"suspend_by_ms", run.suspend_by_ms}});
+}
+
 void Worker::drain(const HttpClient& client) {
     {
         const std::scoped_lock held(lock_);
@@ -139,6 +212,7 @@ void Worker::perform(Run& run) {
         is_overtaken = answer.has_value() && report.action != "finish" && !is_latest;
         run.is_unwanted = leaving_;
         run.done = !is_overtaken;
+        run.log.reset();
     }
     changed_.notify_all();
     ring();
@@ -154,6 +228,7 @@ Report Worker::report_on(Run& run) {
         return report;
     }
     if (const char* why = take_slot(run)) return stopped_report(why);
+    const std::string log = open_log(run);
     const Value& task = run.task;
     std::vector<std::string> variables{
         "STARLING_TASK_ID=" + run.id, "STARLING_SKILL=" + text_at(task, "skill"),
@@ -161,16 +236,34 @@ Report Worker::report_on(Run& run) {
     const auto* behind = at(task, "behind").as<bool>();
     if (behind != nullptr && *behind) variables.emplace_back("STARLING_BEHIND=1");
     variables.push_back("STARLING_SCHEDULED_AT=" + text_at(task, "scheduled_at"));
-    std::chrono::milliseconds limit(number_at(task, "run_limit_ms"));
-    if (limit.count() == 0 || (work_.limit.count() > 0 && work_.limit < limit)) limit = work_.limit;
+    variables.push_back(fmt::format("{}={}", run_log_variable, log));
+    const std::chrono::milliseconds limit = timeout_of(task, work_.limit);
     ProgramEnd end =
         programs_.run(json_text(at(task, "payload")) + "\n", variables, limit, &run.halt);
     const bool halted = end.how == ProgramEnd::How::halted;
     const std::scoped_lock held(lock_);
     --taken_;
     run.has_slot = false;
+    if (run.log) run.log->release(RunLog::Mark::program);
+    run.halt.reset();
     changed_.notify_all();
+    Value::List waits = std::exchange(run.waits, {});
+    if (halted && !waits.empty() && !run.stopped) return suspended_report(std::move(waits));
     return halted ? stopped_report(run.why) : work_.report_of(std::move(end));
+}
+
+// Returns the log's address for the program. It is empty if the task has no key.
+std::string Worker::open_log(Run& run) {
+    const std::scoped_lock held(lock_);
+    if (run.later) run.task = std::move(*run.later);
+    run.later.reset();
+    if (text_at(run.task, "key").empty()) return {};
+    const bool is_crowded = taken_ > work_.slots + waiting_programs_max;
+    run.suspend_after = is_crowded ? std::chrono::milliseconds() : work_.suspend_after;
+    run.suspend_by_ms = suspension_deadline(timeout_of(run.task, work_.limit));
+    std::string address = run.log.emplace(RunLog::create(run.task)).address();
+    log_award(run);
+    return address;
 }
 
 // I1.  Why the program does not begin any more; null: it has a slot.
@@ -209,10 +302,9 @@ Result<Value> Worker::deliver(Run& run, Report& report) {
         held.unlock();
         report.body["epoch"] = epoch;
         Result<Value> answer = post(run.id, report);
-        if (!answer && report.action == "finish" && !passes(answer.error()) &&
-            answer.error().changed == Changed::no) {  // no attempt would fare better
-            const std::string reason = "the result cannot be stored: " + answer.error().message;
-            report = {"fail", {{"reason", reason}, {"retry", false}}, reason};
+        if (!answer && (report.action == "finish" || report.action == "suspend") &&
+            !passes(answer.error()) && answer.error().changed == Changed::no) {
+            report = report_instead_of(report, answer.error());
             continue;
         }
         if (answer && !flag_at(*answer, "counts") && unsure && was_accepted(run, report.body)) {

@@ -11,6 +11,9 @@
 //       is assigned again is answered from there.
 //   I3  After halt() or kill(), only results are reported. The node hands the other tasks back.
 //   I4  Two programs never run for one task at the same time.
+//   I5  A program that only waits is stopped before its task is suspended, so it has ended when the
+//       node frees its slot.
+//   I6  A program goes on under a later award only if no other worker made progress in between.
 //
 // One thread calls the public methods; programs run in threads of their own.
 #pragma once
@@ -19,12 +22,14 @@
 #include "cli/exec/programs.hpp"
 #include "cli/exec/results.hpp"
 #include "cli/exec/runner.hpp"
+#include "cli/task_steps/run_log.hpp"
 #include "cli/terminal.hpp"
 #include "server/http/client.hpp"
 #include <starling/value.hpp>
 
 #include <chrono>
 #include <list>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -33,7 +38,7 @@ namespace starling::cli {
 
 // The end of an attempt: the request to the node, and the line that is printed.
 struct Report {
-    std::string action;  // finish, fail or decline
+    std::string action;  // finish, fail, decline or suspend
     Value::Map body;
     std::string said;
     bool halted = false;  // whoever asked for that knows that it does not count
@@ -50,6 +55,7 @@ public:
         std::string session{};                 // of its stream
         std::chrono::milliseconds limit{};     // of one program; zero: none
         std::vector<std::string> bid_words{};  // the program that bids; empty: none
+        std::chrono::milliseconds suspend_after{};
     };
 
     Worker(const HttpClient& client, const Work& work, Results results, Terminal& terminal);
@@ -57,6 +63,7 @@ public:
 
     void take(std::string_view event, const Value& document) override;
     void on_node_lost() override;
+    void on_run_log() override;
 
     // A report that fails is repeated for a few seconds more; then its file is enough.
     void drain(const HttpClient& client) override;
@@ -76,12 +83,19 @@ private:
         const char* why = "";
         std::thread thread{};
         Halt halt{};
+        std::optional<Value> later{};  // an assignment that replaces `task` for the next program
+        std::optional<RunLog> log{};   // of the latest program, if the task has a key
+        std::chrono::milliseconds suspend_after{};
+        std::int64_t suspend_by_ms = 0;
+        Value::List waits{};  // the program is being stopped to suspend the task on these
     };
 
     void begin(const Value& task);
     void end(const Value& stop);
     void perform(Run& run);
     [[nodiscard]] Report report_on(Run& run);
+    [[nodiscard]] std::string open_log(Run& run);
+    void log_award(const Run& run) const;
     [[nodiscard]] const char* take_slot(Run& run);
     [[nodiscard]] Result<Value> deliver(Run& run, Report& report);
     [[nodiscard]] Result<Value> post(const std::string& id, const Report& report) const;

@@ -45,6 +45,7 @@ constexpr auto set_variables = std::to_array<Variable>({
     {"STARLING_NODE", "the node that the command uses, so that the program uses the same one"},
     {"STARLING_SOCKET", "the path of that node's socket; empty if the node is remote"},
     {"STARLING_TASK_ID", "the current task; tasks that the program offers become its subtasks"},
+    {"STARLING_TASK_RUN", "how starling task step and the commands like it find their worker"},
     {"STARLING_SKILL", "the skill that the task needs"},
     {"STARLING_SCHEDULED_AT", "the due time of a task that a schedule made; otherwise empty"},
     {"STARLING_FEATURE", "the feature to compute, with starling feature serve"},

@@ -3,6 +3,7 @@
 
 #include "cli/client/asking.hpp"
 #include "cli/client/values.hpp"
+#include "cli/inbox/asking.hpp"
 #include "cli/inbox/question_texts.hpp"
 #include "cli/inbox/review.hpp"
 #include "cli/typed.hpp"
@@ -96,40 +97,8 @@ Result<Value> await_question_end(const Invocation& call, const HttpClient& clien
     return *end;
 }
 
-Result<Exit> print_question_end(const Result<Value>& ended, Terminal& terminal) {
-    if (!ended) return tl::unexpected(ended.error());
-    const Value& answer = (*ended)["answer"];
-    const bool is_text = terminal.format() == Format::text;
-    if (is_text) terminal.note(question_end_text(*ended));
-    if (!is_text || !answer.is_null())
-        print_value(map_of(*ended), answer, ValueForm::line, terminal);
-    return answer.is_null() ? Exit::no_quorum : Exit::ok;
-}
-
-Result<Value> question_body(const Invocation& call) {
-    const auto within = duration_of(call, "within");
-    if (!within) return tl::unexpected(within.error());
-    std::vector<std::string> options;
-    for (const std::string& list : call.texts("options")) {
-        for (std::string& option : split(list, ',')) options.push_back(std::move(option));
-    }
-    Value::List keys;
-    for (const std::string& key : call.texts("key")) keys.emplace_back(Value::Map{{"key", key}});
-    Value::Map body{{"question", call.words[0]}, {"options", texts_value(options)},
-                    {"within_ms", *within},      {"to", call.text("to")},
-                    {"id", call.text("id")},     {"agent", call.text("as")},
-                    {"keys", std::move(keys)}};
-    for (const std::string name : {"default", "details"}) {
-        if (!call.has(name)) continue;
-        auto value = answer_of_word(call, call.text(name), name == "default" && !options.empty());
-        if (!value) return value;
-        body[name] = std::move(*value);
-    }
-    return Value(std::move(body));
-}
-
 Result<Exit> inbox_ask(const Invocation& call, Terminal& terminal) {
-    const auto body = question_body(call);
+    const auto body = question_body(call, call.words[0]);
     if (!body) return tl::unexpected(body.error());
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
@@ -287,16 +256,10 @@ const std::vector<Command> inbox_table{
      .group = "agreement",
      .summary = "ask a person, and print the answer",
      .usage = "QUESTION",
-     .options = {{"options", "A,B", "the possible answers; without them any value is an answer", "",
-                  0, true},
-                 {"default", "ANSWER", "the answer that applies if the question expires"},
-                 {"within", "TIME", "how long people have to answer", "24h"},
-                 {"to", "NAME", "the only person who may answer"},
-                 {"id", "ID", "idempotency key: asking again waits for the same question"},
-                 {"as", "AGENT", "the asking agent"},
-                 {"key", "KEY", "evidence: a key with its current value; repeatable", "", 0, true},
-                 {"details", "VALUE", "evidence: any value"},
-                 {"no-wait", "", "print the id instead of waiting for the answer"}},
+     .options =
+         options_and({{"id", "ID", "idempotency key: asking again waits for the same question"},
+                      {"no-wait", "", "print the id instead of waiting for the answer"}},
+                     question_options),
      .examples = {"starling inbox ask 'refund o-17?' --options yes,no --default no --within 1h"},
      .notes = "Standard error says who answered, or that the question expired and its default "
               "applies. Exit code 6: it ended without an answer and without a default. The "
@@ -315,6 +278,38 @@ const std::vector<Command> inbox_table{
 };
 
 }  // namespace
+
+Result<Exit> print_question_end(const Result<Value>& ended, Terminal& terminal) {
+    if (!ended) return tl::unexpected(ended.error());
+    const Value& answer = (*ended)["answer"];
+    const bool is_text = terminal.format() == Format::text;
+    if (is_text) terminal.note(question_end_text(*ended));
+    if (!is_text || !answer.is_null())
+        print_value(map_of(*ended), answer, ValueForm::line, terminal);
+    return answer.is_null() ? Exit::no_quorum : Exit::ok;
+}
+
+Result<Value> question_body(const Invocation& call, const std::string& text) {
+    const auto within = duration_of(call, "within");
+    if (!within) return tl::unexpected(within.error());
+    std::vector<std::string> options;
+    for (const std::string& list : call.texts("options")) {
+        for (std::string& option : split(list, ',')) options.push_back(std::move(option));
+    }
+    Value::List keys;
+    for (const std::string& key : call.texts("key")) keys.emplace_back(Value::Map{{"key", key}});
+    Value::Map body{{"question", text},         {"options", texts_value(options)},
+                    {"within_ms", *within},     {"to", call.text("to")},
+                    {"agent", call.text("as")}, {"keys", std::move(keys)}};
+    if (call.has("id")) body["id"] = call.text("id");
+    for (const std::string name : {"default", "details"}) {
+        if (!call.has(name)) continue;
+        auto value = answer_of_word(call, call.text(name), name == "default" && !options.empty());
+        if (!value) return value;
+        body[name] = std::move(*value);
+    }
+    return Value(std::move(body));
+}
 
 std::span<const Command> inbox_commands() {
     return inbox_table;

@@ -346,6 +346,24 @@ def tasks(ask):
     assert worker("stop")["why"] == "cancelled"
 
 
+def steps(ask):
+    worker = ask.stream("GET /v1/serve", skill="order")
+    task = ask("POST /v1/tasks", skill="order", key=TEXT)["id"]
+    ask("POST /v1/tasks", skill="nobody", key="second", after=[TEXT])
+    run = {"epoch": worker("task")["epoch"]}
+    assert ask("POST /v1/tasks/{task}/step", task, **run, name=TEXT, value=TEXT)["counts"]
+    assert ask("POST /v1/tasks/{task}/save", task, **run, value=TEXT)["counts"]
+    ask("POST /v1/tasks/{task}/wait", task, **run, name="paid", kind="event", types=["paid"])
+    assert ask("POST /v1/tasks/{task}/await", task, **run, names=[TEXT])["steps"][0]["name"] == TEXT
+    assert ask("POST /v1/tasks/{task}/suspend", task, **run, names=["paid"])["counts"]
+    ask("POST /v1/events", type="paid")
+    resumed = worker("task")
+    assert (len(resumed["steps"]), resumed["saved"]) == (2, TEXT), resumed
+    ask("POST /v1/tasks/{task}/fail", task, epoch=resumed["epoch"], retry=False)
+    until(lambda: ask("GET /v1/tasks/{task}", "second")["state"] == "dead")
+    assert ask("POST /v1/dead-letters/{task}/requeue-graph", task)["count"] == 2
+
+
 def schedules(ask):
     schedule = "/v1/schedules/{schedule}"
     made = ask("POST " + schedule, "a/b", skill="rare", payload=TEXT, cron="0 0 29 2 */7")
@@ -435,7 +453,7 @@ def main():
             with contextlib.ExitStack() as stack:
                 ask = Talk(client, stack)
                 for part in (node, state, events, mail, agreement, limits, tasks, bids, features,
-                             schedules, causes, mismatches):
+                             schedules, steps, causes, mismatches):
                     part(ask)
                 ask("POST /v1/leave")
                 assert ask.node.wait(PATIENCE) == 0

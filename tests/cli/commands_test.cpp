@@ -32,8 +32,12 @@ bool asks_a_node(const Command& command) {
     static const std::set<std::string_view> groups{"look", "state", "work", "agreement"};
     static const std::set<std::string_view> asking{"leave", "invite", "mesh admit", "mesh show"};
     static const std::set<std::string_view> others{
-        "run",  "feature serve",   "new",         "acp",
-        "load", "bench registers", "bench check", "schedule next"};
+        "run",           "feature serve", "new",
+        "acp",           "load",          "bench registers",
+        "bench check",   "schedule next", "task step",
+        "task save",     "task saved",    "task inputs",
+        "task feedback", "task sleep",    "task wait-event",
+        "task ask-human"};
     return asking.contains(command.name) ||
            (groups.contains(command.group) && !others.contains(command.name));
 }

@@ -60,6 +60,18 @@ def answer_by_a_program(place):
     stop(worker)
 
 
+def oversized_reply_is_not_retried(place):
+    worker = begin(place, "run", "--on-mail", "--as", "max", "--", "sh", "-c",
+                   "n=$(grep -o '[0-9]* bytes' | awk 'NR<2{print $1}');"
+                   "head -c $n /dev/zero | tr '\\0' x")
+    for size in (40_000, 70_000):  # over the node's limit, and over the command's own
+        sent = place.json("send", "max", f"{size} bytes", "--as", "dan")["id"]
+        failure = until("a failure", lambda m=sent: place.json("mail", "show", m)["failure"])
+        assert "32 KiB" in failure, failure
+        assert place.json("mail", "show", sent)["state"] == "undeliverable"
+    stop(worker)
+
+
 def wait_for_things(place):
     waiting = begin(place, "wait", "--mail", "--as", "eve")
     place.json("send", "eve", "wake up", "--as", "ann")
@@ -104,8 +116,8 @@ def one_program_stays(place):
 
 def main():
     with Place() as place:
-        for check in (send_and_read, reply_by_id, answer_by_a_program, wait_for_things,
-                      one_program_stays):
+        for check in (send_and_read, reply_by_id, answer_by_a_program,
+                      oversized_reply_is_not_retried, wait_for_things, one_program_stays):
             check(place)
             print("ok", check.__name__)
 

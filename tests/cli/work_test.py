@@ -13,7 +13,8 @@ def everything_arrives(place):
              "priority": 3, "deadline_ms": 600000, "run_limit_ms": 60000, "attempts": 6,
              "agent": "ann", "trace": "4bf92f3577b34da6a3ce929d0e0e4736",
              "backoff_min_ms": 1000, "backoff_max_ms": 60000, "within": "0" * 32,
-             "require": '.agent != "bob"', "prefer": "fastest", "bid_within_ms": 2000}
+             "require": '.agent != "bob"', "prefer": "fastest", "bid_within_ms": 2000,
+             "at_ms": 0, "after": [], "when": "done", "check": ""}
     status, taken = place.http("POST", "/v1/tasks", offer)
     assert status == 200, taken
     status, shown = place.http("GET", "/v1/tasks/" + taken["id"])
