@@ -29,6 +29,7 @@ OPERATOR = Gap("This is an operator's task. Python can call the route with `mesh
 NOT_FOR_MODELS = Gap("This is an operator's task, which a model is not given.")
 NO_STREAMS = Gap("A tool call cannot stream. A model polls the tool that reads it.")
 NO_HANDLERS = Gap("It needs a handler that keeps running, and a model only makes calls.")
+NO_REPLAY = Gap("It needs a handler that runs again from the top, and a model only makes calls.")
 RARE_FOR_MODELS = Gap("Models rarely need it, and every tool costs tokens in every conversation.")
 BY_SIGNAL = Gap("The process that owns the node drains it on SIGTERM.")
 BY_STRICT_KEYS = Gap("A strict key with `if_version` does the same for a model.")
@@ -42,6 +43,7 @@ FEATURE_TOOLS = Gap("The tools for features come in a later release.")
 # Requests, routes and tools that are no capability of the node.
 OUTSIDE = {
     "SlotLendAsk": "one service of the node sends it to another",
+    "TaskPeekAsk": "one service of the node sends it to another",
     "ConsultAsk": "one service of the node sends it to another",
     "POST /v1/connect": "the transport of starling::connect()",
     "POST /v1/console/codes": "the login of the web console",
@@ -269,11 +271,17 @@ TABLE = [
     # ---- tasks
     row("Offer a task", "TaskOfferAsk", "offer, offer_and_wait",
         "POST /v1/tasks", "task offer", "offer", "task_offer"),
+    row("Offer a task for later, after others or with a check", "TaskOfferAsk", "offer",
+        "POST /v1/tasks",
+        "task offer --at, task offer --after, task offer --when, task offer --check", "offer",
+        "task_offer"),
     row("Show and list tasks", "TaskShowAsk TaskListAsk", "task, tasks",
         "GET /v1/tasks/{task}, GET /v1/tasks", "task show, task ls", "task, tasks",
         "task_show, task_list"),
     row("Filter and count tasks", "TaskSearchAsk", "tasks", "GET /v1/tasks",
         "task ls --skill, task count", "tasks, task_counts", "task_list"),
+    row("List stuck tasks, subtasks and dependents", "TaskSearchAsk", "tasks", "GET /v1/tasks",
+        "task ls --stuck, task ls --follows", "tasks", "task_list"),
     row("Wait for a result", "TaskWatchAsk", "task_result",
         "GET /v1/tasks/{task}/result", "task result", "result", "task_show"),
     row("Watch a task", "TaskWatchAsk", "watch_task",
@@ -288,6 +296,15 @@ TABLE = [
     row("Report progress", "TaskProgressAsk", "progress", "POST /v1/tasks/{task}/progress",
         Gap("A program under `starling run` has one output, which is its result."),
         "Task.progress", RARE_FOR_MODELS),
+    row("Record a step or save a value", "StepRecordAsk TaskSaveAsk", "record_step, save_task",
+        "POST /v1/tasks/{task}/step, POST /v1/tasks/{task}/save", "task step, task save",
+        "Task.step, Task.save", NO_REPLAY),
+    row("Wait for a time, an event, a human or a subtask", "WaitOpenAsk WaitsAwaitAsk",
+        "open_wait, await_waits", "POST /v1/tasks/{task}/wait, POST /v1/tasks/{task}/await",
+        "task sleep, task wait-event, task ask-human, task offer --name",
+        "Task.sleep, Task.wait_event, Task.ask_human, Task.offer", NO_REPLAY),
+    row("Suspend a task", "TaskSuspendAsk", "suspend_task, suspend_until",
+        "POST /v1/tasks/{task}/suspend", "run --skill", "skill", NO_REPLAY),
     row("Decline a task", "TaskDeclineAsk", "decline_task",
         "POST /v1/tasks/{task}/decline", "run --skill", "starling.Decline", "task_fail"),
     row("Drain workers", "WorkersDrainAsk", "drain_workers",
@@ -333,4 +350,7 @@ TABLE = [
         "requeue_dead_letter, drop_dead_letter",
         "POST /v1/dead-letters/{task}/requeue, DELETE /v1/dead-letters/{task}",
         "dead requeue, dead drop", "requeue_dead_letter, drop_dead_letter", NOT_FOR_MODELS),
+    row("Requeue one with its dependents", "GraphRequeueAsk", "requeue_with_dependents",
+        "POST /v1/dead-letters/{task}/requeue-graph", "dead requeue --dependents",
+        "requeue_dead_letter", NOT_FOR_MODELS),
 ]

@@ -33,6 +33,7 @@ from .causes import Story as Story
 from .claims import Claim as Claim
 from .conflicts import ConflictRequest as ConflictRequest
 from .conflicts import Escalation as Escalation
+from .dead_letters import RequeuedTasks as RequeuedTasks
 from .decoding import decode as decode
 from .errors import Conflict as Conflict
 from .errors import Decline as Decline
@@ -100,10 +101,13 @@ from .records import Record as Record
 from .records import Register as Register
 from .records import Status as Status
 from .records import TaskInfo as TaskInfo
+from .records import TaskStepInfo as TaskStepInfo
+from .records import TaskWaitInfo as TaskWaitInfo
 from .records import Vote as Vote
 from .schedules import ScheduleInfo as ScheduleInfo
-from .skills import BlockingTask as BlockingTask
-from .skills import Task as Task
+from .task import BlockingTask as BlockingTask
+from .task import HumanAnswer as HumanAnswer
+from .task import Task as Task
 from .tracing import Trace as Trace
 from .tracing import current_trace as current_trace
 from .votes import VoteRequest as VoteRequest

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 import sys
 from collections.abc import AsyncIterator, Callable, Hashable, Mapping
 from contextlib import asynccontextmanager, nullcontext
 from contextvars import ContextVar
-from typing import Any, TypeVar, Unpack, overload
+from typing import Any, Unpack, overload
 
 from .agent_record import AlsoNamesRecords
-from .agent_run import AgentRun, Definition, Registration, cancel_and_wait
+from .agent_run import AgentRun, Definition, Hook, Registration, cancel_and_wait, checked_hook
+from .attempts import SUSPEND_AFTER
 from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .blocking import SyncMesh
@@ -35,8 +35,6 @@ from .signatures import (
 )
 from .supervisor import stop_signals
 from .votes import Elector, check_elector
-
-Hook = TypeVar("Hook", bound=Callable[[], object])
 
 is_loading = ContextVar("starling_loading", default=False)  # `python -m starling run` imports
 
@@ -98,6 +96,7 @@ class Agent(metaclass=AlsoNamesRecords):
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
+        suspend_after: float = SUSPEND_AFTER,
     ) -> Any:
         """Declares a function as the worker of a skill: `@agent.skill` or `@agent.skill("name")`.
 
@@ -110,6 +109,7 @@ class Agent(metaclass=AlsoNamesRecords):
             labels: What a task's `require` is matched against.
             bid: A fixed Bid, or a function that receives a task's data and returns one.
             validate: Whether to check the data against annotations such as `int` or `dict` too.
+            suspend_after: After how many seconds a function that only waits is suspended.
 
         Returns:
             The function, or a decorator that returns it.
@@ -121,6 +121,7 @@ class Agent(metaclass=AlsoNamesRecords):
         options = SkillOptions(
             slots=slots, description=description, labels=labels, bid=bid, validate=validate
         )
+        options["suspend_after"] = suspend_after
         if callable(name):
             return self.skill(**options)(name)
         self._checker.skill(name, **options)
@@ -318,7 +319,7 @@ class Agent(metaclass=AlsoNamesRecords):
         Raises:
             Invalid: The function needs arguments, or is a generator.
         """
-        self._definition.startup.append(_checked_hook(hook))
+        self._definition.startup.append(checked_hook(hook))
         return hook
 
     def on_shutdown(self, hook: Hook) -> Hook:
@@ -336,7 +337,7 @@ class Agent(metaclass=AlsoNamesRecords):
         Raises:
             Invalid: The function needs arguments, or is a generator.
         """
-        self._definition.shutdown.append(_checked_hook(hook))
+        self._definition.shutdown.append(checked_hook(hook))
         return hook
 
     # ---- the connection
@@ -475,21 +476,6 @@ class Agent(metaclass=AlsoNamesRecords):
             log.info("%s", line)
         else:
             print(line, file=sys.stderr, flush=True)
-
-
-def _checked_hook(hook: Hook) -> Hook:
-    check_handler(hook)
-    try:
-        inspect.signature(hook).bind()
-    except TypeError:
-        name = getattr(hook, "__name__", repr(hook))
-        raise Invalid(
-            f"the hook {name} needs arguments, but it receives none",
-            "remove its parameters, and use agent.mesh to reach the mesh",
-        ) from None
-    except ValueError:  # some functions written in C have no signature
-        pass
-    return hook
 
 
 def _is_loop_running() -> bool:

@@ -11,23 +11,26 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import inspect
 import signal
 import threading
 from collections.abc import Callable, Coroutine, Hashable
 from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 from . import forks
 from .blocking import SyncMesh
-from .handlers import is_async
+from .errors import Invalid
+from .handlers import check_handler, is_async
 from .local_node import log
 from .loop_thread import LoopThread
 from .mesh import Mesh
 from .runs import Run
 
 Registration: TypeAlias = Callable[[Mesh], object]
+Hook = TypeVar("Hook", bound=Callable[[], object])
 
 
 @dataclass(eq=False)
@@ -163,6 +166,21 @@ class AgentRun:
         is_urgent = number == signal.SIGINT or self._signals > 1
         if self._step is not None and (is_urgent or self._is_serving):
             self._step.cancel()
+
+
+def checked_hook(hook: Hook) -> Hook:
+    check_handler(hook)
+    try:
+        inspect.signature(hook).bind()
+    except TypeError:
+        name = getattr(hook, "__name__", repr(hook))
+        raise Invalid(
+            f"the hook {name} needs arguments, but it receives none",
+            "remove its parameters, and use agent.mesh to reach the mesh",
+        ) from None
+    except ValueError:  # some functions written in C have no signature
+        pass
+    return hook
 
 
 async def _call_hook(hook: Callable[[], object]) -> None:

@@ -13,13 +13,13 @@ from .decoding import decoded, shape_of
 from .errors import Invalid, error_of
 from .generics import UNTYPED, T, TypeOf
 from .named_errors import AskMalformed, ConnectionLost, NodeUnreachable, NotMergeable, TimedOut
+from .offers import Prefer
 from .records import Document
 from .runs import current_run, reason_of
 from .session import Session
 from .shapes import Shape
 from .tracing import parent_task
 from .wire import given, milliseconds
-from .work import Prefer
 
 FALLBACK_AFTER = 1.0  # seconds past the budget at which the client stops waiting for a slow node
 

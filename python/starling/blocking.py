@@ -33,6 +33,7 @@ from .generics import UNTYPED, T, TypeOf
 from .handlers import Handler
 from .loop_thread import LoopThread
 from .mesh import Mesh
+from .offers import OfferOptions, Prefer
 from .records import Decision, Record, Register, TaskInfo
 from .session import GRACE
 from .signatures import (
@@ -47,7 +48,6 @@ from .signatures import (
 from .supervisor import stop_signals
 from .tracing import Trace
 from .votes import Elector
-from .work import OfferOptions, Prefer
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -234,6 +234,7 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions)
     dead_letters = _blocking(Mesh.dead_letters)
     dead_letter = _blocking(Mesh.dead_letter)
     requeue_dead_letter = _blocking(Mesh.requeue_dead_letter)
+    requeue_with_dependents = _blocking(Mesh.requeue_with_dependents)
     drop_dead_letter = _blocking(Mesh.drop_dead_letter)
 
     features = _blocking(Mesh.features)

@@ -206,6 +206,7 @@ _KEYWORDS = {
     "limit_ms": "limit, in milliseconds,",
     "max_attempts": "attempts",
     "operation": "id",
+    "since_ms": "since",
     "term_ms": "term, in milliseconds,",
     "within_ms": "within, in milliseconds,",
 }

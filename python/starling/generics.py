@@ -10,10 +10,12 @@ if TYPE_CHECKING:
     from typing_extensions import TypeVar
 
     T = TypeVar("T", default=Any)
+    R = TypeVar("R", default=Any)  # for the methods of a class that is generic in T
 else:
     from typing import TypeVar
 
     T = TypeVar("T")
+    R = TypeVar("R")
 
 UNTYPED: Any = None  # as a default; pyright would take a literal None for the type of the result
 MYPY = False  # mypy takes this name to be true

@@ -29,6 +29,7 @@ from .named_errors import (
     TooManyConnections,
 )
 from .records import Document
+from .runs import current_run
 from .session import Session
 from .tracing import fresh_id
 from .wire import Broken, EventStream, milliseconds, path_of, query_of
@@ -62,6 +63,7 @@ class Lease:
         self._is_cut_off = False  # from the remote node that renewed it
         self._is_entered = False  # from begin() until end() returns
         self._process = os.getpid()
+        self._pins: set[object] = set()  # of the handler's run, which must not be suspended
 
     @property
     def is_held(self) -> bool:
@@ -104,13 +106,15 @@ class Lease:
         self._granted = asyncio.get_running_loop().create_future()
         self._tasks = [asyncio.create_task(self._keep(), name=f"lease {self.name}")]
         self._watch_expiry()
+        if run := current_run.get():
+            self._pins = run.pins
+            self._pins.add(self)
         try:
             grant = await self._granted
             if self.why is not None:
                 raise self.why
         except BaseException:
-            self._stop()
-            self._is_entered = False
+            self._leave()
             raise
         self._block = block
         return grant
@@ -137,9 +141,13 @@ class Lease:
                 with suppress(Error):  # the end of the stream releases it too
                     await self._release()
         finally:
-            self._stop()
-            self._is_entered = False
+            self._leave()
         return self.why
+
+    def _leave(self) -> None:
+        self._stop()
+        self._is_entered = False
+        self._pins.discard(self)
 
     @property
     def _is_inherited(self) -> bool:

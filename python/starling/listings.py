@@ -23,6 +23,8 @@ class TaskFilters(TypedDict, total=False):
     node: str
     trace: str
     text: str
+    stuck: bool
+    follows: str
 
 
 @dataclass(slots=True)
@@ -104,7 +106,8 @@ class Listings(Session):
 
         Keywords filter the tasks by their `skill` or `trace`, or by an `agent` or `node` that
         offered, runs or finished them. `text` is a part of their skill, key, agents or node
-        names, or the start of their id or trace.
+        names, or the start of their id or trace. `stuck=True` selects the tasks whose handlers
+        make no progress. `follows` is the id of a task, and selects its subtasks and dependents.
 
         Args:
             state: Only tasks in this state, or in one of these: "waiting", "open", "awarded",
@@ -132,7 +135,7 @@ class Listings(Session):
     async def task_counts(self, **filters: Unpack[TaskFilters]) -> TaskCounts:
         """Counts the stored tasks by state.
 
-        The filters `skill`, `agent`, `node`, `trace` and `text` are those of `tasks`.
+        The filters are those of `tasks`.
 
         Raises:
             NotFound: No member has the name `node`.

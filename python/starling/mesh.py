@@ -10,6 +10,7 @@ from typing import Any, Unpack, overload
 
 from .acts import Act
 from .asking import Asking
+from .attempts import SUSPEND_AFTER
 from .bidding import Bidding, BidFunction
 from .bids import Bid
 from .causes import Causes
@@ -17,6 +18,7 @@ from .claims import Claim
 from .conflicts import Conflicts
 from .connection_string import selected_node, wanted_url
 from .contracts import Contracts
+from .dead_letters import DeadLetters
 from .errors import Invalid
 from .events import Events
 from .features import Features
@@ -65,6 +67,7 @@ class Mesh(
     Schedules,
     Votes,
     Work,
+    DeadLetters,
     Asking,
     Tools,
     Groups,
@@ -174,6 +177,7 @@ class Mesh(
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
+        suspend_after: float = SUSPEND_AFTER,
     ) -> Any:
         """Registers a function as a worker for a skill: `@mesh.skill("price")`.
 
@@ -195,6 +199,10 @@ class Mesh(
                 function and the handler may raise Decline.
             validate: Also check annotations such as `int`, `dict` and TypedDicts. Dataclasses,
                 pydantic models, enums, times, UUID and Decimal are always decoded and checked.
+            suspend_after: A function that has only waited for this many seconds, as in Task.sleep,
+                is cancelled, and its task is resumed later. That happens at once if the worker
+                drains, or if 64 others of the skill wait here. It also happens shortly before the
+                run limit. With math.inf, only a drain or the run limit does it.
 
         Returns:
             A decorator, which returns the function unchanged.
@@ -208,6 +216,11 @@ class Mesh(
             raise Invalid(f"invalid skill name: {name!r}", 'write @mesh.skill("NAME")')
         if not isinstance(slots, int) or not 1 <= slots <= SLOTS_MAX:
             raise Invalid(f"skill {name!r}: slots={slots!r}", f"slots must be 1 to {SLOTS_MAX}")
+        if not isinstance(suspend_after, int | float) or not suspend_after >= 0:
+            raise Invalid(
+                f"skill {name!r}: suspend_after={suspend_after!r}",
+                "pass a number of seconds, 0 or more",
+            )
 
         def serve(handler: Handler) -> Handler:
             check_handler(handler)
@@ -216,7 +229,8 @@ class Mesh(
             bidder = decoding_bid(bid, handler, validate)
 
             def make() -> Skill:
-                return Skill(self, skill, slots, function, Bidding(description, labels, bidder))
+                bidding = Bidding(description, labels, bidder)
+                return Skill(self, skill, slots, function, bidding, suspend_after)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)
             return handler

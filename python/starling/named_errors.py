@@ -451,6 +451,32 @@ class FinishUnknown(Unknown):
     """It is not yet known whether the task's result was accepted. The node keeps submitting it."""
 
 
+class NeedsKey(Invalid):
+    """Only a task with a key can have steps, waits, predecessors, a start time or a check."""
+
+
+class StepMalformed(Invalid):
+    """The name of a step is invalid, or the arguments of a wait are."""
+
+
+class StepRepeated(Conflict):
+    """The task already has a step or wait of this name."""
+
+
+class StepsFull(Invalid):
+    """The task has reached 10,000 steps, or 64 MiB of steps, saved value and payload."""
+
+
+class WaitUnknown(Invalid):
+    """The task has no step of this name, and this attempt has opened no such wait."""
+
+
+class Deadlock(Conflict):
+    """Tasks wait for each other, and this wait was ended. `cycle` lists the ids of the tasks."""
+
+    cycle: list[str]
+
+
 class PreferMalformed(Invalid):
     """The rule that ranks the bids is not valid."""
 

@@ -15,10 +15,11 @@ from .errors import Error, Invalid, error_of
 from .generics import UNTYPED, T, TypeOf
 from .records import Document, Record, Vote, shown, time_of
 from .session import Session
+from .shapes import Shape
 from .values import snapshot
 from .wire import given, milliseconds, path_of
 
-_DAY = 86400.0
+DAY = 86400.0
 
 
 @dataclass(slots=True, repr=False)
@@ -85,6 +86,26 @@ def _cited_vote(vote: Vote | Mapping[str, Any]) -> Document:
     )
 
 
+def question_fields(
+    question: str,
+    options: Iterable[str],
+    default: Any,
+    shape: Shape | None,
+    keys: Iterable[str | Record[Any]],
+    votes: Iterable[Vote | Mapping[str, Any]],
+) -> Document:
+    """Raises ValueMismatch if the default does not fit the shape of the answer."""
+    if shape is not None and default is not None:
+        decoded(shape, snapshot("default", default), "default")
+    return given(
+        question=question,
+        options=options if isinstance(options, str) else list(options),
+        default=default,
+        keys=[_cited(key) for key in ([keys] if isinstance(keys, str | Record) else keys)],
+        votes=[_cited_vote(vote) for vote in votes],
+    )
+
+
 class Questions(Session):
     """Questions that agents put to people."""
 
@@ -94,7 +115,7 @@ class Questions(Session):
         options: Iterable[str] = (),
         *,
         default: Any = None,
-        within: float = _DAY,
+        within: float = DAY,
         to: str | None = None,
         id: str | None = None,
         keys: Iterable[str | Record[Any]] = (),
@@ -133,23 +154,12 @@ class Questions(Session):
             NoQuorum: Too few voters are reachable.
         """
         shape = None if returns is None else shape_of(returns)
-        if shape is not None and default is not None:
-            decoded(shape, snapshot("default", default), "default")
         if id == "":
             raise Invalid("the question id is empty", "pass None to have an id generated")
         name = id or secrets.token_hex(6)
-        fields = given(
-            id=name,
-            question=question,
-            options=options if isinstance(options, str) else list(options),
-            default=default,
-            within_ms=milliseconds("within", within),
-            to=to,
-            agent=self.agent,
-            keys=[_cited(key) for key in ([keys] if isinstance(keys, str | Record) else keys)],
-            votes=[_cited_vote(vote) for vote in votes],
-            details=details,
-        )
+        fields = question_fields(question, options, default, shape, keys, votes)
+        fields |= given(within_ms=milliseconds("within", within), to=to, details=details)
+        fields |= {"id": name, "agent": self.agent}
         try:
             document = await self._node.call("POST", "/v1/questions", fields, safe=True)
             if wait and document["state"] == "open":

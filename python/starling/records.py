@@ -194,6 +194,43 @@ class Status:
         return f"<{self.name or _brief(self.id)} in mesh {self.mesh}: {ready}, {self.alive} alive>"
 
 
+@dataclass(slots=True)
+class TaskStepInfo:
+    """A recorded step of a task, or a wait that has ended, without its value."""
+
+    name: str
+    kind: str  # step, sleep, event, human, subtask, dependency or check
+    recorded_at: datetime | None
+    bytes: int  # of its value
+    summary: str  # the start of its value, for people
+    task: str  # the id of the subtask, dependency or check
+
+    @classmethod
+    def of(cls, document: Document) -> TaskStepInfo:
+        said = document.get
+        at, summary, task = time_of(said("recorded_at")), said("summary"), said("task")
+        return cls(
+            document["name"], document["kind"], at, document["bytes"], summary or "", task or ""
+        )
+
+
+@dataclass(slots=True)
+class TaskWaitInfo:
+    """Something that a task waits for."""
+
+    name: str
+    kind: str  # sleep, event, human, subtask, dependency, check or offer
+    until: datetime | None  # the end of a sleep, or the timeout of a wait for an event
+    task: str  # the id of the task that it waits for
+    subject: str  # the subject of the event, or the id of the question
+
+    @classmethod
+    def of(cls, document: Document) -> TaskWaitInfo:
+        said = document.get
+        until, task, subject = time_of(said("until_at")), said("task"), said("subject")
+        return cls(document["name"], document["kind"], until, task or "", subject or "")
+
+
 @dataclass(slots=True, repr=False)
 class TaskInfo:
     """The stored state of a task."""
@@ -245,6 +282,36 @@ class TaskInfo:
     def bids(self) -> list[BidEntry]:
         """The latest round of bids, best first. It is empty if the task was assigned by load."""
         return [BidEntry.of(each) for each in self.document.get("bids", ())]
+
+    @property
+    def stuck(self) -> bool:
+        """Whether its handler has made no progress for the skill's `stuck_after`."""
+        return bool(self.document.get("stuck"))
+
+    @property
+    def waits(self) -> list[TaskWaitInfo]:
+        """Up to 32 things that the task waits for. It is empty in listings."""
+        return [TaskWaitInfo.of(each) for each in self.document.get("waits", ())]
+
+    @property
+    def steps(self) -> list[TaskStepInfo]:
+        """The last 256 steps. Only Mesh.task and Mesh.dead_letter return them."""
+        return [TaskStepInfo.of(each) for each in self.document.get("steps", ())]
+
+    @property
+    def step_count(self) -> int:
+        """The number of all its steps."""
+        return int(self.document.get("step_count") or 0)
+
+    @property
+    def parent(self) -> str:
+        """The id of the task whose subtask or check this is, or ""."""
+        return str(self.document.get("parent") or "")
+
+    @property
+    def after(self) -> list[str]:
+        """The ids of the tasks that must end first."""
+        return list(self.document.get("after", ()))
 
     def __repr__(self) -> str:
         why = f" ({self.why})" if self.why else ""

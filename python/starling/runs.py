@@ -18,7 +18,7 @@ import traceback
 from collections.abc import Awaitable, Callable, Hashable
 from contextlib import suppress
 from contextvars import ContextVar, copy_context
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any, Literal
 
@@ -58,7 +58,10 @@ class Run:
     is_cancellable: bool = False
     is_in_thread: bool = False
     is_stuck: bool = False  # it did not stop within the grace period
-    waits: int = 0  # subtasks that it waits for
+    is_lent: bool = False  # it only waits, and another run may use its slot
+    waits: int = 0  # calls of mesh.offer() and mesh.ask() that it is in
+    pins: set[object] = field(default_factory=set)  # what forbids a suspension, such as a lease
+    thread: threading.Thread | None = None  # of a handler that is not a coroutine
     timer: asyncio.TimerHandle | None = None
 
     def stop(self, why: str) -> None:
@@ -110,12 +113,12 @@ class Run:
             with suppress(RuntimeError):  # the loop was closed meanwhile
                 loop.call_soon_threadsafe(settle, result, error)
 
-        thread = threading.Thread(
+        self.thread = threading.Thread(
             target=copy_context().run, args=(run,), daemon=True, name="starling-handler"
         )
         self.is_in_thread = True
         try:
-            thread.start()
+            self.thread.start()
         except RuntimeError:
             self.is_in_thread = False
             raise

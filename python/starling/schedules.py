@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
+from .offers import Prefer
 from .records import Document, TaskInfo, seconds, time_of
 from .session import Session
 from .wire import given, milliseconds, not_a_string, path_of
-from .work import Prefer
 
 
 @dataclass(slots=True, repr=False)

@@ -33,8 +33,8 @@ from .named_errors import (
 from .records import Document
 from .runs import CLOSED, Outcome, Run, current_run, is_ctrl_c, keys, outcome_of
 from .session import Session
+from .slots import SLOT_LOOK, Slots
 
-SLOT_LOOK = 0.02  # seconds between two checks of a run that waits for a slot
 FAREWELL = 1.0  # seconds that a stopping client waits for a node that does not respond
 
 PASSING = (NodeUnreachable, ConnectionLost, NotReady, NodeClosed, TimedOut, Overloaded)
@@ -45,6 +45,7 @@ class Serving:
 
     _expected: tuple[type[Exception], ...] = ()  # a subclass reports these itself
     _can_pause = False  # whether its handler may raise Retry(pause=True)
+    _lending: Slots | None = None  # if its runs give up their slots while they wait
 
     def __init__(
         self, session: Session, name: str, handler: Callable[..., Any], slots: int
@@ -197,6 +198,8 @@ class Serving:
         try:
             while not run.stopped and not run.has_slot and self._take_slot(run) is not None:
                 await asyncio.sleep(SLOT_LOOK)
+            if self._lending is not None and not run.stopped:
+                await self._lending.take(run)
             value = None if run.stopped else await run.call(handler, is_coroutine, arguments)
             outcome = Outcome("done", value)
         except BaseException as error:
@@ -217,6 +220,8 @@ class Serving:
         finally:
             run.is_cancellable = False
             keys.release(run)
+            if self._lending is not None:
+                self._lending.release(run)
             if run.timer is not None:
                 run.timer.cancel()
         if run.job is not None and run.job.cancelling():
@@ -236,7 +241,9 @@ class Serving:
         if self._unknown:
             self._unknown &= self._runs
         if self._unknown:
-            busy = [each for each in self._runs if each.has_slot and not each.waits]
+            busy = [
+                each for each in self._runs if each.has_slot and not (each.waits or each.is_lent)
+            ]
             if len(busy) >= self._slots:
                 return busy[0]
         return keys.take(run)

@@ -14,7 +14,7 @@ from .bids import Bid
 from .blocking_parts import SyncMessage
 from .events import Event, Since
 from .mail import Message
-from .skills import BlockingTask, Task
+from .task import BlockingTask, Task
 
 SkillHandler = TypeVar(
     "SkillHandler",
@@ -38,6 +38,7 @@ class SkillOptions(TypedDict, total=False):
     labels: Mapping[str, Any] | None
     bid: Bid | BidFunction | None
     validate: bool
+    suspend_after: float
 
 
 class EventOptions(TypedDict, total=False):

@@ -4,126 +4,37 @@
       └── stop ──> the handler is stopped; the report, once it has ended, frees the slot
 
 A task that comes again while its handler still runs, because the node restarted, does not run
-twice: the result is reported for the newest attempt.
+twice: the result is reported for the newest attempt. The handler starts again only if another run
+has added to the task's history meanwhile.
 """
 
 from __future__ import annotations
 
-import asyncio
-import threading
 from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import aclosing
-from dataclasses import dataclass, field
-from datetime import datetime
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias, cast
+from typing import Any, TypeAlias
 
+from .attempts import SUSPENDED, Attempt
 from .bidding import Bidding
-from .bids import Bid
 from .errors import Decline, Error, error_of
-from .generics import T
 from .handlers import arguments_of
-from .local_node import LocalNode, log
+from .local_node import log
 from .named_errors import FinishUnknown
-from .records import Document, seconds, time_of
+from .records import Document, seconds
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
 from .session import Session
+from .slots import Slots
+from .step_log import StepLog
+from .task import BlockingTask, Task
 from .tracing import handle
 from .wire import path_of, query_of
 
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
 
-Report: TypeAlias = tuple[str, Document]  # finish, fail or decline, and the fields of the request
-
-
-@dataclass(slots=True, eq=False)
-class Task(Generic[T]):
-    """A task that this agent is running. With `Task[Order]`, its `data` is an Order."""
-
-    _carries: ClassVar[str] = "task"
-
-    id: str  # of the mesh
-    skill: str
-    data: T  # what it was offered with
-    key: str  # the id= that it was offered with
-    agent: str  # who offered it; empty: the node does not say
-    attempt: int  # 1 for the first
-    run_limit: float | None  # seconds that this attempt has
-    behind: bool  # the task depends on state that this node lacks
-    document: Document = field(repr=False)
-    _epoch: str = field(repr=False)  # names the attempt to the node
-    _node: LocalNode = field(repr=False)
-    stopped: str = ""  # why the handler must stop: cancelled, lost, run_limit, leaving or closed
-
-    @property
-    def bid(self) -> Bid | None:
-        """The bid with which this worker won, or None if it does not bid."""
-        return Bid.of(self.document.get("bid"))
-
-    @property
-    def scheduled_at(self) -> datetime | None:
-        """The due time, if a schedule made this task."""
-        return time_of(self.document.get("scheduled_at"))
-
-    async def progress(self, note: str) -> bool:
-        """Reports progress.
-
-        Args:
-            note: A text for people, which TaskInfo shows.
-
-        Returns:
-            False if this attempt's result is no longer needed.
-        """
-        path = path_of("tasks", self.id, "progress")
-        fields = {"note": note, "epoch": self._epoch}
-        return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
-
-
-class BlockingTask(Generic[T]):
-    """The equivalent of Task for handlers that are not coroutines."""
-
-    _carries: ClassVar[str] = "task"
-
-    id: str
-    skill: str
-    data: T
-    key: str
-    agent: str
-    attempt: int
-    run_limit: float | None
-    behind: bool
-    document: Document
-    stopped: str
-    bid: Bid | None
-    scheduled_at: datetime | None
-
-    def __init__(self, task: Task[T], loop: asyncio.AbstractEventLoop) -> None:
-        self._task = task
-        self._loop = loop
-        self._loop_thread = threading.current_thread()
-
-    def progress(self, note: str) -> bool:
-        """Reports progress.
-
-        Args:
-            note: A text for people, which TaskInfo shows.
-
-        Returns:
-            False if this attempt's result is no longer needed.
-        """
-        if threading.current_thread() is self._loop_thread:  # a coroutine under a plain decorator
-            return cast(bool, self._task.progress(note))
-        return asyncio.run_coroutine_threadsafe(self._task.progress(note), self._loop).result()
-
-    if not TYPE_CHECKING:  # so that type checkers report a misspelt attribute
-
-        def __getattr__(self, name: str) -> Any:
-            return getattr(self._task, name)
-
-    def __repr__(self) -> str:
-        return repr(self._task)
+Report: TypeAlias = tuple[str, Document]  # finish, fail, decline or suspend, and its fields
 
 
 class Skill(Serving):
@@ -131,12 +42,20 @@ class Skill(Serving):
 
     _expected = (Decline,)
     _can_pause = True
+    _lending: Slots
 
     def __init__(
-        self, session: Session, name: str, slots: int, handler: Callable[..., Any], bidding: Bidding
+        self,
+        session: Session,
+        name: str,
+        slots: int,
+        handler: Callable[..., Any],
+        bidding: Bidding,
+        suspend_after: float,
     ) -> None:
         super().__init__(session, f"skill {name}", handler, slots)
         self._skill = name
+        self._agent = session.agent
         self._session = session._session
         self._arguments = arguments_of(handler)
         self._path = "/v1/serve" + query_of(
@@ -145,15 +64,28 @@ class Skill(Serving):
         )
         self._terms = self._path
         self._bidding = bidding
+        self._suspend_after = suspend_after
+        self._lending = Slots(slots)
+        self._attempts: dict[Run, Attempt] = {}
         self._newest: dict[str, Run] = {}  # by the id of the task
         self._awarded_again: dict[Run, Document] = {}
-        self._late: OrderedDict[str, Report] = OrderedDict()
+        self._late: OrderedDict[tuple[str, int], Report] = OrderedDict()
 
     def adopt(self, other: Serving) -> bool:
         if not isinstance(other, Skill) or not super().adopt(other):
             return False
         self._arguments, self._bidding = other._arguments, other._bidding
+        self._suspend_after = other._suspend_after
         return True
+
+    async def drain(self) -> None:
+        for attempt in self._attempts.values():
+            attempt.hurry()
+        await super().drain()
+
+    def _stop(self, run: Run, why: str) -> None:
+        super()._stop(run, why)
+        self._attempts[run].end()
 
     async def _read(self) -> None:
         try:
@@ -170,7 +102,7 @@ class Skill(Serving):
                     self._bidding.begin(self._node, document)
                 elif name == "stop":
                     run = self._newest.get(document["id"])
-                    if run is not None and run.item._epoch == document["epoch"]:
+                    if run is not None and self._attempts[run].epoch == document["epoch"]:
                         self._stop(run, document.get("why") or "lost")
                 elif name == "opened":
                     self._on_opened()
@@ -182,17 +114,23 @@ class Skill(Serving):
         await self._node.call("POST", "/v1/session/drain", fields, safe=True)
 
     def _take(self, document: Document) -> None:
-        known = self._newest.get(document["id"])
+        id, epoch = document["id"], document["epoch"]
+        known = self._newest.get(id)
         if known is not None and not known.stopped:
-            known.item._epoch = document["epoch"]
-            self._awarded_again[known] = document
-            self._unknown.discard(known)
-            return
+            if known.item._log.continues_as(document):
+                self._attempts[known].renew(epoch)
+                self._awarded_again[known] = document
+                self._unknown.discard(known)
+                return
+            self._stop(known, "lost")
         if self._is_closing:
             return
+        run = self._newest[id] = Run(f"task {id}", None, ((self, id),))
+        attempt = self._attempts[run] = Attempt(self._node, run, self._lending, self._stop)
+        attempt.task, attempt.epoch, attempt.suspend_after = id, epoch, self._suspend_after
         said = document.get
-        task = Task(
-            document["id"],
+        run.item = Task(
+            id,
             said("skill") or self._skill,
             said("payload"),
             said("key") or "",
@@ -201,31 +139,35 @@ class Skill(Serving):
             seconds(said("run_limit_ms") or None),
             bool(said("behind")),
             document,
-            document["epoch"],
-            self._node,
+            StepLog(document, attempt, self._agent),
         )
-        run = self._newest[task.id] = Run(f"task {task.id}", task, ((self, task.id),))
-        self._begin(run, self._do(run, task))
+        if run.item.run_limit:
+            attempt.limit(run.item.run_limit)
+        self._begin(run, self._do(run, run.item, attempt))
 
-    async def _do(self, run: Run, task: Task) -> None:
+    async def _do(self, run: Run, task: Task, attempt: Attempt) -> None:
         handle(task.document, self._node.path)
         is_overtaken = False
         try:
-            if task.id in self._late:
-                report = self._late.pop(task.id)
+            if _version_of(task) in self._late:
+                report = self._late.pop(_version_of(task))
             elif self._is_draining:  # it was assigned before the node knew
                 report = _report_of(Outcome("retry", reason="the worker is stopping", after_ms=1))
             else:
-                given = task if self._is_async else BlockingTask(task, self._loop)
+                given = task if self._is_async else BlockingTask(task, self._loop, run)
                 outcome = await self._execute(run, self._arguments(task.data, given))
+                attempt.end()
                 if outcome.end == "stopped" and outcome.reason == CLOSED:
                     return  # the node hands the task back when the stream ends
-                report = _report_of(outcome)
+                is_suspended = run.stopped == SUSPENDED
+                report = ("suspend", attempt.suspension) if is_suspended else _report_of(outcome)
             is_overtaken = await self._report(run, *report)
         except Error as error:
             log.error("%s: %s was not submitted: %s", self.name, run.id, error)
         finally:
             self._runs.discard(run)
+            self._attempts.pop(run).end()
+            run.item = None  # breaks a cycle, which would keep the steps in memory
             award = self._awarded_again.pop(run, None)
             if self._newest.get(task.id) is run:
                 del self._newest[task.id]
@@ -237,9 +179,9 @@ class Skill(Serving):
 
         Returns whether the award of the next attempt arrived before the response.
         """
-        task: Task = run.item
+        task, attempt = run.item, self._attempts[run]
         while True:
-            epoch = fields["epoch"] = task._epoch
+            epoch = fields["epoch"] = attempt.epoch
             try:
                 counts = await self._post(path_of("tasks", task.id, action), fields)
             except FinishUnknown:
@@ -247,18 +189,27 @@ class Skill(Serving):
             except PASSING:
                 raise
             except Exception as error:
+                if action == "suspend":
+                    log.error("%s: %s cannot be suspended: %s", self.name, run.id, error)
+                    action, fields = "fail", {"reason": reason_of(error), "retry": True}
+                    continue
                 if action != "finish" or getattr(error, "changed", "no") == "yes":
                     raise  # with "yes", the node has failed the attempt itself
                 log.error("%s: the result of %s cannot be stored: %s", self.name, run.id, error)
                 action, fields = _unfit(reason_of(error))
                 continue
-            if counts or epoch == task._epoch:
+            if counts or epoch == attempt.epoch:
                 break
         if not counts and action == "finish":
-            self._late[task.id] = action, fields
+            self._late[_version_of(task)] = action, fields
             if len(self._late) > REMEMBERED_MAX:
                 self._late.popitem(last=False)
-        return action != "finish" and epoch != task._epoch
+        return action != "finish" and epoch != attempt.epoch
+
+
+def _version_of(task: Task) -> tuple[str, int]:
+    """A result is of no use once the task's check has rejected it, or another one."""
+    return task.id, len(task.document.get("feedback", ()))
 
 
 def _report_of(outcome: Outcome) -> Report:

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import functools
 import math
-from collections.abc import AsyncGenerator, Mapping
+from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
-from typing import Any, Literal, TypeAlias, TypedDict, Unpack, overload
+from datetime import datetime
+from typing import Any, Literal, Unpack, overload
 
 from .bids import BidEntry
-from .decoding import decoded, shape_of
-from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of, timeout_of
+from .decoding import shape_of
+from .errors import Error, Invalid, NoQuorum, Overloaded, Unknown, error_of
 from .generics import UNTYPED, T, TypeOf
 from .local_node import log
-from .named_errors import DeadLettered, TaskCancelled, TimedOut, TooManyConnections
+from .named_errors import TimedOut, TooManyConnections
+from .offers import After, OfferOptions, Prefer, When, auction_fields, result_of, start_fields
 from .records import TaskInfo
 from .runs import current_run
 from .session import Session
@@ -28,33 +29,8 @@ LOOK_LAST = 1.0
 REASON_WITHIN = 1.0  # seconds for the node to say why a task has not ended
 HINT_AFTER = 3.0  # seconds without a result
 ENDED = ("done", "dead", "cancelled")
+INTENDED_WAITS = ("sleep", "event", "human", "subtask", "dependency", "check")
 FIRST_OFFER_COUNTS = "an id that was offered before retains its first require= and within="
-
-Prefer: TypeAlias = str | Mapping[str, float] | None
-
-
-class OfferOptions(TypedDict, total=False):
-    """The keywords that all overloads of offer() share."""
-
-    within: float | None
-    id: str | None
-    require: str | None
-    prefer: Prefer
-    bid_within: float | None
-    priority: int | None
-    attempts: int | None
-    run_limit_ms: int | None
-    backoff_min_ms: int | None
-    backoff_max_ms: int | None
-    estimate_ms: int | None
-    agent: str | None
-    trace: str | None
-    timeout_ms: int | None
-    key: str | None
-    payload: Any
-    deadline_ms: int | None
-    bid_within_ms: int | None
-    reason: None
 
 
 class Work(Session):
@@ -95,6 +71,10 @@ class Work(Session):
         wait: bool = True,
         within: float | None = None,
         id: str | None = None,
+        at: datetime | None = None,
+        after: After = None,
+        when: When = None,
+        check: str | None = None,
         require: str | None = None,
         prefer: Prefer = None,
         bid_within: float | None = None,
@@ -111,6 +91,7 @@ class Work(Session):
         payload: Any = None,
         deadline_ms: int | None = None,
         bid_within_ms: int | None = None,
+        at_ms: int | None = None,
         reason: None = None,
     ) -> Any:
         """Submits a task and returns its result.
@@ -124,6 +105,15 @@ class Work(Session):
                 a handler waits for gets less time than the handler's own task has left.
             id: An idempotency key. For a day, it refers to the same task for every client, and that
                 task retains the deadline and the other options of its first offer.
+            at: Start the task no earlier than this. A datetime without a zone is local time.
+            after: Up to 256 tasks, or their ids, that must end first. The handler finds their
+                results in `task.inputs`.
+            when: With "done", the default, the task is dead-lettered if one of `after` fails. With
+                "failed", it runs only in that case, and is cancelled otherwise. With "ended", it
+                runs in both cases.
+            check: The skill of another agent that must accept the result. It receives `data`,
+                `result` and `worker`, and returns {"accept": bool, "reason": str}. After a
+                rejection, the task runs again with the reasons in `task.feedback`.
             require: A condition on a worker's labels and bid, such as '.gpu >= 16 and .bid.cost <=
                 5'.
             prefer: "cheapest", "fastest", "confident", "reliable", or weights such as {"cost": 1,
@@ -136,8 +126,8 @@ class Work(Session):
             estimate_ms: The expected run time, for bidding.
             agent, trace: The agent and trace id to record, instead of those of the caller.
             timeout_ms: Raise TimedOut after this time. The task continues.
-            key, payload, deadline_ms, bid_within_ms: The HTTP names of `id`, `data`, `within` and
-                `bid_within`.
+            key, payload, deadline_ms, bid_within_ms, at_ms: The HTTP names of `id`, `data`,
+                `within`, `bid_within` and `at`.
             reason: Not supported, because a task stores no reason.
 
         Returns:
@@ -148,6 +138,8 @@ class Work(Session):
                 TimeoutError.
             TaskCancelled: The task was cancelled.
             ValueMismatch: The task is done, but its result does not fit `returns`.
+            TaskNotFound: A task in `after` does not exist.
+            Deadlock: The handler that waits here is part of a cycle of waiting tasks.
             TimedOut: The task has not ended after `within` plus the timeout of connect().
         """
         if reason or key is not None or payload is not None:
@@ -166,21 +158,26 @@ class Work(Session):
             fields |= given(backoff_min_ms=backoff_min_ms, backoff_max_ms=backoff_max_ms)
         if (require, prefer, bid_within, bid_within_ms) != (None,) * 4:
             fields |= given(bid_within_ms=bid_within_ms)
-            fields |= _auction_fields(require, prefer, bid_within)
+            fields |= auction_fields(require, prefer, bid_within)
+        if (at, at_ms, after, when, check) != (None,) * 5:
+            fields |= given(at_ms=at_ms) | start_fields(at, after, when, check)
         if within is not None:
             fields["deadline_ms"] = max(1, milliseconds("within", within))
         self._signed(None, fields).pop("reason", None)
         fields.setdefault("trace", fresh)
         if not wait:
             return TaskInfo.of(await self._node.call("POST", "/v1/tasks", fields, safe=True))
+        return result_of(await self._await_offer(fields, within), shape)
+
+    async def _await_offer(self, fields: dict[str, Any], within: float | None) -> TaskInfo:
         hint = None
-        if skill not in self._offered:
+        if (skill := fields["skill"]) not in self._offered:
             self._offered.add(skill)
             hint = asyncio.create_task(self._tell_if_it_waits(fields), name=f"hint {skill}")
         if run := current_run.get():
             run.waits += 1  # its slot may serve the subtask meanwhile
         try:
-            return _result_of(await self._ended(fields, within), shape)
+            return await self._ended(fields, within)
         finally:
             if run:
                 run.waits -= 1
@@ -194,7 +191,7 @@ class Work(Session):
             offered = await self._node.call("POST", "/v1/tasks", fields, safe=True)
             while (task := await self.task(offered["id"])).state == "open":
                 await asyncio.sleep(HINT_AFTER)
-            if task.state == "waiting":
+            if task.state == "waiting" and task.why not in INTENDED_WAITS:
                 why = "no agent has it yet" if task.why == "no_agent" else task.why
                 if task.bids:
                     why += f"; the bids are {task.bids}"
@@ -267,7 +264,7 @@ class Work(Session):
         Returns:
             The bids, best first. The worker that would win has the outcome "won".
         """
-        fields = {"skill": skill, "payload": data, **_auction_fields(require, prefer, bid_within)}
+        fields = {"skill": skill, "payload": data, **auction_fields(require, prefer, bid_within)}
         self._signed(None, fields).pop("reason", None)
         waits = bid_within + self._node.timeout if bid_within else 0.0
         table = await self._node.call("POST", "/v1/bids", fields, safe=True, waits=waits)
@@ -314,7 +311,7 @@ class Work(Session):
         path = path_of("tasks", id, "result") + query_of({"timeout_ms": timeout_ms})
         waits = math.inf if within is None else within + self._node.timeout
         task = TaskInfo.of(await self._node.call("GET", path, waits=waits))
-        result: T = _result_of(task, shape)
+        result: T = result_of(task, shape)
         return result
 
     async def watch_task(self, id: str) -> AsyncGenerator[TaskInfo, None]:
@@ -353,52 +350,6 @@ class Work(Session):
         path = path_of("tasks", id) + query_of({"reason": reason, "agent": self.agent})
         return TaskInfo.of(await self._node.call("DELETE", path, safe=True))
 
-    async def dead_letters(self) -> list[TaskInfo]:
-        """Returns the dead-lettered tasks."""
-        tasks: list[TaskInfo] = []
-        async for page in self._pages("/v1/dead-letters", "last"):
-            tasks += map(TaskInfo.of, page["items"])
-        return tasks
-
-    async def dead_letter(self, id: str) -> TaskInfo:
-        """Returns one dead-lettered task, with its history in `document`.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-
-        Raises:
-            NotFound: The mesh has no such dead letter.
-        """
-        return TaskInfo.of(await self._node.call("GET", path_of("dead-letters", id)))
-
-    async def requeue_dead_letter(self, id: str) -> TaskInfo:
-        """Retries a dead-lettered task with all its attempts. It keeps its id and history.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-
-        Returns:
-            The requeued task.
-
-        Raises:
-            NotFound: The mesh has no such dead letter.
-        """
-        return TaskInfo.of(await self._node.call("POST", path_of("dead-letters", id, "requeue")))
-
-    async def drop_dead_letter(self, id: str) -> TaskInfo:
-        """Discards a dead-lettered task, so that it is not listed again.
-
-        Args:
-            id: The `id` of a TaskInfo, or the `id=` that the task was offered with.
-
-        Returns:
-            The discarded task.
-
-        Raises:
-            NotFound: The mesh has no such dead letter.
-        """
-        return TaskInfo.of(await self._node.call("DELETE", path_of("dead-letters", id)))
-
 
 def _check_offer(skill: str, reason: object, has_two_ids: bool, has_two_payloads: bool) -> None:
     if reason:
@@ -420,40 +371,3 @@ def _result_shape(skill: str, returns: Any, wait: bool) -> Shape:
             "pass it to mesh.result() instead",
         )
     return shape_of(returns)
-
-
-def _auction_fields(
-    require: str | None, prefer: Prefer, bid_within: float | None
-) -> dict[str, Any]:
-    """Only the fields that were given, so that other offers still work with an older node."""
-    if bid_within is not None and not 0 < bid_within < math.inf:
-        raise Invalid(f"invalid bid_within={bid_within}", "use more than 0 and at most 30 seconds")
-    fields = {
-        "require": require,
-        "prefer": dict(prefer) if isinstance(prefer, Mapping) else prefer,
-        "bid_within_ms": bid_within and max(1, round(bid_within * 1000)),
-    }
-    return {name: value for name, value in fields.items() if value is not None}
-
-
-def _result_of(task: TaskInfo, shape: Shape | None) -> Any:
-    if task.state == "dead":
-        is_late = task.why.startswith("deadline: no result")
-        raise (functools.partial(timeout_of, DeadLettered) if is_late else DeadLettered)(
-            f"task {task.id} ({task.skill}) was dead-lettered: {task.why}",
-            f"await mesh.dead_letter({task.id!r}) has its history",
-            code="E509",
-            changed="yes",
-            current=task.document,
-        )
-    if task.state == "cancelled":
-        raise TaskCancelled(
-            f"task {task.id} ({task.skill}) was cancelled",
-            f"await mesh.task({task.id!r}) has the reason",
-            code="E510",
-            changed="yes",
-            current=task.document,
-        )
-    if shape is None:
-        return task.result
-    return decoded(shape, task.result, "result", f"task {task.id} ({task.skill})", changed="yes")

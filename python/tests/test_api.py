@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 import starling
-from starling import signatures, work
+from starling import offers, signatures
 
 PACKAGE = Path(starling.__file__).parent
 PUBLIC = {
@@ -88,10 +88,18 @@ def test_blocking_client_has_the_signatures_and_overloads_of_the_async_client() 
     assert len(overloads_of(starling.SyncMesh, "offer")) > 1
 
 
+def test_blocking_task_has_the_signatures_and_attributes_of_the_task() -> None:
+    for name, member in methods_of(starling.Task).items():
+        if isinstance(member, property):
+            assert name in starling.BlockingTask.__annotations__
+        else:
+            assert as_blocking(getattr(starling.BlockingTask, name)) == as_blocking(member)
+
+
 @pytest.mark.parametrize(
     ("name", "options", "others"),
     [
-        ("offer", work.OfferOptions, {"returns", "wait"}),
+        ("offer", offers.OfferOptions, {"returns", "wait"}),
         ("skill", signatures.SkillOptions, set()),
         ("on", signatures.EventOptions, {"batch"}),
         ("on_mail", signatures.MailOptions, set()),

@@ -22,6 +22,7 @@ POLICY = (
 )
 ACTIONS = {
     "POST /v1/dead-letters/{task}/requeue",
+    "POST /v1/dead-letters/{task}/requeue-graph",
     "POST /v1/groups/{group}/requeue",
     "POST /v1/groups/{group}/reset",
     "POST /v1/questions/{id}/answer",

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 import threading
+import time
+from contextlib import closing
 from pathlib import Path
 
 from conftest import PATIENCE
@@ -53,23 +55,24 @@ def test_the_report_of_the_researchers_names_the_one_that_failed(dev: PrivateMes
     ], done.stderr
 
 
-class Pipeline:
-    """The programs of log_pipeline.py, each in a process that may be killed."""
+class Programs:
+    """The programs of an example, each in a process that may be killed."""
 
-    def __init__(self) -> None:
+    def __init__(self, file: str) -> None:
+        self._file = file
         self._running: dict[str, subprocess.Popen[str]] = {}
 
     def start(self, *words: str) -> subprocess.Popen[str]:
         """Kills the one that is there."""
         self.kill(words[0])
-        command = [sys.executable, str(EXAMPLES / "log_pipeline.py"), *words]
+        command = [sys.executable, str(EXAMPLES / self._file), *words]
         self._running[words[0]] = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         return self._running[words[0]]
 
     def kill(self, stage: str) -> None:
         if stage in self._running:
-            self._running[stage].kill()
-            self._running.pop(stage).communicate()
+            with self._running.pop(stage) as process:
+                process.kill()
 
     def feed(self, file: Path) -> None:
         assert self.start("feed", str(file)).wait(PATIENCE) == 0
@@ -91,7 +94,7 @@ def test_a_pipeline_counts_each_line_once_whoever_is_killed(
     levels = ("ERROR", "ERROR", "INFO", "INFO")
     log.write_text("".join(f"web-{n % 4} {levels[n % 4]} number {n}\n" for n in range(80)))
     more.write_text("web-3 INFO the last one\n")
-    pipeline, seen = Pipeline(), [""]
+    pipeline, seen = Programs("log_pipeline.py"), [""]
     report = pipeline.start("report")
     in_time = threading.Timer(PATIENCE, report.kill)
     in_time.start()
@@ -110,3 +113,28 @@ def test_a_pipeline_counts_each_line_once_whoever_is_killed(
         in_time.cancel()
         pipeline.close()
     assert sorted(alarms_in(seen)) == ["web-0", "web-1"]
+
+
+def test_the_research_agent_survives_a_kill_and_flags_its_report_as_partial(
+    dev: PrivateMesh,
+) -> None:
+    with closing(Programs("research_agent.py")) as programs, dev.connect_sync("eva") as eva:
+        sources, first = programs.start("sources"), programs.start("lead")
+        client = programs.start("ask", "Should we open a shop in Lyon?")
+        end = time.monotonic() + PATIENCE
+        while not (asked := [each for each in eva.questions("task-") if "Lyon" in each.question]):
+            assert time.monotonic() < end
+            time.sleep(0.05)
+        first.kill()
+        assert first.communicate()[0].splitlines() == ["model: planning", "model: writing"]
+        second = programs.start("lead")
+        eva.answer_question(asked[0].id, "publish")
+        assert client.communicate(timeout=PATIENCE)[0].splitlines() == [
+            "Rents are falling. Two competitors have closed.",
+            "partial: no answer from patents",
+            "approved by human:eva",
+        ]
+        second.kill()
+        sources.kill()
+        assert second.communicate()[0] == ""
+        assert len(sources.communicate()[0].splitlines()) == 3

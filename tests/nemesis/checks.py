@@ -9,7 +9,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from history import ACTED_KEY, NODES, History, Hold, Output, StrictCall
+from history import ACTED_KEY, NODES, STEP_NAMES, History, Hold, Output, StrictCall
 
 INVARIANT_VIOLATED = 9  # an exit code of starling
 
@@ -27,6 +27,7 @@ def check_progress(history: History) -> Iterator[str]:
         "act": any(each.committed for each in history.holds),
         "claim": any(each.kind == "claim" for each in history.holds),
         "task": any(each.accepted for each in history.executions),
+        "replay of a step": any(each.replayed for each in history.steps),
         "shared write": any(each.outcome == "applied" for each in history.edits),
     }
     yield from (f"idle: no {what} succeeded" for what, any_did in successes.items() if not any_did)
@@ -148,6 +149,19 @@ def check_tasks(history: History) -> Iterator[str]:
     yield from (f"tasks.two_results: {key}: {x}" for key, x in results.items() if len(x) > 1)
 
 
+def check_steps(history: History) -> Iterator[str]:
+    """A lost step is recorded again with another value, so it shows as two values."""
+    values: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for step in history.steps:
+        values[step.key, step.name].add(step.value)
+    yield from (f"steps.two_values: {step}: {x}" for step, x in values.items() if len(x) > 1)
+    for offer in history.durable_offers:
+        if offer.state != "done":
+            yield f"steps.unfinished: {offer}"
+        elif any(values[offer.key, name] != {offer.result.get(name)} for name in STEP_NAMES):
+            yield f"steps.result: {offer} differs from its recorded steps"
+
+
 def check_shared(history: History) -> Iterator[str]:
     def operands(kind: str, key: str, *outcomes: str) -> list[Any]:
         edits = (each for each in history.edits if (each.kind, each.key) == (kind, key))
@@ -245,7 +259,7 @@ def check_linearizable(history: History, program: Path) -> Iterator[str]:
 def quick_violations(history: History) -> list[str]:
     """All checks but linearizability."""
     checks = [check_progress, check_strict_replicas, check_events, check_mail]
-    checks += [check_locks, check_acts, check_tasks, check_shared]
+    checks += [check_locks, check_acts, check_tasks, check_steps, check_shared]
     return [violation for check in checks for violation in check(history)]
 
 

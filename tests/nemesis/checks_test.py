@@ -12,6 +12,7 @@ import faults
 from history import (
     ACTED_KEY,
     NODES,
+    STEP_NAMES,
     Delivery,
     Edit,
     Execution,
@@ -21,6 +22,7 @@ from history import (
     Offer,
     Output,
     Replica,
+    Step,
     StrictCall,
 )
 
@@ -55,6 +57,8 @@ def correct_history() -> History:
         ],
         offers=[Offer("t", 0, "id", "done", "r1"), Offer("t", 1, "id", "done", "r1")],
         executions=[Execution("t", "r0"), Execution("t", "r1", True)],
+        durable_offers=[Offer("d", 0, "id", "done", dict.fromkeys(STEP_NAMES, "v"))],
+        steps=[*(Step("d", name, "v") for name in STEP_NAMES), Step("d", "a", "v", replayed=True)],
         edits=[
             Edit("add", "sum", 5, "applied"),
             Edit("add", "sum", 7),
@@ -102,6 +106,11 @@ CORRUPTIONS: list[tuple[str, Callable[[History], object]]] = [
     ("tasks.phantom", lambda h: change(h.offers, 0, result="never")),
     ("tasks.two_tasks", lambda h: change(h.offers, 0, id="other")),
     ("tasks.two_results", lambda h: change(h.executions, 0, accepted=True)),
+    ("idle", lambda h: h.steps.pop()),
+    ("steps.two_values", lambda h: change(h.steps, -1, value="other")),
+    ("steps.unfinished", lambda h: change(h.durable_offers, 0, state="waiting")),
+    ("steps.result", lambda h: h.durable_offers[0].result.update(b="other")),
+    ("steps.result", lambda h: h.steps.pop(1)),
     ("shared.lost", lambda h: h.replicas[2].values.update(bag=[])),
     ("shared.phantom", lambda h: h.replicas[2].values.update(bag=["gone", "kept"])),
     ("shared.sum", lambda h: h.replicas[2].values.update(sum=112)),

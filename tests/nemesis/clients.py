@@ -17,6 +17,7 @@ import starling
 from history import (
     ACTED_KEY,
     NODES,
+    STEP_NAMES,
     STRICT_KEYS,
     Delivery,
     Edit,
@@ -29,12 +30,14 @@ from history import (
     Outcome,
     Output,
     Replica,
+    Step,
     StrictCall,
 )
 
 POLICY = {"records": {"reg/": {"strict": True}, "acted/": {"strict": True}}}
 SUBJECTS = 6
 MAILBOXES = 2
+BLOB_PADDING = " " * 70_000  # with it, a value is stored as a blob
 CLAIMS = (["src/**"], ["src/a", "doc/a"], ["src/b"], ["doc/**"])
 
 T = TypeVar("T")
@@ -76,15 +79,17 @@ class Clients:
     def producers(self) -> list[Job]:
         """These return after the load has ended, once their last request has a response."""
         locks = [self._lock("lease"), self._lock("act"), self._lock("claim")]
-        return [self._strict(), self._publish(), self._send(), self._offer(), self._edit(), *locks]
+        offers = [self._offer(), self._offer_durable()]
+        return [self._strict(), self._publish(), self._send(), self._edit(), *offers, *locks]
 
     def consumers(self) -> list[Job]:
         """These run until they are cancelled."""
-        return [self._read_mail(), self._serve_tasks()]
+        workers = [self._serve("work", self._execute), self._serve("durable", self._run_steps)]
+        return [self._read_mail(), *workers]
 
     async def survey(self) -> Replica:
         """Reads the node's state, and updates the tasks that were offered there."""
-        for offer in self.history.offers:
+        for offer in self.history.offers + self.history.durable_offers:
             if offer.node == self.node and offer.state != "done":
                 with contextlib.suppress(starling.NotFound):
                     task = await self.mesh.task(offer.id)
@@ -229,19 +234,27 @@ class Clients:
             task = await self._retried(self.mesh.offer, "work", key, **options)
             self.history.offers.append(Offer(key, self.node, task.id))
 
-    async def _serve_tasks(self) -> None:
+    async def _offer_durable(self) -> None:
+        async for number, _ in self._paced("durable", 1.5):
+            key = f"d{self.node}-{number}"
+            options = {"id": key, "wait": False, "attempts": 16}
+            task = await self._retried(self.mesh.offer, "durable", key, **options)
+            self.history.durable_offers.append(Offer(key, self.node, task.id))
+
+    async def _serve(self, skill: str, execute: Callable[[dict[str, Any]], Job]) -> None:
         """Uses HTTP directly, because the package does not show whether a result was accepted."""
         async with asyncio.TaskGroup() as executions:
             while True:
                 with contextlib.suppress(OSError):
-                    async for task in self._assignments():
-                        executions.create_task(self._execute(task))
+                    async for task in self._assignments(skill):
+                        executions.create_task(execute(task))
                 await asyncio.sleep(0.1)
 
-    async def _assignments(self) -> AsyncIterator[dict[str, Any]]:
-        reader, writer = await asyncio.open_unix_connection(self.socket)
+    async def _assignments(self, skill: str) -> AsyncIterator[dict[str, Any]]:
+        reader, writer = await asyncio.open_unix_connection(self.socket, limit=1 << 20)
         with contextlib.closing(writer):
-            writer.write(b"GET /v1/serve?skill=work&slots=4 HTTP/1.1\r\nHost: node\r\n\r\n")
+            request = f"GET /v1/serve?skill={skill}&slots=4 HTTP/1.1\r\nHost: node\r\n\r\n"
+            writer.write(request.encode())
             event = b""
             while (line := await reader.readline()).endswith(b"\n"):
                 name, _, value = line.partition(b":")
@@ -260,6 +273,29 @@ class Clients:
             execution.accepted = response["counts"]
         except starling.Error as error:
             self._failed(error)
+
+    async def _run_steps(self, task: dict[str, Any]) -> None:
+        """Records two steps, sleeps without a worker, and records two more."""
+
+        async def report(call: str, **fields: Any) -> bool:
+            path, body = f"/v1/tasks/{task['id']}/{call}", {"epoch": task["epoch"], **fields}
+            return bool((await self._retried(self.mesh.request, "POST", path, body))["counts"])
+
+        key, recorded = task["key"], {each["name"]: each for each in task.get("steps", [])}
+        values = {name: recorded[name]["value"].strip() for name in STEP_NAMES if name in recorded}
+        self.history.steps += [Step(key, name, x, replayed=True) for name, x in values.items()]
+        for name in (each for each in STEP_NAMES if each not in values):
+            if name == STEP_NAMES[2] and "rest" not in recorded:
+                await report("suspend", wait={"name": "rest", "kind": "sleep", "duration_ms": 300})
+                return
+            await asyncio.sleep(0.2)
+            number = next(self._numbers["steps"])
+            values[name] = f"{self.node}-{number}"
+            padding = BLOB_PADDING if number % 16 == 0 else ""
+            # A worker that was replaced goes on, and none of its later calls may count.
+            if await report("step", name=name, value=values[name] + padding):
+                self.history.steps.append(Step(key, name, values[name]))
+        await report("finish", result=values)
 
     async def _edit(self) -> None:
         inserted: list[str] = []

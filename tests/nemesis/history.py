@@ -9,6 +9,7 @@ from typing import Any, Literal
 NODES = range(5)
 ACTED_KEY = "acted/a"
 STRICT_KEYS = ("reg/0", "reg/1", "reg/2")
+STEP_NAMES = ("a", "b", "c", "d")
 
 Outcome = Literal["applied", "not_applied", "unknown"]
 LockKind = Literal["lease", "act", "claim"]
@@ -84,7 +85,7 @@ class Offer:
     node: int
     id: str
     state: str = ""
-    result: str | None = None
+    result: Any = None
 
 
 @dataclass
@@ -92,6 +93,16 @@ class Execution:
     key: str
     result: str
     accepted: bool = False
+
+
+@dataclass
+class Step:
+    """A step of a durable task whose record counted, or that an assignment had."""
+
+    key: str
+    name: str
+    value: str  # every record has its own value
+    replayed: bool = False
 
 
 @dataclass
@@ -122,6 +133,8 @@ class History:
     holds: list[Hold] = field(default_factory=list)
     offers: list[Offer] = field(default_factory=list)
     executions: list[Execution] = field(default_factory=list)
+    durable_offers: list[Offer] = field(default_factory=list)  # a result maps steps to values
+    steps: list[Step] = field(default_factory=list)
     edits: list[Edit] = field(default_factory=list)
     replicas: list[Replica] = field(default_factory=list)
     faults: list[str] = field(default_factory=list)

@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import secrets
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
-from typing import Any, TypeAlias, TypeVar, cast, overload
+from typing import Any, TypeAlias, TypeVar, overload
 
 from ..bids import Bid, BidRequest
-from ..errors import Invalid
+from ..errors import Invalid, Reject
 from ..events import Event
 from ..generics import T
 from ..handlers import arguments_of, check_handler, is_async
 from ..inputs import Kind, decoding
 from ..mail import Message
 from ..mail_handler import _HandledMessage, _Noted
+from ..named_errors import NoSuchOption
 from ..records import Document
 from ..runs import Run
-from ..skills import BlockingTask, Task
+from ..step_log import StepLog, as_replayed
 from ..stored import as_stored
+from ..task import BlockingTask, Task
 from ..values import to_json
 
 R = TypeVar("R")
@@ -31,8 +34,16 @@ Item: TypeAlias = Task[Any] | BidRequest[Any] | Event[Any] | Sequence[Event[Any]
 class FakeTask(Task[T]):
     """A task for calling the handler of a skill: `FakeTask({"sku": "tea"}, attempt=2)`.
 
+    Its waits end at once. It keeps its steps, so a second call() with it replays them.
+
     Args:
-        data: The payload. The other arguments set the attributes of Task with the same names.
+        data: The payload.
+        steps: The results of steps that an earlier run has recorded, by name.
+        events: The events that wait_event() can take, oldest first. Without a matching event, a
+            wait times out, or raises Invalid if it has no `within`.
+        answers: The answers to ask_human(), by the name of the wait. Other questions expire.
+        skills: The handlers of subtasks, by skill. One that raises Reject makes a dead letter. The
+            other arguments set the attributes of Task with the same names.
     """
 
     def __init__(
@@ -49,18 +60,131 @@ class FakeTask(Task[T]):
         bid: Bid | None = None,
         scheduled_at: datetime | None = None,
         stopped: str = "",
+        saved: Any = None,
+        inputs: Mapping[str, Any] | None = None,
+        feedback: Iterable[str] = (),
+        steps: Mapping[str, Any] | None = None,
+        events: Iterable[Event[Any]] = (),
+        answers: Mapping[str, Any] | None = None,
+        skills: Mapping[str, Callable[..., Any]] | None = None,
     ) -> None:
         id = id or secrets.token_hex(16)
         document: Document = {"id": id, "skill": skill, "bid": bid and asdict(bid)}
         document["scheduled_at"] = scheduled_at and scheduled_at.isoformat()
+        document["inputs"] = as_replayed("inputs", dict(inputs or {}))
+        document["feedback"] = list(feedback)
+        self._mesh = _FakeMesh(self, list(events), answers or {}, skills or {})
+        self._mesh.saved = as_replayed("saved", saved)
+        for name, value in (steps or {}).items():
+            self._mesh.record(name, "step", value)
         given = (id, skill, data, key or id, agent, attempt, run_limit, behind, document)
-        super().__init__(*given, _epoch="", _node=cast(Any, None), stopped=stopped)
+        super().__init__(*given, _log=self._mesh.new_log(), stopped=stopped)
         self.notes: list[str] = []  # what the handler has passed to progress()
+        self.sleeps: dict[str, float] = {}  # the seconds of each sleep(), by name
+
+    @property
+    def steps(self) -> dict[str, Any]:
+        """The values of the recorded steps and waits, by name."""
+        return {name: step["value"] for name, step in self._mesh.steps.items()}
+
+
+class _FakeMesh:
+    """The Link (step_log.py) of a FakeTask, and what the task has stored."""
+
+    def __init__(
+        self,
+        task: FakeTask[Any],
+        events: list[Event[Any]],
+        answers: Mapping[str, Any],
+        skills: Mapping[str, Callable[..., Any]],
+    ) -> None:
+        self._task, self._events, self._answers, self._skills = task, events, answers, skills
+        self.steps: dict[str, Document] = {}
+        self.saved: Any = None
+
+    def new_log(self) -> StepLog:
+        assignment = {"steps": list(self.steps.values()), "saved": self.saved}
+        return StepLog(copy.deepcopy(assignment), self, "test")
+
+    def record(self, name: str, kind: str, value: Any, details: Any = None) -> Document:
+        value = as_replayed(name, value)
+        self.steps[name] = {"name": name, "kind": kind, "value": value, "details": details}
+        return copy.deepcopy(self.steps[name])
+
+    async def check(self) -> None:
+        if self._task.stopped:
+            raise asyncio.CancelledError
+
+    async def enter(self) -> None:
+        pass
+
+    def leave(self) -> None:
+        pass
 
     async def progress(self, note: str) -> bool:
-        """Adds the note to `notes`. Returns False if `stopped` is set."""
-        self.notes.append(note)
-        return not self.stopped
+        self._task.notes.append(note)
+        return not self._task.stopped
+
+    async def store(self, action: str, fields: Document) -> None:
+        await self.check()
+        if action == "save":
+            self.saved = copy.deepcopy(fields["value"])
+        else:
+            self.record(fields["name"], "step", fields["value"])
+
+    async def wait(self, fields: Document) -> Document:
+        name, kind = fields["name"], fields["kind"]
+        if kind == "event":
+            return self.record(name, kind, *self._take_event(fields))
+        if kind == "human":
+            return self.record(name, kind, *self._answer(name, fields["question"]))
+        if kind == "subtask":
+            return self.record(name, kind, *await self._run_subtask(fields["task"]))
+        self._task.sleeps[name] = fields["duration_ms"] / 1000
+        return self.record(name, kind, None)
+
+    def _take_event(self, wait: Document) -> tuple[Any, Document | None]:
+        since = wait.get("since_ms")
+        for index, event in enumerate(self._events):
+            time = event.time or datetime.now(UTC)
+            is_wanted = event.type in wait["types"] and wait.get("subject") in (None, event.subject)
+            if is_wanted and (not since or time >= datetime.fromisoformat(since)):
+                del self._events[index]
+                names = ("id", "type", "subject", "agent", "reason")
+                details = {name: getattr(event, name) for name in names}
+                details["published_ms"] = round(time.timestamp() * 1000)
+                return event.data, details | {"attributes": {"source": event.source}}
+        if "duration_ms" not in wait:
+            raise Invalid(
+                f"the wait {wait['name']!r} would never end: the fake task has no such event",
+                "pass a FakeEvent in events=",
+            )
+        return None, None
+
+    def _answer(self, name: str, question: Document) -> tuple[Any, Document]:
+        details = {"id": f"task-{self._task.id}-{name}", "state": "expired"}
+        if name not in self._answers:
+            return question.get("default"), details
+        if question["options"] and self._answers[name] not in question["options"]:
+            raise NoSuchOption(
+                f"the answer {self._answers[name]!r} to {name!r} is not one of its options",
+                f"use one of {question['options']}",
+            )
+        return self._answers[name], details | {"state": "answered", "by": "test"}
+
+    async def _run_subtask(self, offer: Document) -> tuple[Any, Document]:
+        skill = offer["skill"]
+        if skill not in self._skills:
+            raise Invalid(
+                f"the fake task has no handler for the subtask's skill {skill!r}",
+                f"pass skills={{{skill!r}: function}}",
+            )
+        subtask = FakeTask(offer["payload"], skill=skill, skills=self._skills)
+        details = {"id": subtask.id, "state": "done", "worker": "test"}
+        try:
+            return await call(self._skills[skill], subtask), details
+        except Reject as rejection:
+            return None, details | {"state": "dead", "why": rejection.why}
 
 
 class FakeBidRequest(BidRequest[T]):
@@ -176,10 +300,13 @@ async def call(handler: Callable[..., Any], item: Item, *, validate: bool = Fals
         each.data = as_stored(each.data)
     function = decoding(handler, kind, validate)
     given: Any = items if isinstance(item, list | tuple) else item
+    run = Run("a test", item)
+    if isinstance(item, FakeTask):
+        item._log = item._mesh.new_log()
     if isinstance(item, Task) and not is_async(function):
-        given = BlockingTask(item, asyncio.get_running_loop())
+        given = BlockingTask(item, asyncio.get_running_loop(), run)
     arguments = arguments_of(function)(items[0].data, given) if kind == "task" else (given,)
-    result = await Run("a test", item).call(function, is_async(function), arguments)
+    result = await run.call(function, is_async(function), arguments)
     if isinstance(item, BidRequest) and not isinstance(result, Bid):
         raise TypeError(f"the bid function returned {result!r:.60}; return starling.Bid")
     if isinstance(item, FakeMessage):

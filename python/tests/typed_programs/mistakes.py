@@ -23,7 +23,19 @@ async def price(order: Order, task: Task[Order]) -> Quote:
     return Quote(task.data.cents)  # wrong
 
 
+async def durable(task: Task[Order]) -> None:
+    assert_type(await task.step("quote", lambda: Quote(1)), Any)
+    assert_type(await task.step("quote", lambda: Quote(1), returns=Quote), Quote)
+    assert_type(await task.offer("price", task.data, returns=Quote, attempts=2), Quote)
+    assert_type(await task.wait_event("paid", "paid", returns=Quote), Event[Quote] | None)
+    assert_type((await task.ask_human("ok", "how much?", returns=Quote)).answer, Quote | None)
+    await task.step("quote", Quote(1))  # wrong
+    await task.offer("price", id="a")  # wrong
+    await task.offer("price", after=["a"], when="later")  # wrong
+
+
 def price_in_thread(order: Order, task: starling.BlockingTask[Order]) -> Quote:
+    assert_type(task.step("quote", lambda: Quote(1), returns=Quote), Quote)
     return Quote(task.atempt)  # wrong
 
 

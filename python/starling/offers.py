@@ -1,0 +1,120 @@
+"""The options of an offer, and its result, for Mesh.offer and Task.offer."""
+
+from __future__ import annotations
+
+import functools
+import math
+from collections.abc import Iterable, Mapping
+from datetime import datetime
+from typing import Any, Literal, TypeAlias, TypedDict
+
+from .decoding import decoded
+from .errors import Invalid, timeout_of
+from .named_errors import DeadLettered, TaskCancelled
+from .records import TaskInfo
+from .shapes import Shape
+from .wire import given, milliseconds
+
+Prefer: TypeAlias = str | Mapping[str, float] | None
+After: TypeAlias = str | TaskInfo | Iterable[str | TaskInfo] | None
+When: TypeAlias = Literal["done", "failed", "ended"] | None
+
+
+class SubtaskOptions(TypedDict, total=False):
+    """The keywords that Task.offer shares with Mesh.offer."""
+
+    within: float | None
+    at: datetime | None
+    after: After
+    when: When
+    check: str | None
+    require: str | None
+    prefer: Prefer
+    bid_within: float | None
+    priority: int | None
+    attempts: int | None
+    run_limit_ms: int | None
+    backoff_min_ms: int | None
+    backoff_max_ms: int | None
+    estimate_ms: int | None
+
+
+class OfferOptions(SubtaskOptions, total=False):
+    """The keywords that all overloads of Mesh.offer share."""
+
+    id: str | None
+    agent: str | None
+    trace: str | None
+    timeout_ms: int | None
+    key: str | None
+    payload: Any
+    deadline_ms: int | None
+    bid_within_ms: int | None
+    at_ms: int | None
+    reason: None
+
+
+def subtask_fields(options: SubtaskOptions) -> dict[str, Any]:
+    for name in sorted(options.keys() - SubtaskOptions.__annotations__.keys()):
+        hint = {"id": "; use name=", "wait": "; use asyncio.gather() or mesh.offer()"}.get(name, "")
+        raise TypeError(f"task.offer() got an unexpected keyword argument {name!r}{hint}")
+    rest: dict[str, Any] = dict(options)
+    fields = start_fields(*(rest.pop(name, None) for name in ("at", "after", "when", "check")))
+    fields |= auction_fields(
+        *(rest.pop(name, None) for name in ("require", "prefer", "bid_within"))
+    )
+    if (within := rest.pop("within", None)) is not None:
+        fields["deadline_ms"] = max(1, milliseconds("within", within))
+    return fields | given(**rest)
+
+
+def start_fields(
+    at: datetime | None, after: After, when: When, check: str | None
+) -> dict[str, Any]:
+    if at is not None and not isinstance(at, datetime):
+        raise TypeError(
+            f"at must be a datetime, but it is {at!r:.60}; for a delay, use "
+            "datetime.now(UTC) + timedelta(seconds=...)"
+        )
+    tasks = [after] if isinstance(after, str | TaskInfo) else after or ()
+    return given(
+        at_ms=at and max(1, math.ceil(at.timestamp() * 1000)),
+        after=[each.id if isinstance(each, TaskInfo) else each for each in tasks] or None,
+        when=when,
+        check=check,
+    )
+
+
+def auction_fields(require: str | None, prefer: Prefer, bid_within: float | None) -> dict[str, Any]:
+    """Only the fields that were given, so that other offers still work with an older node."""
+    if bid_within is not None and not 0 < bid_within < math.inf:
+        raise Invalid(f"invalid bid_within={bid_within}", "use more than 0 and at most 30 seconds")
+    fields = {
+        "require": require,
+        "prefer": dict(prefer) if isinstance(prefer, Mapping) else prefer,
+        "bid_within_ms": bid_within and max(1, round(bid_within * 1000)),
+    }
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def result_of(task: TaskInfo, shape: Shape | None) -> Any:
+    if task.state == "dead":
+        is_late = task.why.startswith("deadline: no result")
+        raise (functools.partial(timeout_of, DeadLettered) if is_late else DeadLettered)(
+            f"task {task.id} ({task.skill}) was dead-lettered: {task.why}",
+            f"await mesh.dead_letter({task.id!r}) has its history",
+            code="E509",
+            changed="yes",
+            current=task.document,
+        )
+    if task.state == "cancelled":
+        raise TaskCancelled(
+            f"task {task.id} ({task.skill}) was cancelled",
+            f"await mesh.task({task.id!r}) has the reason",
+            code="E510",
+            changed="yes",
+            current=task.document,
+        )
+    if shape is None:
+        return task.result
+    return decoded(shape, task.result, "result", f"task {task.id} ({task.skill})", changed="yes")

@@ -1,0 +1,482 @@
+"""The task that a skill's handler receives, with its steps, waits and subtasks."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import inspect
+import threading
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Unpack
+from urllib.parse import quote
+
+from .bids import Bid
+from .decoding import decoded, shape_of
+from .errors import Invalid
+from .events import Event, moment
+from .generics import UNTYPED, R, T, TypeOf
+from .offers import SubtaskOptions, result_of, subtask_fields
+from .questions import DAY, question_fields
+from .records import Document, Record, TaskInfo, Vote, time_of
+from .runs import Run
+from .shapes import Shape
+from .step_log import StepLog, as_replayed, typed_result
+from .tracing import current_trace
+from .wire import given, milliseconds, not_a_string
+
+
+@dataclass(slots=True)
+class HumanAnswer(Generic[T]):
+    """How a question of Task.ask_human has ended."""
+
+    id: str  # of the question
+    state: Literal["answered", "expired", "withdrawn"]
+    answer: T | None  # the person's answer, or the default if the question expired
+    by: str  # "human:NAME", "expired" or "withdrawn", as in a Decision
+    reason: str
+    at: datetime | None  # when it ended
+
+    @property
+    def outcome(self) -> T | None:
+        """The answer, under the name that it has in a Decision."""
+        return self.answer
+
+
+@dataclass(slots=True, eq=False)
+class Task(Generic[T]):
+    """A task that this agent is running. With `Task[Order]`, its `data` is an Order.
+
+    Every run starts the handler from the top. Steps, waits and subtasks that an earlier run has
+    recorded return their results at once. They are found by name, so they may run concurrently.
+
+    A handler that has an open wait and runs no step gives up its slot. After the skill's
+    `suspend_after` it is cancelled, with "suspended" in `stopped`, and any worker resumes the task
+    when a wait has ended. In a stopped handler, steps and waits raise asyncio.CancelledError.
+    """
+
+    _carries: ClassVar[str] = "task"
+
+    id: str  # of the mesh
+    skill: str
+    data: T  # what it was offered with
+    key: str  # the id= that it was offered with
+    agent: str  # who offered it; empty: the node does not say
+    attempt: int  # 1 for the first; suspensions do not count
+    run_limit: float | None  # seconds that this attempt has
+    behind: bool  # the task depends on state that this node lacks
+    document: Document = field(repr=False)
+    _log: StepLog = field(repr=False)
+    stopped: str = ""  # why it must stop: cancelled, lost, run_limit, leaving, closed or suspended
+
+    @property
+    def bid(self) -> Bid | None:
+        """The bid with which this worker won, or None if it does not bid."""
+        return Bid.of(self.document.get("bid"))
+
+    @property
+    def scheduled_at(self) -> datetime | None:
+        """The due time, if a schedule made this task."""
+        return time_of(self.document.get("scheduled_at"))
+
+    @property
+    def saved(self) -> Any:
+        """The latest value of save(), from this run or an earlier one. At first it is None."""
+        return self._log.saved
+
+    @property
+    def inputs(self) -> dict[str, Any]:
+        """The results of the tasks in `after=` that are done, by the ids that the offer used."""
+        return dict(self.document.get("inputs", ()))
+
+    @property
+    def feedback(self) -> list[str]:
+        """The reasons for which the acceptance check has rejected results, oldest first."""
+        return list(self.document.get("feedback", ()))
+
+    async def progress(self, note: str) -> bool:
+        """Reports progress.
+
+        Args:
+            note: A text for people, which TaskInfo shows.
+
+        Returns:
+            False if this attempt's result is no longer needed.
+        """
+        return await self._log.link.progress(note)
+
+    async def step(
+        self, name: str, function: Callable[[], Any], *, returns: TypeOf[R] | None = UNTYPED
+    ) -> R:
+        """Runs a function and records its result, or returns the result of an earlier run.
+
+        The function runs again if the worker dies before the result is recorded, so give outside
+        systems `f"{task.id}/{name}"` as an idempotency key. An exception is not recorded, and
+        leaves the name free for another try.
+
+        Args:
+            name: A name of 1 to 256 bytes, which no other step or wait of the task has.
+            function: A function without parameters. It runs in the event loop, and an awaitable
+                that it returns is awaited. For blocking code, use `lambda: asyncio.to_thread(f)`.
+            returns: A class such as a dataclass, into which the result is decoded.
+
+        Returns:
+            The result as it is stored, on the first run too: a tuple becomes a list, a dataclass
+            becomes a dict, and the keys of a dict are sorted.
+
+        Raises:
+            StepRepeated: This run has already used the name.
+            TypeError: The result has a type that cannot be encoded.
+            ValueMismatch: The result does not fit `returns`.
+            ValueTooLong: The result has more than 16 MiB.
+            StepsFull: The task has 10,000 steps, or 64 MiB of them.
+            NeedsKey: The task was offered without a key, which only HTTP and C++ clients can do.
+        """
+        shape = _step_shape(name, function, returns)
+        result: R
+        if step := await self._log.begin(name):
+            result = typed_result(name, step.get("value"), shape)
+            return result
+        try:
+            with self._log.inside(name):
+                value = await _awaited(function())
+        except BaseException:
+            self._log.abandon(name)
+            raise
+        result = await self._log.finish(name, value, shape)
+        return result
+
+    async def save(self, state: Any) -> None:
+        """Replaces `saved`, and returns when a quorum has stored the value.
+
+        Args:
+            state: Any value of up to 16 MiB. Use starling.decode() to get a typed value back.
+        """
+        await self._log.save(state)
+
+    async def sleep(self, name: str, seconds: float) -> None:
+        """Waits for some time. The first run that gets here fixes the time to wake up.
+
+        Args:
+            name: The name of the wait, as for step().
+            seconds: The duration, at most 366 days.
+        """
+        await self._log.wait(
+            name, "sleep", {"duration_ms": max(0, milliseconds("seconds", seconds))}
+        )
+
+    async def wait_event(
+        self,
+        name: str,
+        type: str | Iterable[str],
+        *,
+        subject: str | None = None,
+        within: float | None = None,
+        since: datetime | float | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+    ) -> Event[R] | None:
+        """Returns the oldest stored event that this task has not taken yet, or waits for one.
+
+        An event that was published before the wait began counts too.
+
+        Args:
+            name: The name of the wait, as for step().
+            type: An event type, or up to 16 of them, without wildcards.
+            subject: Only events with this subject. None means any subject.
+            within: How many seconds to wait, at most 366 days. The default is no limit.
+            since: Ignore the events before this datetime, or these seconds since 1970. The first
+                run that gets here fixes the value.
+            returns: A class such as a dataclass, into which the event's data is decoded.
+
+        Returns:
+            The event, or None if `within` has passed.
+
+        Raises:
+            Invalid: The subject is empty.
+            ValueMismatch: The data does not fit `returns`.
+        """
+        if subject == "":
+            raise Invalid(
+                f"the wait {name!r} has an empty subject",
+                "pass the subject of the event, or subject=None for any subject",
+            )
+        shape = None if returns is None else shape_of(returns)
+        fields = given(
+            types=[type] if isinstance(type, str) else list(type),
+            subject=subject,
+            duration_ms=None if within is None else max(0, milliseconds("within", within)),
+            since_ms=None if since is None else moment(since),
+        )
+        step = await self._log.wait(name, "event", fields)
+        if not step.get("details"):
+            return None
+        event = _event_of(step)
+        if shape is not None:
+            event.data = decoded(shape, event.data, "data", f"event {event.id}", "yes")
+        return event
+
+    async def ask_human(
+        self,
+        name: str,
+        question: str,
+        options: Iterable[str] = (),
+        *,
+        default: Any = None,
+        within: float = DAY,
+        to: str | None = None,
+        keys: Iterable[str | Record[Any]] = (),
+        votes: Iterable[Vote | Mapping[str, Any]] = (),
+        details: Any = None,
+        returns: TypeOf[R] | None = UNTYPED,
+    ) -> HumanAnswer[R]:
+        """Puts a question into the human inbox, once for all runs, and waits until it has ended.
+
+        The question is withdrawn when the task ends.
+
+        Args:
+            name: The name of the wait, as for step().
+            question, options, default, within, to, keys, votes, details, returns: As for
+                Mesh.ask_human.
+
+        Returns:
+            The answer. Its `state` is "answered", "expired" or "withdrawn".
+        """
+        shape = None if returns is None else shape_of(returns)
+        fields = question_fields(question, options, default, shape, keys, votes)
+        fields |= given(within_ms=milliseconds("within", within), to=to, details=details)
+        step = await self._log.wait(
+            name, "human", {"question": fields | {"agent": self._log.agent}}
+        )
+        answer, said = step.get("value"), step["details"].get
+        if shape is not None and answer is not None:
+            answer = decoded(shape, answer, "answer", f"question {said('id')}", "yes")
+        state, reason = said("state"), said("reason") or ""
+        by = f"human:{said('by')}" if state == "answered" else state
+        return HumanAnswer(said("id"), state, answer, by, reason, _time(said("ended_ms")))
+
+    async def offer(
+        self,
+        skill: str,
+        data: Any = None,
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R:
+        """Offers a subtask, once for all runs, and returns its result.
+
+        The subtask is cancelled when this task ends. For work that should outlive this task, use
+        Mesh.offer. The other keywords are those of Mesh.offer, from `within` to `estimate_ms`,
+        without `id`.
+
+        Args:
+            skill: The skill that a worker needs.
+            data: The payload.
+            name: The name of the wait, as for step(). The default is made of the skill, a hash of
+                the payload and the enclosing step, and the number of equal calls in this run. Pass
+                a name if the payload, or the order of equal calls, can differ between runs.
+            returns: A class such as a dataclass, into which the result is decoded.
+
+        Raises:
+            DeadLettered: The subtask failed permanently. Later runs get the same error, until this
+                task is requeued.
+            TaskCancelled: The subtask was cancelled.
+            ValueMismatch: The result does not fit `returns`.
+        """
+        if not isinstance(skill, str):
+            raise not_a_string("skill", skill)
+        shape = None if returns is None else shape_of(returns)
+        payload, trace = as_replayed("payload", data), current_trace()
+        fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
+        fields |= given(agent=self._log.agent or None, trace=trace and trace.id)
+        if name is None:
+            name = self._log.name_of_offer(skill, payload)
+        step = await self._log.wait(name, "subtask", {"task": fields})
+        ended = TaskInfo.of({**step["details"], "skill": skill, "result": step.get("value")})
+        result: R = result_of(ended, shape)
+        return result
+
+
+class BlockingTask(Generic[T]):
+    """The equivalent of Task for handlers that are not coroutines.
+
+    A thread cannot be cancelled, so a wait raises asyncio.CancelledError in it when the run is
+    stopped or suspended. That is not an Exception, and it unwinds the handler through its `finally`
+    blocks. The run is not suspended while a thread that the handler has started is in a wait.
+    """
+
+    _carries: ClassVar[str] = "task"
+
+    id: str
+    skill: str
+    data: T
+    key: str
+    agent: str
+    attempt: int
+    run_limit: float | None
+    behind: bool
+    document: Document
+    stopped: str
+    bid: Bid | None
+    scheduled_at: datetime | None
+    saved: Any
+    inputs: dict[str, Any]
+    feedback: list[str]
+
+    def __init__(self, task: Task[T], loop: asyncio.AbstractEventLoop, run: Run) -> None:
+        self._task = task
+        self._loop = loop
+        self._loop_thread = threading.current_thread()
+        self._run = run
+
+    def progress(self, note: str) -> bool:
+        """Reports progress.
+
+        Args:
+            note: A text for people, which TaskInfo shows.
+
+        Returns:
+            False if this attempt's result is no longer needed.
+        """
+        counts: bool = self._call(self._task.progress(note))
+        return counts
+
+    def step(
+        self, name: str, function: Callable[[], Any], *, returns: TypeOf[R] | None = UNTYPED
+    ) -> R:
+        """Runs a function in the calling thread and records its result. See Task.step."""
+        result: R
+        if threading.current_thread() is self._loop_thread:
+            result = self._call(self._task.step(name, function, returns=returns))
+            return result
+        log, shape = self._task._log, _step_shape(name, function, returns)
+        if step := self._call(log.begin(name)):
+            result = typed_result(name, step.get("value"), shape)
+            return result
+        try:
+            with log.inside(name):
+                value = function()
+                if inspect.isawaitable(value):
+                    value = self._call(_awaited(value))
+        except BaseException:
+            if not self._loop.is_closed():
+                self._loop.call_soon_threadsafe(log.abandon, name)
+            raise
+        result = self._call(log.finish(name, value, shape))
+        return result
+
+    def save(self, state: Any) -> None:
+        """Replaces `saved`. See Task.save."""
+        return self._call(self._task.save(state))  # type: ignore[no-any-return]
+
+    def sleep(self, name: str, seconds: float) -> None:
+        """Waits for some time. See Task.sleep."""
+        return self._call(self._task.sleep(name, seconds))  # type: ignore[no-any-return]
+
+    def wait_event(
+        self,
+        name: str,
+        type: str | Iterable[str],
+        *,
+        subject: str | None = None,
+        within: float | None = None,
+        since: datetime | float | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+    ) -> Event[R] | None:
+        """Returns an event that this task has not taken yet. See Task.wait_event."""
+        options: dict[str, Any] = {"subject": subject, "within": within, "since": since}
+        event: Event[R] | None
+        event = self._call(self._task.wait_event(name, type, returns=returns, **options))
+        return event
+
+    def ask_human(
+        self,
+        name: str,
+        question: str,
+        options: Iterable[str] = (),
+        *,
+        default: Any = None,
+        within: float = DAY,
+        to: str | None = None,
+        keys: Iterable[str | Record[Any]] = (),
+        votes: Iterable[Vote | Mapping[str, Any]] = (),
+        details: Any = None,
+        returns: TypeOf[R] | None = UNTYPED,
+    ) -> HumanAnswer[R]:
+        """Asks a person, and waits for the answer. See Task.ask_human."""
+        more: dict[str, Any] = {"default": default, "within": within, "to": to, "keys": keys}
+        more |= {"votes": votes, "details": details, "returns": returns}
+        answer: HumanAnswer[R] = self._call(self._task.ask_human(name, question, options, **more))
+        return answer
+
+    def offer(
+        self,
+        skill: str,
+        data: Any = None,
+        *,
+        name: str | None = None,
+        returns: TypeOf[R] | None = UNTYPED,
+        **options: Unpack[SubtaskOptions],
+    ) -> R:
+        """Offers a subtask and returns its result. See Task.offer."""
+        result: R = self._call(self._task.offer(skill, data, name=name, returns=returns, **options))
+        return result
+
+    def _call(self, call: Coroutine[Any, Any, Any]) -> Any:
+        thread = threading.current_thread()
+        if thread is self._loop_thread:  # a coroutine under a plain decorator awaits the result
+            return call
+        if self._loop.is_closed():
+            call.close()
+            raise asyncio.CancelledError
+        if thread is not self._run.thread:  # nothing tells whether the handler's own thread waits
+            self._run.pins.add(thread)
+        try:
+            return asyncio.run_coroutine_threadsafe(call, self._loop).result()
+        except concurrent.futures.CancelledError:
+            raise asyncio.CancelledError from None
+        finally:
+            self._run.pins.discard(thread)
+
+    if not TYPE_CHECKING:  # so that type checkers report a misspelt attribute
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self._task, name)
+
+    def __repr__(self) -> str:
+        return repr(self._task)
+
+
+def _step_shape(name: str, function: object, returns: Any) -> Shape | None:
+    if not callable(function):
+        if inspect.iscoroutine(function):
+            function.close()
+        raise TypeError(
+            f"step {name!r} needs a function, but it got {function!r:.60}; "
+            f"write task.step({name!r}, lambda: ...)"
+        )
+    return None if returns is None else shape_of(returns)
+
+
+async def _awaited(value: Any) -> Any:
+    while isinstance(value, Awaitable):
+        value = await value
+    return value
+
+
+def _time(milliseconds: int | None) -> datetime | None:
+    return datetime.fromtimestamp(milliseconds / 1000, UTC) if milliseconds else None
+
+
+def _event_of(step: Document) -> Event[Any]:
+    """Builds the CloudEvent that a subscriber gets."""
+    said = step["details"].get
+    agent, time = said("agent"), _time(said("published_ms"))
+    source = f"/agents/{quote(agent, safe='')}" if agent else f"/nodes/{said('node', '')[:12]}"
+    document = {"specversion": "1.0", "source": source, "time": time and time.isoformat()}
+    document |= {name: said(name) for name in ("traceparent", "trace") if said(name)}
+    document |= said("attributes") or {}
+    names = ("id", "type", "subject", "agent", "reason")
+    document |= {name: said(name) for name in names if said(name)}
+    return Event.of({**document, "data": step.get("value")})
