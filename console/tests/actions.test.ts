@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type * as Api from "../src/openapi";
 import { type Group, group, type Tab } from "./browser";
+import { reaches } from "./durable";
 import { inspect } from "./inspect";
 import { until } from "./mesh";
 import { runStory } from "./story";
@@ -64,6 +65,57 @@ async function checkTasks({ mesh, check }: Group, tab: Tab): Promise<void> {
     });
     assert.ok(tab.page.url().endsWith(again.id));
     await tab.reads(/"order": "o-17".*"booked"/s);
+  });
+}
+
+async function checkSteps({ check }: Group, tab: Tab): Promise<void> {
+  const list = (name: string) => tab.page.getByRole("list", { name, exact: true });
+  await check("a suspended task shows its steps, and leads to its subtasks and back", async () => {
+    await tab.go("tasks", { id: "o-19" });
+    const story = /Attempt \d: suspended.*Step quote.*Step cool-off: woke up.*Resumed.*box 4/;
+    await tab.page.getByRole("img", { name: story }).waitFor();
+    await list("Waits").getByText("An event about “o-19”").waitFor();
+    await list("Subtasks").getByRole("link", { name: /pack/ }).click();
+    await tab.page.getByRole("heading", { level: 2, name: "pack" }).waitFor();
+    await inspect(tab, "subtask");
+    await tab.page.locator(".strip").getByRole("link", { name: "ship-order o-19" }).click();
+    await list("Waits")
+      .getByRole("link", { name: /approval/ })
+      .click();
+    await tab.page.getByRole("heading", { name: "Ship o-19 abroad?" }).waitFor();
+  });
+  await check("the filter for stuck tasks lists only those", async () => {
+    await tab.go("tasks");
+    await tab.page.getByRole("button", { name: "Stuck" }).click();
+    await tab.page.getByRole("button", { name: "Stuck 1" }).waitFor();
+    assert.match((await list("Tasks").getByRole("link").textContent()) ?? "", /parcel-19stuck/);
+    await tab.page.getByRole("button", { name: /^Dead [1-9]/ }).waitFor();
+  });
+}
+
+async function checkGraphs({ mesh, check }: Group, tab: Tab): Promise<void> {
+  const boxes = tab.page.getByRole("list", { name: "Tasks of the graph" }).getByRole("link");
+  await check("a graph leads to the dead letter, which is requeued with dependents", async () => {
+    await tab.go("tasks", { id: "invoice" });
+    await boxes.filter({ hasText: /^page-finance/ }).waitFor();
+    assert.equal(await boxes.count(), 5);
+    await inspect(tab, "graph");
+    await boxes.filter({ hasText: /^priceDead/ }).click();
+    await tab.page.getByRole("heading", { level: 2, name: "close-day price" }).waitFor();
+    await act(tab, "Requeue with dependents");
+    await reaches(mesh, "invoice", (task) => task.state === "done");
+    await boxes.filter({ hasText: /^invoiceDone/ }).waitFor();
+  });
+  await check("a large graph is drawn up to 3 levels and 12 tasks on each side", async () => {
+    const add = (key: string, after: string[]) =>
+      mesh.ask("POST /v1/tasks", { skill: "sort", key, after });
+    for (let link = 0; link < 6; link++) await add(`c-${link}`, link ? [`c-${link - 1}`] : []);
+    for (let leaf = 0; leaf < 14; leaf++) await add(`leaf-${leaf}`, ["c-5"]);
+    await tab.go("tasks", { id: "c-5" });
+    await tab.reads("Only the nearest tasks are drawn");
+    await until("16 boxes", async () => (await boxes.count()) === 3 + 1 + 12);
+    await tab.page.getByRole("list", { name: "Waits" }).getByText("sort c-4").waitFor();
+    await inspect(tab, "graph-large");
   });
 }
 
@@ -151,6 +203,8 @@ group("actions and states", async (context) => {
   await tab.shows("Overview");
   await runStory(mesh);
   await checkTasks(context, tab);
+  await checkSteps(context, tab);
+  await checkGraphs(context, tab);
   await checkEvents(context, tab);
   await checkConflict(context, tab);
   await checkInbox(context, tab);

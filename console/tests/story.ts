@@ -1,6 +1,7 @@
 // One order's way through a shop, which leaves something to see on every screen.
 import { writeFileSync } from "node:fs";
 import type * as Api from "../src/openapi";
+import { HANGING, runGraph, runSteps, runStuck } from "./durable";
 import { type Mesh, until } from "./mesh";
 
 /** An address of the console, and a text that shows that its data has arrived. */
@@ -92,7 +93,10 @@ async function runConflict(mesh: Mesh, named: Named, trace: string): Promise<voi
 
 /** `named` is applied to every text that a user chooses. */
 export async function runStory(mesh: Mesh, named: Named = (text) => text): Promise<View[]> {
-  const policy = { records: { "promise/": { conflicts: { escalate: "human" } } } };
+  const policy = {
+    records: { "promise/": { conflicts: { escalate: "human" } } },
+    skills: { [named(HANGING)]: { stuck_after: "1s" } },
+  };
   writeFileSync(`${mesh.directory}/policy.json`, JSON.stringify(policy));
   await until("the policy", () => mesh.run("apply", "policy.json"));
   const { traceparent: trace } = await mesh.ask<{ traceparent: string }>("POST /v1/traces", {
@@ -107,6 +111,11 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     trace,
   });
   const [done = "", dead = ""] = await runTasks(mesh, named, trace);
+  const [suspended, blocking, stuck] = await Promise.all([
+    runSteps(mesh, named),
+    runGraph(mesh, named),
+    runStuck(mesh, named),
+  ]);
   await runEvents(mesh, named, trace);
   const limit = `/v1/limits/${encodeURIComponent(named("goodwill"))}`;
   await mesh.ask(`POST ${limit}`, { amount: 500, unit: "EUR" });
@@ -138,6 +147,9 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Why", { thing: promise }, "Ann ordered a kettle"),
     view("Tasks", { id: done }, "booked"),
     view("Tasks", { id: dead }, "out of paper"),
+    view("Tasks", { id: suspended }, "cool-off"),
+    view("Tasks", { state: "dead", id: blocking }, "page-finance"),
+    view("Tasks", { state: "stuck", id: stuck }, "reading the scale"),
     view("Schedules", {}, "count-stock"),
     view("Events", { group: named("invoicing") }, "no address"),
     view("Records", { prefix: "promise/", key: promise }, "next-day"),

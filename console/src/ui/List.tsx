@@ -25,7 +25,8 @@ export function List<T>({ label, items, keyOf, look = "list", children }: ListPr
 }
 
 type RowProps = {
-  href: string;
+  /** Without it, the row is no link. */
+  href?: string;
   current?: boolean;
   icon?: ReactNode;
   aside?: ReactNode;
@@ -34,14 +35,15 @@ type RowProps = {
 };
 
 export function Row({ href, current, icon, aside, sub, children }: RowProps) {
+  const Item = href ? "a" : "div";
   return (
     <li>
-      <a className="item" href={href} aria-current={current || undefined}>
+      <Item className="item" href={href} aria-current={current || undefined}>
         {icon || <span />}
         <span className="line">{children}</span>
         <span className="faint small num">{aside}</span>
         {sub && <span className="sub cut">{sub}</span>}
-      </a>
+      </Item>
     </li>
   );
 }

@@ -1,25 +1,44 @@
-// A task's attempts on a time axis that begins with the offer.
+// A task's attempts and steps on a time axis that begins with the offer.
 
+import { useState } from "react";
 import { now } from "../../api/live";
 import { useStore } from "../../api/store";
 import type * as Api from "../../openapi";
 import { useNames } from "../../shell/summary";
-import { dotted, duration, plural, shorten, words } from "../../text/format";
+import { clock, dotted, duration, plural, shorten, shortId, words } from "../../text/format";
 import { Card } from "../../ui/Card";
+import { ROWS_MAX } from "../../ui/Steady";
 import { Scroll } from "../../ui/Table";
+import { attemptsIn } from "./looks";
 
-const [WIDTH, LEFT, RIGHT, TOP, ROW] = [790, 216, 760, 30, 44];
-const SHOWN = 20;
+type Step = Api.TaskStepInfo;
+type Span = { key: string; start: number; ms: number };
+type Run = Span & { name: string; attempt: Api.Attempt };
+type Row = Run | (Span & { step: Step });
+
+const [WIDTH, LEFT, RIGHT, TOP, ROW, STEP_ROW, CHARACTER] = [790, 216, 760, 30, 44, 24, 6.5];
+const [SHOWN, STEPS_SHOWN] = [20, 12];
+const RESUMED = "Resumed";
 const LOST = ["lease_lost", "crashed", "left"];
 const FAILED = [...LOST, "failed", "run_limit"];
 
+// What a step of each kind of wait stands for.
+const ENDINGS: Record<string, string> = {
+  check: "check ended",
+  dependency: "predecessor ended",
+  event: "wait for an event ended",
+  human: "question ended",
+  sleep: "woke up",
+  subtask: "subtask ended",
+};
+
 // Distances between the ticks of the axis, in milliseconds.
-const STEPS = [
+const TICKS = [
   1, 2, 5, 10, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 1e4, 2e4, 6e4, 12e4, 3e5, 6e5, 18e5, 36e5,
 ];
 
 function axis(spanMs: number): number[] {
-  const step = STEPS.find((each) => each * 6 >= spanMs) ?? Math.ceil(spanMs / 6 / 36e5) * 36e5;
+  const step = TICKS.find((each) => each * 6 >= spanMs) ?? Math.ceil(spanMs / 6 / 36e5) * 36e5;
   return Array.from(
     { length: Math.max(Math.ceil(spanMs / step), 1) + 1 },
     (_, index) => index * step,
@@ -32,19 +51,7 @@ function fill(outcome: string): string {
   return outcome === "done" || outcome === "running" ? "fill-busy" : "fill-mark";
 }
 
-function Bar({
-  attempt,
-  number,
-  ms,
-  from,
-  to,
-}: {
-  attempt: Api.Attempt;
-  number: number;
-  ms: number;
-  from: number;
-  to: number;
-}) {
+function Bar({ run: { name, attempt, ms }, from, to }: { run: Run; from: number; to: number }) {
   const tone = FAILED.includes(attempt.outcome) ? "bad" : undefined;
   const text = dotted(
     duration(ms),
@@ -55,10 +62,11 @@ function Bar({
   return (
     <>
       <text className="name" x="16" y="15">
-        Attempt {number}
+        {name}
       </text>
       <text className={tone} x="92" y="15">
         {words(attempt.outcome)}
+        {name === RESUMED && attempt.outcome === "suspended" && " again"}
       </text>
       <text x="16" y="32">
         {shorten(useNames().actor(attempt.worker, attempt.node), 32)}
@@ -78,58 +86,118 @@ function Bar({
   );
 }
 
-export function Attempts({ task }: { task: Api.Task }) {
-  const present = useStore(now);
+/** The mesh knows when a step was recorded, and not when it began. */
+function Dot({ step, at }: { step: Step; at: number }) {
+  const late = at > (LEFT + RIGHT) / 2;
+  const room = Math.floor((late ? at - LEFT : RIGHT - at) / CHARACTER);
+  return (
+    <>
+      <title>{dotted(step.name, clock(step.recorded_at, true), stepText(step))}</title>
+      <text className="plain" x="28" y="12">
+        {shorten(shortId(step.name), 26)}
+      </text>
+      <circle className={step.kind === "step" ? "fill-mark" : "fill-hollow"} cx={at} cy="8" r="4" />
+      <text x={late ? at - 10 : at + 10} y="12" textAnchor={late ? "end" : "start"}>
+        {shorten(stepText(step), room)}
+      </text>
+    </>
+  );
+}
+
+function stepText({ kind, summary }: Step): string {
+  return kind === "step" ? summary : dotted(ENDINGS[kind] ?? kind, summary);
+}
+
+/** The runs and the steps in the order of time. `start` and `ms` count from the offer. */
+function rowsOf(task: Api.Task, steps: Step[], present: number): Row[] {
   const offered = Date.parse(task.offered_at ?? "");
-  const spans = task.attempts.slice(-SHOWN).map((attempt, index, shown) => {
-    const start = Math.max(Date.parse(attempt.awarded_at ?? "") - offered || 0, 0);
+  const since = (time: string | null) => Math.max(Date.parse(time ?? "") - offered || 0, 0);
+  const runs = task.attempts.map((attempt, index): Row => {
+    const start = since(attempt.awarded_at);
     const elapsed = attempt.outcome === "running" ? present - offered - start || 0 : 0;
-    return {
-      attempt,
-      start,
-      ms: Math.max(attempt.took_ms, elapsed),
-      number: task.attempts.length - shown.length + index + 1,
-    };
+    const resumed = task.attempts[index - 1]?.outcome === "suspended";
+    const name = resumed ? RESUMED : `Attempt ${attemptsIn(task.attempts.slice(0, index + 1))}`;
+    return { key: `run ${index}`, name, attempt, start, ms: Math.max(attempt.took_ms, elapsed) };
   });
-  const ticks = axis(Math.max(...spans.map(({ start, ms }) => start + ms)));
+  const dots = steps.map((step, index): Row => {
+    return { key: `step ${index}`, step, start: since(step.recorded_at), ms: 0 };
+  });
+  // The clocks of nodes differ. Runs keep their order, and so do steps.
+  const rows: Row[] = [];
+  for (const run of runs.slice(-SHOWN)) {
+    const later = dots.findIndex((dot) => dot.start > run.start);
+    rows.push(...dots.splice(0, later < 0 ? dots.length : later), run);
+  }
+  return [...rows, ...dots];
+}
+
+function spoken(row: Row): string {
+  if ("step" in row) return `Step ${row.step.name}: ${stepText(row.step)}.`;
+  return `${row.name}: ${words(row.attempt.outcome)}, ${duration(row.ms)}. ${row.attempt.reason}`;
+}
+
+function Timeline({ rows }: { rows: Row[] }) {
+  const ticks = axis(Math.max(...rows.map(({ start, ms }) => start + ms)));
   const x = (ms: number) => LEFT + ((RIGHT - LEFT) * ms) / (ticks.at(-1) ?? 1);
-  const height = TOP + spans.length * ROW + 4;
-  const label = spans
-    .map(
-      ({ attempt, number, ms }) =>
-        `Attempt ${number}: ${words(attempt.outcome)}, ${duration(ms)}. ${attempt.reason}`,
-    )
-    .join(" ");
-  const late =
-    task.stale_refused > 0 ? `; ${plural(task.stale_refused, "late result")} refused` : "";
+  const top = (index: number) =>
+    rows.slice(0, index).reduce((y, row) => y + ("step" in row ? STEP_ROW : ROW), TOP);
+  const height = top(rows.length) + 4;
+  return (
+    <Scroll label="Attempts">
+      <svg
+        className="chart timeline"
+        viewBox={`0 0 ${WIDTH} ${height}`}
+        role="img"
+        aria-label={rows.map(spoken).join(" ")}
+      >
+        {ticks.map((ms) => (
+          <g key={ms}>
+            <path className="grid" d={`M${x(ms)} 26V${height - 8}`} />
+            <text x={x(ms)} y="18" textAnchor="middle">
+              {ms === 0 ? "offer" : duration(ms)}
+            </text>
+          </g>
+        ))}
+        {rows.map((row, index) => (
+          <g key={row.key} transform={`translate(0 ${top(index)})`}>
+            {"step" in row ? (
+              <Dot step={row.step} at={x(row.start)} />
+            ) : (
+              <Bar run={row} from={x(row.start)} to={x(row.start + row.ms)} />
+            )}
+          </g>
+        ))}
+      </svg>
+    </Scroll>
+  );
+}
+
+export function Attempts({ task }: { task: Api.Task }) {
+  const [all, setAll] = useState(false);
+  const listed = task.steps.slice(SHOWN - ROWS_MAX);
+  const steps = all ? listed : listed.slice(-STEPS_SHOWN);
+  const toggle = listed.length > STEPS_SHOWN && (
+    <button className="button quiet" type="button" onClick={() => setAll(!all)}>
+      {all ? "Show fewer" : `Show ${plural(listed.length - STEPS_SHOWN, "earlier step")}`}
+    </button>
+  );
+  const hint = [
+    plural(task.executions, "execution"),
+    task.step_count > 0 && plural(task.step_count, "step"),
+    task.stale_refused > 0 && `${plural(task.stale_refused, "late result")} refused`,
+  ];
+  const drawn = [
+    task.attempts.length > SHOWN && `${SHOWN} runs`,
+    steps.length > 0 && task.step_count > steps.length && plural(steps.length, "step"),
+  ].filter(Boolean);
   return (
     <Card
-      title="Attempts"
-      hint={`${plural(task.executions, "execution")}${late}`}
-      note={task.attempts.length > SHOWN && `Only the last ${SHOWN} attempts are drawn.`}
+      title={task.step_count > 0 ? "Attempts and steps" : "Attempts"}
+      hint={hint.filter(Boolean).join("; ")}
+      actions={toggle}
+      note={drawn.length > 0 && `Only the last ${drawn.join(" and ")} are drawn.`}
     >
-      <Scroll label="Attempts">
-        <svg
-          className="chart timeline"
-          viewBox={`0 0 ${WIDTH} ${height}`}
-          role="img"
-          aria-label={label}
-        >
-          {ticks.map((ms) => (
-            <g key={ms}>
-              <path className="grid" d={`M${x(ms)} 26V${height - 8}`} />
-              <text x={x(ms)} y="18" textAnchor="middle">
-                {ms === 0 ? "offer" : duration(ms)}
-              </text>
-            </g>
-          ))}
-          {spans.map(({ attempt, start, ms, number }, row) => (
-            <g key={number} transform={`translate(0 ${TOP + row * ROW})`}>
-              <Bar attempt={attempt} number={number} ms={ms} from={x(start)} to={x(start + ms)} />
-            </g>
-          ))}
-        </svg>
-      </Scroll>
+      <Timeline rows={rowsOf(task, steps, useStore(now))} />
     </Card>
   );
 }

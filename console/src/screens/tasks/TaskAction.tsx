@@ -3,6 +3,7 @@
 import { request, route, withQuery } from "../../api/client";
 import type * as Api from "../../openapi";
 import { go, link } from "../../shell/address";
+import { plural } from "../../text/format";
 import { ActionButton, TextField } from "../../ui/ActionDialog";
 import { hasEnded } from "./looks";
 
@@ -12,7 +13,7 @@ function Cancel({ task }: { task: Api.Task }) {
       label="Cancel"
       title={`Cancel ${task.skill}?`}
       effect={
-        "Its worker is asked to stop, and no result is accepted. " +
+        "Its worker is asked to stop, no result is accepted, and its subtasks are cancelled. " +
         "Side effects that have already happened remain."
       }
       confirm="Cancel the task"
@@ -34,13 +35,32 @@ function Requeue({ task }: { task: Api.Task }) {
       label="Requeue"
       title={`Requeue ${task.skill}?`}
       effect={
-        "The task runs again with a full set of attempts. " +
+        "The task runs again with a full set of attempts, and skips its recorded steps. " +
         "Side effects of its earlier attempts may be repeated."
       }
       confirm="Requeue"
       send={async () => {
         await request("POST", route`/v1/dead-letters/${task.id}/requeue`, {});
         return "The task was requeued.";
+      }}
+    />
+  );
+}
+
+function RequeueGraph({ task }: { task: Api.Task }) {
+  return (
+    <ActionButton
+      label="Requeue with dependents"
+      title={`Requeue ${task.skill} and its dependents?`}
+      effect={
+        "The task runs again, followed by all tasks that were dead-lettered because they " +
+        "depend on it. Side effects of its earlier attempts may be repeated."
+      }
+      confirm="Requeue all"
+      send={async () => {
+        const path = route`/v1/dead-letters/${task.id}/requeue-graph`;
+        const { count } = await request<{ count: number }>("POST", path, {});
+        return `${plural(count, "task was", "tasks were")} requeued.`;
       }}
     />
   );
@@ -70,8 +90,16 @@ function OfferAgain({ offer }: { offer: Api.Offer }) {
   );
 }
 
-export function TaskAction({ task }: { task: Api.Task }) {
+/** `blocks` says that other dead letters may depend on the task. */
+export function TaskAction({ task, blocks }: { task: Api.Task; blocks: boolean }) {
   if (!hasEnded(task)) return <Cancel task={task} />;
-  if (task.state === "dead") return <Requeue task={task} />;
+  if (task.state === "dead") {
+    return (
+      <>
+        <Requeue task={task} />
+        {blocks && <RequeueGraph task={task} />}
+      </>
+    );
+  }
   return task.offer && !task.payload_gone ? <OfferAgain offer={task.offer} /> : null;
 }

@@ -1,6 +1,7 @@
 import { route } from "../../api/client";
 import { useResource } from "../../api/resource";
 import type * as Api from "../../openapi";
+import { useAddress } from "../../shell/address";
 import { useNames } from "../../shell/summary";
 import { useWhere } from "../../shell/where";
 import { command } from "../../text/command";
@@ -16,8 +17,27 @@ import { Tag } from "../../ui/Tag";
 import { Value } from "../../ui/Value";
 import { Attempts } from "./Attempts";
 import { Auction } from "./Auction";
-import { deadReason, hasEnded, isWaiting, TASK_LOOKS, tookMs, waitReason } from "./looks";
+import { dependentsOf, followersPath } from "./family";
+import { Graph } from "./Graph";
+import {
+  attemptsIn,
+  deadReason,
+  hasEnded,
+  isWaiting,
+  lookOf,
+  taskName,
+  tookMs,
+  waitReason,
+} from "./looks";
+import { Subtasks } from "./Subtasks";
 import { TaskAction } from "./TaskAction";
+import { TaskLabel } from "./TaskLabel";
+import { Waits } from "./Waits";
+
+const CONDITIONS: Record<string, string> = {
+  failed: "if a predecessor fails",
+  ended: "however its predecessors end",
+};
 
 function Standing({ task }: { task: Api.Task }) {
   if (isWaiting(task))
@@ -38,6 +58,14 @@ function Standing({ task }: { task: Api.Task }) {
         <b>The task was cancelled.</b> {quoted(task.why)}
       </Banner>
     );
+  if (task.stuck)
+    return (
+      <Banner tone="warn">
+        <b>The task is stuck.</b> Its handler still runs, but has recorded no step and reported no
+        progress within its skill’s <code>stuck_after</code>.
+        {task.note && ` Its last note was ${quoted(task.note)}.`}
+      </Banner>
+    );
   return task.note ? (
     <Banner icon="run">
       <b>Progress:</b> {quoted(task.note)}
@@ -45,14 +73,47 @@ function Standing({ task }: { task: Api.Task }) {
   ) : null;
 }
 
-function Details({ task }: { task: Api.Task }) {
-  const key = shortId(task.key || task.id);
-  useWhere(`${task.skill} ${key}`);
+function Terms({ task }: { task: Api.Task }) {
+  const address = useAddress();
   const names = useNames();
   const { offer } = task;
-  const look = TASK_LOOKS[task.state];
   const took = tookMs(task);
   const deadline = offer?.deadline_ms ? ` of ${duration(offer.deadline_ms)}` : "";
+  const parent = task.parent && (
+    <a className="link" href={address.with({ id: task.parent })}>
+      <TaskLabel id={task.parent} />
+    </a>
+  );
+  return (
+    <Strip
+      rows={[
+        ["Parent", parent],
+        ["Offered by", names.actor(task.agent, task.announcer)],
+        ["Offered at", clock(task.offered_at, true)],
+        ["Scheduled for", task.scheduled_at !== null && clock(task.scheduled_at)],
+        ["Not before", offer?.at_ms ? clock(offer.at_ms) : null],
+        ["Runs", CONDITIONS[offer?.when ?? ""]],
+        ["Checked by", offer?.check],
+        ["Took", took !== null && duration(took) + deadline],
+        ["Deadline", task.deadline_left_ms > 0 && `in ${duration(task.deadline_left_ms)}`],
+        ["Attempts", attemptsIn(task.attempts)],
+        ["Priority", offer?.priority],
+        ["Id", <code key="id">{shortId(task.id)}</code>],
+      ]}
+    />
+  );
+}
+
+function Details({ task }: { task: Api.Task }) {
+  const key = taskName(task);
+  useWhere(`${task.skill} ${key}`);
+  const { offer } = task;
+  const look = lookOf(task);
+  // Only a task with a key can have subtasks or dependents.
+  const path = task.key ? followersPath(task.id) : null;
+  const followers = useResource<Api.TaskPage>(path, "tasks", { restMs: 4000 }).data;
+  const dependents = dependentsOf(task.id, followers);
+  const blocks = followers?.more || dependents.some((each) => each.state === "dead");
   return (
     <div className="pad stack">
       <Title
@@ -61,27 +122,19 @@ function Details({ task }: { task: Api.Task }) {
           <>
             <WhyButton thing={task.id} />
             <Copy text={task.id} label="Copy id" />
-            <TaskAction task={task} />
+            <TaskAction task={task} blocks={blocks} />
           </>
         }
       >
         {task.skill} <code className="soft">{key}</code>
       </Title>
-      <Strip
-        rows={[
-          ["Offered by", names.actor(task.agent, task.announcer)],
-          ["Offered at", clock(task.offered_at, true)],
-          ["Scheduled for", task.scheduled_at !== null && clock(task.scheduled_at)],
-          ["Took", took !== null && duration(took) + deadline],
-          ["Deadline", task.deadline_left_ms > 0 && `in ${duration(task.deadline_left_ms)}`],
-          ["Attempts", task.attempts.length],
-          ["Priority", offer?.priority],
-          ["Id", <code key="id">{shortId(task.id)}</code>],
-        ]}
-      />
+      <Terms task={task} />
       <Standing task={task} />
       {task.partial && <Partly>A replica of the task may know a newer state.</Partly>}
+      {task.waits.length > 0 && <Waits waits={task.waits} />}
+      {task.after.length + dependents.length > 0 && <Graph id={task.id} />}
       {task.attempts.length > 0 && <Attempts task={task} />}
+      {followers && <Subtasks id={task.id} followers={followers} />}
       {(task.bids.length > 0 || task.attempts.length > 0) && <Auction task={task} />}
       <div className="two">
         <Part title="Payload">

@@ -1,11 +1,10 @@
 import type * as Api from "../../openapi";
 import { useNames } from "../../shell/summary";
-import { shortId } from "../../text/format";
 import { Icon } from "../../ui/Icon";
 import { Row } from "../../ui/List";
 import { Tag } from "../../ui/Tag";
 import { Age } from "../../ui/Time";
-import { standing, TASK_LOOKS } from "./looks";
+import { lookOf, standing, taskName } from "./looks";
 
 export function TaskRow({
   task,
@@ -16,17 +15,25 @@ export function TaskRow({
   href: string;
   current?: boolean;
 }) {
+  // A task with steps also runs again after a wait, which is no sign of trouble.
+  const runs =
+    task.step_count > 0 ? (
+      <Tag>{task.executions} runs</Tag>
+    ) : (
+      <Tag tone="warn">{task.executions} attempts</Tag>
+    );
   return (
     <Row
       href={href}
       current={current}
-      icon={<Icon {...TASK_LOOKS[task.state]} />}
+      icon={<Icon {...lookOf(task)} />}
       aside={<Age at={task.offered_at} />}
       sub={standing(task, useNames())}
     >
       <b className="cut">{task.skill}</b>
-      <code className="soft cut">{shortId(task.key || task.id)}</code>
-      {task.executions > 1 && <Tag tone="warn">{task.executions} attempts</Tag>}
+      <code className="soft cut">{taskName(task)}</code>
+      {task.stuck && <Tag tone="warn">stuck</Tag>}
+      {task.executions > 1 && runs}
     </Row>
   );
 }

@@ -57,21 +57,22 @@ function TaskList({ page, selected }: { page: Api.TaskPage; selected?: string })
 export function Tasks() {
   const address = useAddress();
   const state = address.get("state");
-  const query = {
-    newest: true,
-    counts: true,
-    max: PAGE,
-    state: STATES.get(state) ?? state,
-    q: address.get("q"),
-    after: address.get("after"),
-  };
-  const tasks = useResource<Api.TaskPage>(withQuery("/v1/tasks", query), "tasks", { restMs: 2000 });
+  const stuck = state === "stuck";
+  const query = { newest: true, counts: true, max: PAGE, q: address.get("q") };
+  const filter = stuck ? { stuck } : { state: STATES.get(state) ?? state };
+  const path = withQuery("/v1/tasks", { ...query, ...filter, after: address.get("after") });
+  // A task gets stuck when nothing changes.
+  const tasks = useResource<Api.TaskPage>(path, stuck ? "tasks beat" : "tasks", { restMs: 2000 });
+  // A listing of stuck tasks counts only those.
+  const others = stuck ? withQuery("/v1/tasks", { ...query, max: 1 }) : null;
+  const unfiltered = useResource<Api.TaskPage>(others, "tasks", { restMs: 4000 });
   const id = useSelection(address.get("id"), tasks.data?.items[0]?.id);
-  const counts = tasks.data?.counts;
+  const counts = (stuck ? unfiltered : tasks).data?.counts;
   const tabs = [
     { value: "", label: "All", count: counts?.total },
     { value: "waiting", label: "Waiting", count: counts && counts.waiting + counts.open },
     { value: "running", label: "Running", count: counts && counts.awarded + counts.running },
+    { value: "stuck", label: "Stuck", count: stuck ? tasks.data?.counts?.total : null },
     { value: "dead", label: "Dead", count: counts?.dead },
   ];
   const list = (
@@ -90,7 +91,7 @@ export function Tasks() {
       ) : (
         tasks.data && (
           <Empty icon="tasks" title="No task is selected">
-            A task appears here with its attempts, its bids and its result.
+            A task appears here with its attempts, its steps, its bids and its result.
           </Empty>
         )
       )}

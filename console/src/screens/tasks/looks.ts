@@ -2,10 +2,10 @@
 
 import type * as Api from "../../openapi";
 import type { Names } from "../../shell/summary";
-import { capital, dotted, duration, quoted, words } from "../../text/format";
+import { capital, dotted, duration, quoted, shortId, words } from "../../text/format";
 import type { Look } from "../../ui/Icon";
 
-export const TASK_LOOKS: Record<Api.Task["state"], Look> = {
+const TASK_LOOKS: Record<Api.Task["state"], Look> = {
   waiting: { name: "wait", tone: "faint", label: "Waiting" },
   open: { name: "wait", tone: "faint", label: "Open for bids" },
   awarded: { name: "run", tone: "busy", label: "Awarded" },
@@ -15,9 +15,29 @@ export const TASK_LOOKS: Record<Api.Task["state"], Look> = {
   cancelled: { name: "dead", tone: "faint", label: "Cancelled" },
 };
 
+const STUCK: Look = { name: "alert", tone: "warn", label: "Stuck" };
+
+export function lookOf(task: Api.Task): Look {
+  return task.stuck ? STUCK : TASK_LOOKS[task.state];
+}
+
+/** The key that a client chose, or else the start of the id. */
+export function taskName({ id, key }: Api.Task): string {
+  return shortId(key === "" || key.startsWith("starling/subtask/") ? id : key);
+}
+
+/** How many of these runs count as attempts. A run after a suspension continues its attempt. */
+export function attemptsIn(runs: Api.Attempt[]): number {
+  return runs.filter((_, index) => runs[index - 1]?.outcome !== "suspended").length;
+}
+
 const WAIT_REASONS: Record<string, string> = {
   all_declined: "all workers declined it",
   backoff: "an attempt failed, and it is retried after a delay",
+  check: "another agent has to accept its result",
+  dependency: "its predecessors have not ended",
+  event: "the event that it expects has not arrived",
+  human: "a person has to answer its question",
   max_running: "it waits for a permit: the policy limits how many tasks of its skill run at once",
   no_bid: "no valid bid arrived in time",
   no_majority: "too few of its replicas are reachable",
@@ -27,6 +47,8 @@ const WAIT_REASONS: Record<string, string> = {
   rate: "it waits for a permit: the policy limits how often tasks of its skill start",
   recording: "it is being replicated",
   settling: "its replicas are storing a change",
+  sleep: "it sleeps until a set time",
+  subtask: "a subtask has not ended",
 };
 
 export function waitReason(task: Api.Task): string {
@@ -39,13 +61,17 @@ const DEAD_KINDS: [prefix: string, text: string][] = [
   ["attempts: ", "the last attempt failed: "],
   ["failed: ", "the worker rejected it: "],
   ["deadline: ", "its deadline passed: "],
+  ["dependency: task ", "its predecessor "],
+  ["check: task ", "its check "],
+  ["rejected: ", "the check rejected its last result: "],
   ["lost: ", ""],
   ["poison: ", ""],
 ];
 
 export function deadReason({ why }: Api.Task): string {
   const kind = DEAD_KINDS.find(([prefix]) => why.startsWith(prefix));
-  return kind ? kind[1] + why.slice(kind[0].length) : why;
+  const text = kind ? kind[1] + why.slice(kind[0].length) : why;
+  return text.replace(/\b(predecessor|check|task) ([0-9a-f]{8})[0-9a-f]{24}\b/g, "$1 $2");
 }
 
 export function isWaiting(task: Api.Task): boolean {
