@@ -11,15 +11,17 @@ Json = dict[str, Any]
 INTRODUCTION = """This page lists every route and its request fields. The
 [HTTP guide](../guides/http.md) explains how to connect and how fields are encoded, and
 [HTTP responses](http-responses.md) describes the documents that the routes return. Fields whose
-names end in `_ms` are durations in milliseconds. Each route names the scopes with which an
+names end in `_ms` are durations in milliseconds, except the times `at_ms` and `since_ms`. Each
+route names the scopes with which an
 [access token](../operations/tokens.md) may use it; `admin` includes all others."""
 
 ALL_SCOPES = 6
 
 RESPONSES_INTRODUCTION = """This page describes the JSON documents that the [routes](http.md)
 return, under their names in the OpenAPI document. Commands print the same documents with `--json`.
-A member whose name ends in `_ms` is a duration in milliseconds, and a timestamp is an RFC 3339
-string. A node id has 64 hexadecimal digits. Integers have 64 bits, which
+A member whose name ends in `_ms` is a duration in milliseconds unless stated otherwise, and a
+timestamp is an RFC 3339 string.
+A node id has 64 hexadecimal digits. Integers have 64 bits, which
 [JavaScript clients](../guides/typescript.md#large-integers) must allow for."""
 
 # The routes of each section, by the first word of the path after /v1, or by method and path.
