@@ -26,6 +26,8 @@ nav:
   - Guides:
       - guides/state.md
       - guides/tasks.md
+      - guides/durable-work.md
+      - guides/graphs.md
       - guides/bids.md
       - guides/schedules.md
       - guides/large-values.md
@@ -98,6 +100,7 @@ nav:
           - internals/design/recovery.md
           - internals/design/founding.md
           - internals/design/tasks.md
+          - internals/design/steps.md
           - internals/design/bids.md
           - internals/design/events.md
           - internals/design/causes.md
