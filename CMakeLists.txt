@@ -66,12 +66,14 @@ endif()
 
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)
 target_link_libraries(starling_base PRIVATE ${STARLING_MSGPACK} ${STARLING_HASHES} PkgConfig::re2)
+target_include_directories(starling_node SYSTEM PRIVATE ${STARLING_HNSWLIB})
 target_link_libraries(starling_journal PRIVATE SQLite::SQLite3)
 target_link_libraries(starling_runtime PRIVATE
   cppzmq ${STARLING_HASHES} fmt::fmt Threads::Threads)
 if(TARGET starling_cli)
   target_link_libraries(starling_server PRIVATE
-    Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads OpenSSL::SSL)
+    Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads OpenSSL::SSL
+    SQLite::SQLite3)
   target_link_libraries(starling_cli PRIVATE
     Boost::program_options Boost::headers nlohmann_json::nlohmann_json fmt::fmt Threads::Threads
     PkgConfig::seccomp)

@@ -31,9 +31,12 @@ nav:
       - guides/bids.md
       - guides/schedules.md
       - guides/large-values.md
+      - guides/search.md
       - guides/skill-limits.md
+      - guides/sql.md
       - guides/asking.md
       - guides/features.md
+      - guides/marks.md
       - guides/events.md
       - guides/messages.md
       - guides/humans.md
@@ -54,6 +57,11 @@ nav:
       - guides/http.md
       - guides/typescript.md
       - guides/mcp.md
+      - guides/pydantic-ai.md
+      - guides/openai-agents.md
+      - guides/a2a.md
+      - guides/local-models.md
+      - guides/langgraph.md
       - guides/embedding.md
       - guides/simulation.md
   - Operations:

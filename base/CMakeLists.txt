@@ -39,4 +39,5 @@ target_sources(starling_base PRIVATE
   task_state.cpp
   trace.cpp
   value.cpp
-  value_codec.cpp)
+  value_codec.cpp
+  vectors.cpp)

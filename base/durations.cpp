@@ -20,12 +20,19 @@ std::optional<std::uint64_t> unit_ms(std::string_view unit) {
 }  // namespace
 
 std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
-    std::uint64_t count = 0;
-    const char* last = text.data() + text.size();
-    const auto [end, error] = std::from_chars(text.data(), last, count);
-    const auto unit = unit_ms({end, last});
-    if (error != std::errc() || !unit || count > year_ms / *unit) return std::nullopt;
-    return std::chrono::milliseconds(static_cast<std::int64_t>(count * *unit));
+    std::uint64_t total_ms = 0;
+    do {
+        std::uint64_t count = 0;
+        const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+        text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+        const std::string_view name = text.substr(0, text.find_first_of("0123456789"));
+        const auto unit = unit_ms(name);
+        if (error != std::errc() || !unit || count > (year_ms - total_ms) / *unit)
+            return std::nullopt;
+        total_ms += count * *unit;
+        text.remove_prefix(name.size());
+    } while (!text.empty());
+    return std::chrono::milliseconds(static_cast<std::int64_t>(total_ms));
 }
 
 }  // namespace starling

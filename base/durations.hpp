@@ -9,7 +9,7 @@
 
 namespace starling {
 
-// "150ms", "5s", "2m", "1h", "7d"; nothing when malformed or longer than a year.
+// "150ms", "5s", "2m", "1h30m", "7d"; nothing when malformed or longer than a year.
 [[nodiscard]] std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 
 }  // namespace starling

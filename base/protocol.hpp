@@ -14,6 +14,6 @@
 
 namespace starling {
 
-inline constexpr std::uint8_t protocol = 11;
+inline constexpr std::uint8_t protocol = 12;
 
 }  // namespace starling

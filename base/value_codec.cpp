@@ -1,7 +1,19 @@
 #include "base/value_codec.hpp"
 
+#include "base/blob_ref.hpp"
+#include "base/packed_vectors.hpp"
+#include "base/vectors.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+
 namespace starling {
 namespace {
+
+constexpr std::uint64_t packed_vector_key = 32;
+constexpr std::uint32_t float_exponent_bits = 0x7f80'0000;
+static_assert(std::endian::native == std::endian::little, "packed vectors are copied as they are");
 
 struct Encode {
     Writer& out;
@@ -46,8 +58,27 @@ Value::List decode_list(Reader& in) {
     return list;
 }
 
-Value::Map decode_map(Reader& in) {
+// Reads the one entry of a packed vector. Empty if it is malformed.
+std::vector<float> unpack_vector(Reader& entries) {
+    const bool is_marked = entries.remaining() == 2 && entries.uint() == packed_vector_key;
+    const ByteView bytes = entries.bytes(vector_dimensions_max * sizeof(float));
+    if (!is_marked || bytes.empty() || bytes.size() % sizeof(float) != 0) return {};
+    std::vector<float> vector(bytes.size() / sizeof(float));
+    std::memcpy(vector.data(), bytes.data(), bytes.size());
+    const auto is_finite = [](float number) {
+        return (std::bit_cast<std::uint32_t>(number) & float_exponent_bits) != float_exponent_bits;
+    };
+    if (!std::ranges::all_of(vector, is_finite)) return {};
+    return vector;
+}
+
+Value decode_map(Reader& in) {
     Reader entries = in.map(limits::codec_items);
+    if (entries.shape() == Shape::uint) {
+        const std::vector<float> vector = unpack_vector(entries);
+        if (vector.empty()) in.fail();
+        return value_of_vector(vector);
+    }
     Value::Map map;
     while (entries.remaining() > 0) {
         std::string key(entries.text());
@@ -105,6 +136,47 @@ std::optional<Value> value_from(ByteView bytes) {
     Value value = decode_value(in);
     if (!in.ok()) return std::nullopt;
     return value;
+}
+
+std::optional<Bytes> with_packed_vector(ByteView stored, std::string_view field) {
+    const Value value = value_from(stored).value_or(Value());
+    const auto vector = vector_from(value[field]);
+    if (!vector || value_of_vector(*vector) != value[field]) return std::nullopt;
+    // The value must fill exactly the bytes that are replaced: those after the list's header.
+    const Bytes plain = value_bytes(value);
+    const bool is_canonical = plain.size() <= stored.size() &&
+                              std::equal(plain.begin() + 1, plain.end(), stored.begin() + 1);
+    if (!is_canonical) return std::nullopt;
+    const Value::Map& fields = *value.as<Value::Map>();
+    Bytes packed{stored.front()};
+    Writer out(packed);
+    out.map(fields.size());
+    for (const auto& [name, each] : fields) {
+        out.text(name);
+        if (name != field) {
+            encode_value(out, each);
+            continue;
+        }
+        out.map(1);
+        out.uint(packed_vector_key);
+        out.bytes({reinterpret_cast<const std::uint8_t*>(vector->data()),
+                   vector->size() * sizeof(float)});
+    }
+    const ByteView rest = stored.subspan(plain.size());
+    packed.insert(packed.end(), rest.begin(), rest.end());
+    if (has_blob_marker(packed)) return std::nullopt;  // numbers must not read as a reference
+    return packed;
+}
+
+std::vector<float> stored_vector(ByteView stored, std::string_view field) {
+    Decoder decoder;
+    Reader fields = decoder.parse(stored).map(limits::codec_items);
+    while (fields.remaining() > 0 && fields.text() != field) fields.skip();
+    if (fields.shape() == Shape::list) {
+        return vector_from(decode_value(fields)).value_or(std::vector<float>());
+    }
+    Reader entries = fields.map(1);
+    return unpack_vector(entries);
 }
 
 }  // namespace starling

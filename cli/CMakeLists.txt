@@ -41,6 +41,7 @@ target_sources(starling_cli PRIVATE
   commands/limits.cpp
   commands/listings.cpp
   commands/mail.cpp
+  commands/marks.cpp
   commands/members.cpp
   commands/removal.cpp
   commands/names.cpp
@@ -49,9 +50,11 @@ target_sources(starling_cli PRIVATE
   commands/openapi.cpp
   commands/overview.cpp
   commands/pauses.cpp
+  commands/sql.cpp
   commands/policy.cpp
   commands/remove_all.cpp
   commands/schedules.cpp
+  commands/search.cpp
   commands/start.cpp
   commands/state.cpp
   commands/tasks.cpp

@@ -241,7 +241,11 @@ Result<Format> format_of(const Invocation& call) {
     for (const auto& [name, format] : formats) {
         if (name == written) return format;
     }
-    return tl::unexpected(bad_option(*call.command, "output", "must be text, json, jsonl or name"));
+    const bool is_sql = call.command->name == "sql";  // it reads the option again
+    if (is_sql && (written == "csv" || written == "table")) return Format::text;
+    return tl::unexpected(bad_option(
+        *call.command, "output",
+        is_sql ? "must be table, csv, json, jsonl or name" : "must be text, json, jsonl or name"));
 }
 
 std::optional<Error> read_common(Invocation& call) {

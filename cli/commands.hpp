@@ -43,6 +43,9 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> step_commands();         // task_steps/commands.cpp
 [[nodiscard]] std::span<const Command> listing_commands();      // cli/commands/listings.cpp
 [[nodiscard]] std::span<const Command> pause_commands();        // cli/commands/pauses.cpp
+[[nodiscard]] std::span<const Command> sql_commands();          // cli/commands/sql.cpp
+[[nodiscard]] std::span<const Command> search_commands();       // cli/commands/search.cpp
+[[nodiscard]] std::span<const Command> mark_commands();         // cli/commands/marks.cpp
 [[nodiscard]] std::span<const Command> feature_commands();      // cli/commands/features.cpp
 [[nodiscard]] std::span<const Command> run_commands();          // cli/exec/run.cpp
 [[nodiscard]] std::span<const Command> load_commands();         // load/load.cpp

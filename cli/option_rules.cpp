@@ -68,6 +68,7 @@ std::vector<OptionRule> command_rules() {
         {{"why"}, {"collector"}, OptionRule::needs, {"otlp"}},
         {{"map"}, {"graph"}, OptionRule::excludes, {"json"}},
         {{"wait"}, {"since"}, OptionRule::needs, {"key"}},
+        {{"mcp", "mcp config"}, {"allow-policy"}, OptionRule::excludes, {"read-only"}},
         {{"node"}, {"secret-file", "peers"}, OptionRule::excludes, {"mesh"}},
         {{"dev"}, {"as"}, OptionRule::excludes, {"no-console"}},
         {{"node"}, {"join-timeout"}, OptionRule::needs, {"peers"}},

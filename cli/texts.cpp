@@ -123,7 +123,7 @@ std::string history_text(const Value& page) {
     std::vector<std::vector<std::string>> rows{{"WHEN", "CHANGE", "BY", "WHY"}};
     for (const Value& change : list_at(page, "items")) {
         const std::string action = text_at(change, "action");
-        std::string what = action;
+        std::string what = flag_at(change, "expired") ? "expired" : action;
         if (action == "add") what += fmt::format(" {}", number_at(change, "amount"));
         if (flag_at(change, "value_gone")) {
             what += " (a value that is no longer stored)";

@@ -1,13 +1,16 @@
 # Sources by hand, one a line.
 target_sources(starling_crdt PRIVATE
+  ancestry.cpp
   batch.cpp
   catch_up.cpp
   copy_waits.cpp
+  deadlines.cpp
   dot.cpp
   draft.cpp
   event_gaps.cpp
   event_log.cpp
   event_streams.cpp
+  fading.cpp
   given_ids.cpp
   given_snapshots.cpp
   history.cpp

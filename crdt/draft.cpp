@@ -36,7 +36,7 @@ Result<void> Draft::add(Operation asked) {
         case Verb::erase:
             return erase(std::move(asked));
         case Verb::clear:
-            return clear(asked);
+            return asked.is_expiry ? expire(std::move(asked)) : clear(asked);
         case Verb::tell:
         case Verb::publish:
             return add_ending(std::move(asked), {});
@@ -174,6 +174,14 @@ Result<void> Draft::clear(const Operation& asked) {
         if (auto cleared = clear_type(asked.key, type); !cleared) return cleared;
     }
     return {};
+}
+
+// It names its rows itself, so it ends no other write of the key.
+Result<void> Draft::expire(Operation asked) {
+    std::vector<Dot> seen = std::move(asked.seen);
+    std::erase_if(live(slot_key_of(asked)),
+                  [&](const Dot& dot) { return std::ranges::find(seen, dot) != seen.end(); });
+    return add_ending(std::move(asked), std::move(seen));
 }
 
 Result<void> Draft::clear_type(const std::string& key, Type type) {

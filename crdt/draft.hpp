@@ -37,6 +37,7 @@ private:
     [[nodiscard]] Result<void> count(Operation asked);
     [[nodiscard]] Result<void> erase(Operation asked);
     [[nodiscard]] Result<void> clear(const Operation& asked);
+    [[nodiscard]] Result<void> expire(Operation asked);
     [[nodiscard]] Result<void> clear_type(const std::string& key, Type type);
     [[nodiscard]] Result<void> add_ending(Operation operation, std::vector<Dot> seen);
     [[nodiscard]] Result<void> check_type(const Operation& asked) const;

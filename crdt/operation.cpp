@@ -14,6 +14,10 @@ bool has_one_value(Verb verb) {
     return verb == Verb::assign || verb == Verb::tell || verb == Verb::publish;
 }
 
+bool may_expire(Type type) {
+    return type == Type::lww || type == Type::mv || type == Type::agreed;
+}
+
 // Every origin counts for itself, and what happened stays so.
 bool ends_nothing(Verb verb) {
     return verb == Verb::increment || verb == Verb::publish;
@@ -39,6 +43,10 @@ Operation Operation::erase(std::string key, Bytes element) {
 
 Operation Operation::clear(std::string key, Type type) {
     return {Verb::clear, type, std::move(key), {}, 0, {}};
+}
+
+Operation Operation::expire(std::string key, Type type, std::vector<Dot> rows) {
+    return {Verb::clear, type, std::move(key), {}, 0, std::move(rows), {}, 0, true};
 }
 
 Operation Operation::agree(std::string key, std::uint64_t version, Bytes value) {
@@ -125,7 +133,8 @@ Result<void> checked(const Operation& operation) {
     }
     const bool known = goes_with(operation.verb, operation.type) ||
                        (operation.verb == Verb::clear && operation.type == Type::any);
-    if (!known) {
+    const bool is_timed = operation.expires_ms != 0 || operation.is_expiry;
+    if (!known || (is_timed && !may_expire(operation.type))) {
         return failure(ErrorCode::invalid, "type_mismatch",
                        "'" + operation.key + "': a " + std::string(name_of(operation.type)) +
                            " does not support this operation");
@@ -181,7 +190,8 @@ std::vector<Dot> OriginTable::decode_dots(Reader& in, std::size_t max) const {
 void encode_operation(Writer& out, const Operation& operation, OriginTable& origins) {
     STARLING_ASSERT(goes_with(operation.verb, operation.type));
     const bool is_agreed = operation.type == Type::agreed;
-    out.list(is_agreed ? 6 : 5);
+    const bool is_timed = operation.expires_ms != 0 || operation.is_expiry;
+    out.list((is_agreed ? 6U : 5U) + (is_timed ? 1U : 0U));
     out.uint(static_cast<std::uint64_t>(operation.verb));
     out.uint(static_cast<std::uint64_t>(operation.type));
     out.text(operation.key);
@@ -207,6 +217,7 @@ void encode_operation(Writer& out, const Operation& operation, OriginTable& orig
     }
     origins.encode_dots(out, operation.seen);
     if (is_agreed) out.uint(static_cast<std::uint64_t>(operation.amount));
+    if (is_timed) operation.is_expiry ? out.boolean(true) : out.uint(operation.expires_ms);
 }
 
 Operation decode_operation(Reader& in, const OriginTable& origins) {
@@ -240,6 +251,12 @@ Operation decode_operation(Reader& in, const OriginTable& origins) {
     operation.seen = origins.decode_dots(fields, ends ? limits::dots_per_operation : 0);
     if (operation.type == Type::agreed) {
         operation.amount = static_cast<std::int64_t>(fields.uint(limits::round_max));
+    }
+    if (fields.remaining() == 0 || !may_expire(operation.type)) return operation;
+    if (fields.shape() == Shape::boolean) {
+        operation.is_expiry = fields.boolean();
+    } else {
+        operation.expires_ms = fields.uint();
     }
     return operation;
 }

@@ -59,12 +59,16 @@ struct Operation {
     std::vector<Dot> seen;    // live dots that this operation ends; the store fills it in
     // Of a long value, which travels beside its batch and may be gone.
     std::optional<Hash256> piece{};
+    std::uint64_t expires_ms = 0;  // assign: the deadline of the value (row.hpp)
+    bool is_expiry = false;        // it removes a value because that value has expired
 
     [[nodiscard]] static Operation assign(std::string key, Bytes value, Type type = Type::lww);
     [[nodiscard]] static Operation increment(std::string key, std::int64_t amount);
     [[nodiscard]] static Operation insert(std::string key, Bytes element);
     [[nodiscard]] static Operation erase(std::string key, Bytes element);
     [[nodiscard]] static Operation clear(std::string key, Type type = Type::any);
+    // A clear of exactly these rows of a register, so every other write of the key survives it.
+    [[nodiscard]] static Operation expire(std::string key, Type type, std::vector<Dot> rows);
     [[nodiscard]] static Operation agree(std::string key, std::uint64_t version, Bytes value);
     [[nodiscard]] static Operation publish(std::string type, Bytes contents);
 

@@ -46,6 +46,13 @@ PackedMap::Place PackedMap::at_least(ByteView key) const {
             static_cast<std::size_t>(entry - leaf->begin())};
 }
 
+PackedMap::Place PackedMap::below(ByteView key) const {
+    const Place next = at_least(key);
+    if (next.entry_ > 0) return {leaves_, next.leaf_, next.entry_ - 1};
+    if (next.leaf_ == 0) return {leaves_, leaves_.size(), 0};
+    return {leaves_, next.leaf_ - 1, leaves_[next.leaf_ - 1].size() - 1};
+}
+
 bool PackedMap::has_room(std::size_t leaf) const {
     return leaf < leaves_.size() && leaves_[leaf].size() < leaf_blocks;
 }

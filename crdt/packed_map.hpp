@@ -87,6 +87,9 @@ public:
     // The first entry whose key is not below this one.
     [[nodiscard]] Place at_least(ByteView key) const;
 
+    // The last entry whose key is below this one; if there is none, the place behind all.
+    [[nodiscard]] Place below(ByteView key) const;
+
     // `place` is at_least(key), whose key is another one.
     void insert(const Place& place, ByteView key, ByteView value);
 

@@ -7,6 +7,7 @@ namespace starling::crdt {
 namespace {
 
 constexpr std::uint64_t tick_max = 0xFFFF;
+constexpr std::uint64_t deadline_bit = tick_max + 1;
 
 std::string text_from(Unpacker& in) {
     return std::string(text_of(in.text()));
@@ -83,7 +84,8 @@ SlotKey unpacked_key(ByteView packed) {
 void pack_facts(Bytes& out, const PackedRow& row, Type type) {
     pack_number(out, row.dot.counter);
     pack_number(out, row.time.ms());
-    pack_number(out, row.time.packed & tick_max);
+    pack_number(out, (row.time.packed & tick_max) | (row.expires_ms == 0 ? 0 : deadline_bit));
+    if (row.expires_ms != 0) pack_number(out, row.expires_ms);
     if (type == Type::lww || type == Type::mv || type == Type::agreed) pack_text(out, row.value);
     if (type != Type::counter && type != Type::agreed) return;
     pack_number(out, row.added);
@@ -93,7 +95,9 @@ void pack_facts(Bytes& out, const PackedRow& row, Type type) {
 void unpack_facts(Unpacker& in, Type type, PackedRow& row) {
     row.dot.counter = in.number();
     const std::uint64_t ms = in.number();
-    row.time = HybridTime::of(ms, in.number());
+    const std::uint64_t tick = in.number();
+    row.time = HybridTime::of(ms, tick & tick_max);
+    row.expires_ms = (tick & deadline_bit) == 0 ? 0 : in.number();
     if (type == Type::lww || type == Type::mv || type == Type::agreed) row.value = in.text();
     if (type != Type::counter && type != Type::agreed) return;
     row.added = in.number();

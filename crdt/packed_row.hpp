@@ -4,6 +4,7 @@
 //   value   rows, ascending by origin
 //   row     number of the origin, number of the author, facts
 //   facts   counter, ms, tick, and   lww, mv: value   counter: added, taken   set: nothing
+//           A row with a deadline sets a bit above its tick, and the deadline follows the tick.
 //
 // Names gives the numbers: few origins and authors write many rows.
 //
@@ -30,6 +31,7 @@ struct PackedRow {
     ByteView value;
     std::uint64_t added = 0;
     std::uint64_t taken = 0;
+    std::uint64_t expires_ms = 0;
     std::uint32_t origin = 0;  // numbers of Names
     std::uint32_t author = 0;
 };

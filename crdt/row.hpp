@@ -37,6 +37,11 @@ struct SlotKey {
     return key;
 }
 
+// Deadlines are milliseconds since 1970, and 0 means never. Nothing has expired at time 0.
+[[nodiscard]] constexpr bool has_expired(std::uint64_t expires_ms, std::uint64_t now_ms) {
+    return expires_ms != 0 && expires_ms <= now_ms;
+}
+
 struct Row {
     Dot dot;
     HybridTime time;          // agreed: its version
@@ -45,6 +50,7 @@ struct Row {
                               // agreed: when it was written, in milliseconds
     std::uint64_t taken = 0;
     Author author;
+    std::uint64_t expires_ms = 0;  // lww, mv, agreed
 
     friend bool operator==(const Row&, const Row&) = default;
 };

@@ -10,7 +10,7 @@ namespace starling::crdt {
 namespace {
 
 void encode_row(Writer& out, const Row& row) {
-    out.list(10);
+    out.list(row.expires_ms == 0 ? 10 : 11);
     write_origin(out, row.dot.origin);
     out.uint(row.dot.counter);
     out.uint(row.time.packed);
@@ -20,6 +20,7 @@ void encode_row(Writer& out, const Row& row) {
     out.text(row.author.agent);
     out.text(row.author.reason);
     out.text(row.author.trace);
+    if (row.expires_ms != 0) out.uint(row.expires_ms);
 }
 
 Row decode_row(Reader& in) {
@@ -34,6 +35,7 @@ Row decode_row(Reader& in) {
     row.author.agent = fields.text(limits::name_bytes);
     row.author.reason = fields.text(limits::name_bytes);
     row.author.trace = fields.text(limits::name_bytes);
+    if (fields.remaining() > 0) row.expires_ms = fields.uint();
     return row;
 }
 

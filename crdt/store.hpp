@@ -278,12 +278,18 @@ public:
 
     [[nodiscard]] const EventStreams& event_streams() const { return event_streams_; }
 
-    // Views per type under a key; empty when nothing lives there.
-    [[nodiscard]] std::vector<View> read(std::string_view key, Effects& out);
+    // Views per type under a key; empty when nothing lives there. See Values::read.
+    [[nodiscard]] std::vector<View> read(std::string_view key, Effects& out,
+                                         std::uint64_t now_ms = 0);
 
     // See Values::list.
     [[nodiscard]] std::vector<View> list(std::string_view prefix, std::string_view after,
-                                         std::size_t max, Effects& out);
+                                         std::size_t max, Effects& out, std::uint64_t now_ms = 0);
+
+    // See Values::list_back.
+    [[nodiscard]] std::vector<View> list_back(std::string_view prefix, std::string_view before,
+                                              std::size_t max, Effects& out,
+                                              std::uint64_t now_ms = 0);
 
     // Changes since the last call, in order; those of one write stay together.
     [[nodiscard]] std::vector<Change> take_changes() { return std::exchange(changes_, {}); }

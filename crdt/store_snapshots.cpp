@@ -141,19 +141,19 @@ void Store::join_some(Effects& out) {
     pace_.add(out, records);
 }
 
-std::vector<View> Store::read(std::string_view key, Effects& out) {
+std::vector<View> Store::read(std::string_view key, Effects& out, std::uint64_t now_ms) {
     join_key(key, out);
-    return values_.read(key);
+    return values_.read(key, now_ms);
 }
 
 std::vector<View> Store::list(std::string_view prefix, std::string_view after, std::size_t max,
-                              Effects& out) {
+                              Effects& out, std::uint64_t now_ms) {
     const std::string above = std::string(after) + '\0';
     const std::string_view start =
         after.empty() ? prefix : std::max<std::string_view>(prefix, above);
     const SlotKey first{std::string(start), Type::any, {}};
     while (true) {
-        std::vector<View> views = values_.list(prefix, after, max);
+        std::vector<View> views = values_.list(prefix, after, max, now_ms);
         // Staged slots that the page would show, or that would make room in it.
         const auto is_shown = [&](const std::optional<SlotKey>& staged) {
             return staged && staged->key.starts_with(prefix) &&
@@ -162,6 +162,22 @@ std::vector<View> Store::list(std::string_view prefix, std::string_view after, s
         if (!is_shown(taken_.first_from(first))) return views;
         for (std::size_t i = 0; i < max && is_shown(taken_.first_from(first)); ++i) {
             join(*taken_.first_from(first), out);
+        }
+    }
+}
+
+std::vector<View> Store::list_back(std::string_view prefix, std::string_view before,
+                                   std::size_t max, Effects& out, std::uint64_t now_ms) {
+    const Bytes end = listing_end(prefix, before);
+    while (true) {
+        std::vector<View> views = values_.list_back(prefix, before, max, now_ms);
+        const auto is_shown = [&](const std::optional<SlotKey>& staged) {
+            return staged && staged->key.starts_with(prefix) &&
+                   (views.size() < max || staged->key >= views.back().key);
+        };
+        if (max == 0 || !is_shown(taken_.last_below(end))) return views;
+        for (std::size_t i = 0; i < max && is_shown(taken_.last_below(end)); ++i) {
+            join(*taken_.last_below(end), out);
         }
     }
 }

@@ -236,6 +236,12 @@ std::optional<SlotKey> TakenSnapshot::first_from(const SlotKey& key) const {
     return first ? std::optional(unpacked_key(first.key())) : std::nullopt;
 }
 
+std::optional<SlotKey> TakenSnapshot::last_below(ByteView end) const {
+    if (!is_joining()) return std::nullopt;
+    const auto last = staged_.below(end);
+    return last ? std::optional(unpacked_key(last.key())) : std::nullopt;
+}
+
 Slot TakenSnapshot::join(const SlotKey& key, const Slot& here, Effects& out) {
     const auto staged = staged_.at_least(packed(key));
     STARLING_ASSERT(is_joining() && staged);

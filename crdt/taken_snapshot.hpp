@@ -70,6 +70,9 @@ public:
     // The first staged slot from this one on.
     [[nodiscard]] std::optional<SlotKey> first_from(const SlotKey& key) const;
 
+    // The last staged slot below this packed key.
+    [[nodiscard]] std::optional<SlotKey> last_below(ByteView end) const;
+
     // What follows from a staged slot and the one that is here; the staged one is gone then.
     [[nodiscard]] Slot join(const SlotKey& key, const Slot& here, Effects& out);
 

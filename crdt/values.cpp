@@ -92,6 +92,7 @@ public:
         before_ = shown(key, rows_);
         version_before_ = version_of(rows_);
         time_before_ = time_of(rows_);
+        if (!rows_.empty()) expires_before_ = winner_of(rows_).expires_ms;
     }
 
     [[nodiscard]] const PackedSlot& rows() const { return rows_; }
@@ -159,9 +160,11 @@ public:
             change.agreed = winner_of(rows_).time.packed;
             change.time = HybridTime::of(winner_of(rows_).added, 0);
         }
+        change.expires_ms = change.after ? winner_of(rows_).expires_ms : expires_before_;
         change.conflicted = is_register(key_.type) && rows_.size() > 1;
         if (change.conflicted && key_.type == Type::lww) add_lost(change);
         if (change.conflicted) change.contest = contest();
+        if (change.contest) change.expires_ms = change.contest->expires_ms;
         changes.push_back(std::move(change));
     }
 
@@ -177,6 +180,12 @@ public:
             values_.contested_.emplace(key_.key, key_.type);
         if (rows_before_ > 1 && rows_.size() <= 1) values_.contested_.erase({key_.key, key_.type});
         values_.rows_ += rows_.size() - rows_before_;
+        if (is_there_ && !values_.deadlines_.empty()) {
+            PackedSlot stored;
+            unpack(place_.value(), key_.type, values_.names_, stored);
+            values_.deadlines_.remove(packed_, stored);
+        }
+        values_.deadlines_.add(packed_, rows_);
         Bytes rows;
         for (const PackedRow& row : rows_) pack(rows, row, key_.type);
         if (rows_.empty()) {
@@ -194,7 +203,9 @@ private:
         View view;
         view.key = key_.key;
         view.type = key_.type;
-        values_.show_register(view, rows_);
+        PackedSlot rows = rows_;
+        share_deadlines(rows);
+        values_.show_register(view, rows);
         view.version = view.siblings.front().version;
         view.time = view.siblings.front().time;
         view.author = view.siblings.front().author;
@@ -228,17 +239,20 @@ private:
     std::optional<Bytes> before_;
     Dot version_before_;
     HybridTime time_before_;
+    std::uint64_t expires_before_ = 0;
 };
 
 Values::Values(const RecordSource& records, std::uint64_t scramble) : names_(scramble) {
     RowReader reader;
     Bytes rows;
+    bool has_deadlines = false;
     records.scan(Table::values, [&](ByteView key, ByteView record) {
         const bool is_row = reader.read(key, record);
         STARLING_ASSERT(is_row);  // the journal gives back what it was given
         PackedRow row = reader.row();
         names_.retain(row, reader.author());
         ++rows_;
+        has_deadlines = has_deadlines || row.expires_ms != 0;
         const auto place = slots_.at_least(reader.slot());
         const bool is_there = place && equal(place.key(), reader.slot());
         rows.clear();
@@ -252,6 +266,11 @@ Values::Values(const RecordSource& records, std::uint64_t scramble) : names_(scr
             slots_.insert(place, reader.slot(), rows);
         }
     });
+    PackedSlot slot;
+    for (auto place = slots_.at_least({}); has_deadlines && place; place.next()) {
+        unpack(place.value(), type_in(place.key()), names_, slot);
+        deadlines_.add(place.key(), slot);
+    }
 }
 
 void Values::apply(const Operation& operation, const Dot& dot, const Stamp& stamp, Effects& out,
@@ -281,6 +300,7 @@ void Values::apply_to_slot(const SlotKey& key, const Deed& deed) {
         PackedRow row = edit.row_of(deed.dot.origin);
         row.dot = deed.dot;
         row.time = deed.stamp.time;
+        row.expires_ms = operation.expires_ms;
         if (is_register(key.type)) row.value = operation.value;
         if (key.type == Type::agreed) {
             row.value = operation.value;
@@ -295,7 +315,10 @@ void Values::apply_to_slot(const SlotKey& key, const Deed& deed) {
         edit.put(row, *deed.stamp.author);
     }
     const bool is_told = key.type == Type::agreed ? edit.is_visible() : edit.is_changed();
-    if (is_told) edit.report(deed.dot, deed.stamp, deed.changes);
+    if (is_told) {
+        edit.report(deed.dot, deed.stamp, deed.changes);
+        deed.changes.back().expired = operation.is_expiry;
+    }
     edit.close();
 }
 
@@ -310,7 +333,7 @@ void Values::replace(const SlotKey& key, Slot next, const Stamp& stamp, Effects&
     for (const Row& row : next) {
         const PackedRow here = edit.row_of(row.dot.origin);
         if (here.dot == row.dot && row_of(here) == row) continue;
-        edit.put({row.dot, row.time, row.value, row.added, row.taken}, row.author);
+        edit.put({row.dot, row.time, row.value, row.added, row.taken, row.expires_ms}, row.author);
     }
     if (edit.is_visible()) edit.report(version_of(edit.rows()), stamp, changes);
     edit.close();

@@ -15,6 +15,8 @@
 //   I2  A slot has one row per origin at most: an origin's newer row replaces its older one.
 //   I3  A slot without rows does not exist.
 //   I4  Table::values holds exactly the rows.
+//   I5  A deadline changes no row. Reads that are given a time leave out the expired rows, and an
+//       ordinary operation removes them.
 //
 // Not thread safe.
 #pragma once
@@ -22,6 +24,7 @@
 #include "base/effects.hpp"
 #include "base/hlc.hpp"
 #include "base/records.hpp"
+#include "crdt/deadlines.hpp"
 #include "crdt/dot.hpp"
 #include "crdt/operation.hpp"
 #include "crdt/packed_map.hpp"
@@ -46,6 +49,7 @@ struct Sibling {
     Dot version;
     HybridTime time;
     Author author;
+    std::uint64_t expires_ms = 0;
 
     friend bool operator==(const Sibling&, const Sibling&) = default;
 };
@@ -64,6 +68,7 @@ struct View {
     std::vector<Sibling> siblings;  // lww, mv: all of them when conflicted, the winner first
     std::vector<Bytes> elements;    // set: ascending
     std::uint64_t blend = 0;        // names the concurrent writes, once a reader made this of them
+    std::uint64_t expires_ms = 0;   // lww, mv, agreed: of the winner
 
     friend bool operator==(const View&, const View&) = default;
 };
@@ -86,8 +91,20 @@ struct Change {
     std::vector<Bytes> lost;        // lww: values that lost against a concurrent one just now
     std::optional<View> contest{};  // lww, mv: the key with its concurrent writes
     bool ends_batch = false;        // the last change of an atomic batch
+    std::uint64_t expires_ms = 0;   // of the value `after`; without one, of the value `before`
+    bool expired = false;           // the operation is an expiry
 
     friend bool operator==(const Change&, const Change&) = default;
+};
+
+// One type of one key, without copies. It is valid while the visitor of Values::scan runs.
+struct Glance {
+    std::string_view key;
+    Type type{};
+    // The only live row of a register, or the newest copy of an agreed value. It is null for
+    // counters, sets and concurrent values, which need Values::read.
+    const PackedRow* row = nullptr;
+    ByteView author{};  // of that row: agent, reason and trace as packed texts
 };
 
 // What the operations of one batch have in common.
@@ -127,13 +144,23 @@ public:
     // Who hears of rows that go from now on; null: nobody.
     void tell(Departures* departures) { departures_ = departures; }
 
-    // One view per type that lives under the key, types ascending.
-    [[nodiscard]] std::vector<View> read(std::string_view key) const;
+    // One view per type that lives under the key, types ascending. Here and below, values that
+    // have expired at `now_ms` are left out.
+    [[nodiscard]] std::vector<View> read(std::string_view key, std::uint64_t now_ms = 0) const;
 
     // Views of the keys that begin with `prefix` and come after `after`, ascending: at least `max`
     // of them if there are so many, and all types of a key together.
     [[nodiscard]] std::vector<View> list(std::string_view prefix, std::string_view after,
-                                         std::size_t max) const;
+                                         std::size_t max, std::uint64_t now_ms = 0) const;
+
+    // The same for the keys below `before`, descending. An empty `before` starts at the last key.
+    [[nodiscard]] std::vector<View> list_back(std::string_view prefix, std::string_view before,
+                                              std::size_t max, std::uint64_t now_ms = 0) const;
+
+    // Calls `visit` for each type of each key from this name on, until it gives false. It skips
+    // removed agreed values, and must not change the values.
+    void scan(std::string_view first, std::uint64_t now_ms,
+              const std::function<bool(const Glance&)>& visit) const;
 
     // Empty when nothing lives there.
     [[nodiscard]] Slot slot(const SlotKey& key) const;
@@ -159,10 +186,16 @@ public:
     // Calls `visit` for each type of each key from this name on, until it gives false. `record` is
     // the newest copy of an agreed value. The views stay valid until the values change.
     using NameVisit = std::function<bool(std::string_view key, Type type, ByteView record)>;
-    void each_name_from(std::string_view first, const NameVisit& visit) const;
+    void each_name_from(std::string_view first, const NameVisit& visit,
+                        std::uint64_t now_ms = 0) const;
 
     // Of the rows of a slot.
     [[nodiscard]] std::vector<Dot> dots_of(const SlotKey& key) const;
+    // Those whose deadline, as readers see it, is from `first_ms` to `last_ms`.
+    [[nodiscard]] std::vector<Dot> dots_expiring(const SlotKey& key, std::uint64_t first_ms,
+                                                 std::uint64_t last_ms) const;
+    // When the last of them expires; 0 if one never does.
+    [[nodiscard]] std::uint64_t last_deadline(const SlotKey& key) const;
     // Elements of a set, or the one slot of another type.
     [[nodiscard]] std::vector<SlotKey> slots_of(std::string_view key, Type type) const;
     [[nodiscard]] std::int64_t sum_of(std::string_view key) const;
@@ -177,6 +210,8 @@ public:
     [[nodiscard]] const std::set<std::pair<std::string, Type>>& contested() const {
         return contested_;
     }
+
+    [[nodiscard]] const Deadlines& deadlines() const { return deadlines_; }
 
     // Different authors of live rows.
     [[nodiscard]] std::size_t authors() const { return names_.authors(); }
@@ -193,15 +228,22 @@ private:
     [[nodiscard]] Row row_of(const PackedRow& row) const;
     [[nodiscard]] Slot slot_at(const PackedMap::Place& place) const;
     void show_register(View& view, const PackedSlot& slot) const;
-    void add_view(std::vector<View>& views, PackedMap::Place& place, PackedSlot& scratch) const;
+    void unpack_live(const PackedMap::Place& place, std::uint64_t now_ms, PackedSlot& rows) const;
+    void add_view(std::vector<View>& views, PackedMap::Place& place, std::uint64_t now_ms,
+                  PackedSlot& scratch) const;
+    void skip_type(PackedMap::Place& place) const;
 
     PackedMap slots_;
     Names names_;
+    Deadlines deadlines_;
     Departures* departures_ = nullptr;
     std::size_t rows_ = 0;
     std::uint64_t losses_ = 0;
     std::set<std::pair<std::string, Type>> contested_;
 };
+
+// The packed key below which a descending listing starts.
+[[nodiscard]] Bytes listing_end(std::string_view prefix, std::string_view before);
 
 [[nodiscard]] bool is_register(Type type);
 // Concurrent writes: the later clock wins, then the greater dot.

@@ -18,7 +18,9 @@ bool starts_with(ByteView bytes, ByteView head) {
 }  // namespace
 
 Row Values::row_of(const PackedRow& row) const {
-    return {row.dot, row.time, copy_of(row.value), row.added, row.taken, names_.author(row.author)};
+    return {row.dot,       row.time,  copy_of(row.value),
+            row.added,     row.taken, names_.author(row.author),
+            row.expires_ms};
 }
 
 PackedSlot Values::find(const SlotKey& key) const {
@@ -50,6 +52,27 @@ std::vector<Dot> Values::dots_of(const SlotKey& key) const {
     return dots;
 }
 
+std::vector<Dot> Values::dots_expiring(const SlotKey& key, std::uint64_t first_ms,
+                                       std::uint64_t last_ms) const {
+    PackedSlot rows = find(key);
+    share_deadlines(rows);
+    std::vector<Dot> dots;
+    for (const PackedRow& row : rows) {
+        if (row.expires_ms >= first_ms && has_expired(row.expires_ms, last_ms))
+            dots.push_back(row.dot);
+    }
+    return dots;
+}
+
+std::uint64_t Values::last_deadline(const SlotKey& key) const {
+    std::uint64_t last = 0;
+    for (const PackedRow& row : find(key)) {
+        if (row.expires_ms == 0) return 0;
+        last = std::max(last, row.expires_ms);
+    }
+    return last;
+}
+
 std::vector<SlotKey> Values::slots_of(std::string_view key, Type type) const {
     std::vector<SlotKey> keys;
     const Bytes start = packed_start(key, type);
@@ -74,8 +97,31 @@ bool Values::has_agreed(std::string_view key, std::uint64_t version) const {
     return std::ranges::find(copies, HybridTime{version}, &PackedRow::time) != copies.end();
 }
 
+// An older copy never replaces an agreed value that has expired.
+void Values::unpack_live(const PackedMap::Place& place, std::uint64_t now_ms,
+                         PackedSlot& rows) const {
+    const Type type = type_in(place.key());
+    unpack(place.value(), type, names_, rows);
+    if (type != Type::agreed && rows.size() > 1) share_deadlines(rows);
+    if (deadlines_.empty()) return;
+    const auto is_over = [&](const PackedRow& row) { return has_expired(row.expires_ms, now_ms); };
+    if (type != Type::agreed) {
+        std::erase_if(rows, is_over);
+    } else if (is_over(winner_of(rows))) {
+        rows.clear();
+    }
+}
+
+// Moves `place` behind the slots of its key and type.
+void Values::skip_type(PackedMap::Place& place) const {
+    if (type_in(place.key()) != Type::set) return place.next();
+    Bytes after_elements = packed_start(name_in(place.key()), Type::set);
+    ++after_elements.back();
+    place = slots_.at_least(after_elements);
+}
+
 // Adds the view of one key and type from its slots; moves `place` behind them.
-void Values::add_view(std::vector<View>& views, PackedMap::Place& place,
+void Values::add_view(std::vector<View>& views, PackedMap::Place& place, std::uint64_t now_ms,
                       PackedSlot& scratch) const {
     const std::string_view name = name_in(place.key());
     const ByteView start = place.key().first(name.size() + 2);  // of all its slots
@@ -84,7 +130,11 @@ void Values::add_view(std::vector<View>& views, PackedMap::Place& place,
     view.type = type_in(start);
     std::uint32_t author = 0;
     do {
-        unpack(place.value(), view.type, names_, scratch);
+        unpack_live(place, now_ms, scratch);
+        if (scratch.empty()) {  // only types with one slot expire
+            views.pop_back();
+            return place.next();
+        }
         const PackedRow& winner = winner_of(scratch);
         if (std::pair(view.time, view.version) < std::pair(winner.time, winner.dot)) {
             view.version = winner.dot;
@@ -98,6 +148,7 @@ void Values::add_view(std::vector<View>& views, PackedMap::Place& place,
         if (is_register(view.type)) show_register(view, scratch);
         if (view.type == Type::agreed) {
             view.value = copy_of(winner.value);
+            view.expires_ms = winner.expires_ms;
             view.agreed = winner.time.packed;
             view.time = HybridTime::of(winner.added, 0);
         }
@@ -110,10 +161,12 @@ void Values::add_view(std::vector<View>& views, PackedMap::Place& place,
 void Values::show_register(View& view, const PackedSlot& slot) const {
     const PackedRow& winner = winner_of(slot);
     view.value = copy_of(winner.value);
+    view.expires_ms = winner.expires_ms;
     view.conflicted = slot.size() > 1;
     if (!view.conflicted) return;
     for (const PackedRow& row : slot) {
-        view.siblings.push_back({copy_of(row.value), row.dot, row.time, names_.author(row.author)});
+        view.siblings.push_back(
+            {copy_of(row.value), row.dot, row.time, names_.author(row.author), row.expires_ms});
     }
     view.undecided = is_undecided(view.type, slot);
     const auto front = view.siblings.begin();
@@ -121,18 +174,18 @@ void Values::show_register(View& view, const PackedSlot& slot) const {
     std::rotate(front, won, won + 1);
 }
 
-std::vector<View> Values::read(std::string_view key) const {
+std::vector<View> Values::read(std::string_view key, std::uint64_t now_ms) const {
     std::vector<View> views;
     PackedSlot scratch;
     Bytes start = bytes_of(key);
     start.push_back(0);
     auto place = slots_.at_least(start);
-    while (place && starts_with(place.key(), start)) add_view(views, place, scratch);
+    while (place && starts_with(place.key(), start)) add_view(views, place, now_ms, scratch);
     return views;
 }
 
-std::vector<View> Values::list(std::string_view prefix, std::string_view after,
-                               std::size_t max) const {
+std::vector<View> Values::list(std::string_view prefix, std::string_view after, std::size_t max,
+                               std::uint64_t now_ms) const {
     // Names have no control characters: a one sorts behind all slots of a name and before longer
     // names.
     const std::string above = std::string(after) + '\1';
@@ -145,25 +198,58 @@ std::vector<View> Values::list(std::string_view prefix, std::string_view after,
         const bool same_key = !views.empty() && name_in(place.key()) == views.back().key;
         if (views.size() >= max && !same_key) break;
         if (views.size() == full_page) views.reserve(std::min(max, limits::page_items) + 1);
-        add_view(views, place, scratch);
+        add_view(views, place, now_ms, scratch);
     }
     return views;
 }
 
-void Values::each_name_from(std::string_view first, const NameVisit& visit) const {
-    PackedSlot copies;
-    for (auto place = slots_.at_least(view_of(first)); place;) {
+Bytes listing_end(std::string_view prefix, std::string_view before) {
+    Bytes end = bytes_of(prefix);
+    end.resize(std::max(end.size(), limits::key_bytes) + 1, 0xff);
+    return !before.empty() && is_below(view_of(before), end) ? bytes_of(before) : end;
+}
+
+std::vector<View> Values::list_back(std::string_view prefix, std::string_view before,
+                                    std::size_t max, std::uint64_t now_ms) const {
+    std::vector<View> views;
+    auto place = slots_.below(listing_end(prefix, before));
+    while (place && views.size() < max && starts_with(place.key(), view_of(prefix))) {
         const std::string_view name = name_in(place.key());
-        const Type type = type_in(place.key());
-        if (type == Type::agreed) unpack(place.value(), type, names_, copies);
-        if (!visit(name, type, type == Type::agreed ? winner_of(copies).value : ByteView())) return;
-        if (type != Type::set) {
-            place.next();
-            continue;
+        for (View& view : read(name, now_ms)) views.push_back(std::move(view));
+        place = slots_.below(view_of(name));
+    }
+    return views;
+}
+
+void Values::scan(std::string_view first, std::uint64_t now_ms,
+                  const std::function<bool(const Glance&)>& visit) const {
+    PackedSlot rows;
+    for (auto place = slots_.at_least(view_of(first)); place; skip_type(place)) {
+        Glance glance{name_in(place.key()), type_in(place.key())};
+        const bool is_agreed = glance.type == Type::agreed;
+        if (is_agreed || is_register(glance.type)) {
+            unpack_live(place, now_ms, rows);
+            if (rows.empty() || (is_agreed && winner_of(rows).value.empty())) continue;
+            if (is_agreed || rows.size() == 1) {
+                glance.row = &winner_of(rows);
+                glance.author = names_.packed_author(glance.row->author);
+            }
         }
-        Bytes after_elements = packed_start(name, type);
-        ++after_elements.back();
-        place = slots_.at_least(after_elements);
+        if (!visit(glance)) return;
+    }
+}
+
+void Values::each_name_from(std::string_view first, const NameVisit& visit,
+                            std::uint64_t now_ms) const {
+    PackedSlot rows;
+    for (auto place = slots_.at_least(view_of(first)); place; skip_type(place)) {
+        const Type type = type_in(place.key());
+        if (type == Type::agreed || !deadlines_.empty()) {
+            unpack_live(place, now_ms, rows);
+            if (rows.empty()) continue;
+        }
+        const ByteView record = type == Type::agreed ? winner_of(rows).value : ByteView();
+        if (!visit(name_in(place.key()), type, record)) return;
     }
 }
 

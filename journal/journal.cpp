@@ -17,9 +17,9 @@ namespace {
 
 // "STRL": tells our files from other SQLite files.
 constexpr int application_id = 0x5354524C;
-constexpr int format_version = 7;
-// Formats 2 to 5 lack the table `bulk`, and what their records lack has a default. The first open
-// makes them 6.
+constexpr int format_version = 8;
+// Formats 2 to 5 lack the table `bulk`, and formats up to 7 the deadlines of values. What their
+// records lack has a default, so the first open only raises the number.
 // Format 1 had no sums.
 constexpr int oldest_format = 2;
 constexpr std::uint64_t logs_kept_max = 4;  // a log of so many usual lengths gives its room back
@@ -80,10 +80,10 @@ const char* const Journal::schema_sql =
     " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
     " PRIMARY KEY (place, key)) STRICT;"
     "PRAGMA application_id = 1398035020;"
-    "PRAGMA user_version = 7;"
+    "PRAGMA user_version = 8;"
     "COMMIT;";
 
-static_assert(application_id == 1398035020 && format_version == 7);
+static_assert(application_id == 1398035020 && format_version == 8);
 
 void Journal::Closer::operator()(sqlite3* database) const {
     sqlite3_close_v2(database);

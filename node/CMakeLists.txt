@@ -22,6 +22,7 @@ target_sources(starling_node PRIVATE
   client/limit_calls.cpp
   client/listing_calls.cpp
   client/mail_calls.cpp
+  client/mark_calls.cpp
   client/member_calls.cpp
   client/overview_calls.cpp
   client/pause_calls.cpp
@@ -32,6 +33,7 @@ target_sources(starling_node PRIVATE
   client/questions.cpp
   client/recovery_calls.cpp
   client/schedule_calls.cpp
+  client/search_calls.cpp
   client/state_calls.cpp
   client/step_calls.cpp
   client/task_calls.cpp
@@ -75,7 +77,6 @@ target_sources(starling_node PRIVATE
   links/links.cpp
   links/removal_notices.cpp
   links/rollback_marks.cpp
-  policy/ancestry.cpp
   policy/conflict_rules.cpp
   policy/conflicts.cpp
   policy/contracts.cpp
@@ -84,6 +85,7 @@ target_sources(starling_node PRIVATE
   policy/policy_warnings.cpp
   policy/skill_limits.cpp
   policy/standing_rules.cpp
+  policy/vector_rule.cpp
   policy/voter_rules.cpp
   services/agreement/agreement_service.cpp
   services/agreement/lease_holds.cpp
@@ -168,6 +170,8 @@ target_sources(starling_node PRIVATE
   services/limits/share_keeper.cpp
   services/listings/find_service.cpp
   services/listings/task_search.cpp
+  services/scan/scan_service.cpp
+  services/marks/mark_service.cpp
   services/members/agent_service.cpp
   services/members/departure_service.cpp
   services/members/doctor_service.cpp
@@ -195,8 +199,14 @@ target_sources(starling_node PRIVATE
   services/schedules/schedule_record.cpp
   services/schedules/schedule_service.cpp
   services/schedules/schedule_steps.cpp
+  services/search/nearest_keys.cpp
+  services/search/search_service.cpp
+  services/search/sketch.cpp
+  services/search/sketch_graph.cpp
+  services/search/vector_index.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
+  services/state/expiry.cpp
   services/state/history_service.cpp
   services/state/key_walk.cpp
   services/state/state_operations.cpp

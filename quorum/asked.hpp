@@ -90,6 +90,7 @@ struct AgreedHere {
     std::string name;  // as programs call it
     Snapshot snapshot;
     NodeId asker;
+    bool reclaims = false;  // as in Edit
 };
 
 [[nodiscard]] inline CallEnded ended_of(CallId call, Question question, const Finished& finished) {

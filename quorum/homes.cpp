@@ -25,7 +25,7 @@ E one_of(Reader& in, E last) {
 }
 
 void encode_edit(Writer& out, const Edit& edit) {
-    out.list(edit.waited == Duration{} ? 9 : 10);
+    out.list(edit.reclaims ? 11 : edit.waited == Duration{} ? 9 : 10);
     edit.expected ? out.uint(*edit.expected) : out.nil();
     out.text(edit.condition);
     out.boolean(edit.merges);
@@ -35,7 +35,8 @@ void encode_edit(Writer& out, const Edit& edit) {
     out.uint(edit.began_ms);
     out.text(edit.key);
     out.text(edit.agent);
-    if (edit.waited != Duration{}) out.duration(edit.waited);
+    if (edit.reclaims || edit.waited != Duration{}) out.duration(edit.waited);
+    if (edit.reclaims) out.boolean(true);
 }
 
 bool decode_edit(Reader& in, Edit& edit) {
@@ -58,6 +59,7 @@ bool decode_edit(Reader& in, Edit& edit) {
     edit.key = in.text(limits::key_bytes);
     edit.agent = in.text(act_text);
     if (in.remaining() > 0) edit.waited = in.duration();
+    if (in.remaining() > 0) edit.reclaims = in.boolean();
     return in.ok();
 }
 
@@ -163,10 +165,10 @@ std::optional<NodeId> Homes::home_of(const std::string& name, BootTime now) {
 
 void Homes::on_edit_asked(const NodeId& from, const EditAsked& message, Moment now, Effects& out) {
     const Ticket ticket = tickets_.next(Part::homes);
-    guests_.emplace(
-        ticket, Guest{from, message.boot, message.ticket, std::string(called_name(message.name))});
     Operation operation = message.operation;
     Edit& edit = std::get<Edit>(operation.change);
+    guests_.emplace(ticket, Guest{from, message.boot, message.ticket,
+                                  std::string(called_name(message.name)), edit.reclaims});
     edit.node = from;
     edit.rules = rules_;
     registers_.change(
@@ -176,8 +178,10 @@ void Homes::on_edit_asked(const NodeId& from, const EditAsked& message, Moment n
 void Homes::on_finished(const Finished& finished, Effects& out) {
     const auto guest = guests_.extract(finished.ticket);
     if (!guest) return;
-    const auto& [from, boot, ticket, name] = guest.mapped();
-    if (finished.outcome == Outcome::applied) agreed_.push_back({name, finished.snapshot, from});
+    const auto& [from, boot, ticket, name, reclaims] = guest.mapped();
+    if (finished.outcome == Outcome::applied) {
+        agreed_.push_back({name, finished.snapshot, from, reclaims});
+    }
     out.send(from, EditEnded{boot, ticket, finished.outcome, finished.reason, finished.version,
                              finished.snapshot, finished.receipt.after});
 }

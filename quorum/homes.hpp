@@ -99,6 +99,7 @@ private:
         Boot boot;
         Ticket ticket = 0;
         std::string name;
+        bool reclaims = false;
     };
 
     [[nodiscard]] std::optional<NodeId> home_of(const std::string& name, BootTime now);

@@ -59,7 +59,12 @@ std::optional<Record> record_behind(Value value, Reader& in) {
         while (acts.remaining() > 0) record.acts.push_back(decode_act(acts.list()));
     }
     if (in.remaining() > 0) record.position = copy_of(in.bytes(limits::position_bytes));
-    if (in.remaining() > 0) record.value_version = in.uint();
+    if (in.remaining() > 0 && in.shape() == Shape::nil) {
+        in.nil();
+    } else if (in.remaining() > 0) {
+        record.value_version = in.uint();
+    }
+    if (in.remaining() > 0) record.expires_ms = in.uint();
     if (!in.ok()) return std::nullopt;
     return record;
 }
@@ -158,6 +163,18 @@ EditVerdict judged(const Edit& edit, const Value& before, const Value& after) {
     return later == EditVerdict::not_owner ? later : verdict;
 }
 
+// A patch or an act without a deadline of its own keeps that of the stored value.
+std::uint64_t deadline_after(const Record& before, const Record& next, const Edit& edit) {
+    if (next.value_version == 0U) return 0;
+    const bool keeps = next.expires_ms == 0 && (edit.merges || edit.step != ActStep::none);
+    return keeps ? before.expires_ms : next.expires_ms;
+}
+
+EditVerdict reclaim(std::optional<Bytes>& contents, const Record& expired) {
+    contents = expired.acts.empty() ? std::nullopt : std::optional(expired.bytes());
+    return EditVerdict::changed;
+}
+
 }  // namespace
 
 std::string_view name_of(ActStep step) {
@@ -174,13 +191,21 @@ std::string_view name_of(ActStep step) {
     return "";
 }
 
+void Record::expire() {
+    *this = {{}, {}, {}, {}, {}, rules, ActStep::none, std::move(acts), {}, 0};
+    for (RecordedAct& act : acts) {
+        if (act.runs) act.foreign = {.everything = true};
+    }
+}
+
 Bytes Record::bytes() const {
     const bool is_long = rules != 0 || step != ActStep::none || !acts.empty() ||
-                         !position.empty() || value_version.has_value();
+                         !position.empty() || value_version.has_value() || expires_ms != 0;
     Bytes bytes;
     Writer out(bytes);
     const std::size_t short_fields = id.empty() ? 4 : 5;
-    const std::size_t long_fields = value_version ? 10 : position.empty() ? 8 : 9;
+    const std::size_t lasting_fields = value_version ? 10 : position.empty() ? 8 : 9;
+    const std::size_t long_fields = expires_ms == 0 ? lasting_fields : 11;
     out.list(is_long ? long_fields : short_fields);
     encode_value(out, value);
     out.text(agent);
@@ -192,8 +217,9 @@ Bytes Record::bytes() const {
     out.uint(static_cast<std::uint64_t>(step));
     out.list(acts.size());
     for (const RecordedAct& act : acts) encode_act(out, act);
-    if (!position.empty() || value_version) out.bytes(position);
-    if (value_version) out.uint(*value_version);
+    if (long_fields > 8) out.bytes(position);
+    if (long_fields > 9) value_version ? out.uint(*value_version) : out.nil();
+    if (long_fields > 10) out.uint(expires_ms);
     if (position.empty() || bytes.size() <= limits::encoded_value_bytes) return bytes;
     Record bare = *this;  // a position takes no room from a value
     bare.position.clear();
@@ -216,7 +242,7 @@ std::optional<Record> Record::without_value(ByteView bytes) {
 
 // It is usually the last element of a short list, whose first byte counts the elements.
 void Record::cut_position(Bytes& bytes) const {
-    if (auto whole = value_version ? from(bytes) : std::nullopt) {
+    if (auto whole = value_version || expires_ms != 0 ? from(bytes) : std::nullopt) {
         whole->position.clear();
         bytes = whole->bytes();
         return;
@@ -267,10 +293,18 @@ bool is_unchanged_since(ByteView record, std::uint64_t version, std::uint64_t ex
     return *notes->value_version <= expected && expected <= version;
 }
 
+bool finds_expired(ByteView record, const Edit& edit) {
+    const auto notes = Record::without_value(record);
+    return notes && notes->has_expired(edit.began_ms);
+}
+
 EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit, std::uint64_t version) {
     auto stands = contents ? Record::from(*contents) : std::nullopt;
     if (contents && !stands) return EditVerdict::malformed;
-    const Record before = stands ? std::move(*stands) : Record();
+    Record before = stands ? std::move(*stands) : Record();
+    const bool has_expired = before.has_expired(edit.began_ms);
+    if (has_expired) before.expire();
+    if (edit.reclaims) return has_expired ? reclaim(contents, before) : EditVerdict::same;
     if (!edit.condition.empty()) {
         const auto condition = Condition::parse(edit.condition);
         if (!condition) return EditVerdict::malformed;
@@ -290,6 +324,7 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit, std::ui
     } else if (edit.step != ActStep::none && is_identical(next.value, before.value)) {
         next.value_version = stands ? before.value_version.value_or(version) : 0;
     }
+    next.expires_ms = deadline_after(before, next, edit);
     if (edit.rules != nullptr) {
         const EditVerdict verdict = judged(edit, before.value, next.value);
         if (verdict != EditVerdict::changed) return verdict;
@@ -303,7 +338,8 @@ EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit, std::ui
     // A patch under an id always makes a version. Otherwise nothing would remember the id, and a
     // retry would overwrite later writes.
     const bool may_skip = edit.step != ActStep::none || (edit.merges && next.id.empty());
-    if (may_skip && stands && next.acts == before.acts && is_identical(next.value, before.value)) {
+    if (may_skip && stands && next.acts == before.acts && next.expires_ms == before.expires_ms &&
+        is_identical(next.value, before.value)) {
         return EditVerdict::same;
     }
     if (!edit.next && before.is_hidden()) return EditVerdict::same;

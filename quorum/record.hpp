@@ -74,6 +74,7 @@ struct Record {
     // Set while only acts have changed the record: the version that wrote its value, or 0 if it has
     // no value.
     std::optional<std::uint64_t> value_version{};
+    std::uint64_t expires_ms = 0;  // the deadline of the value, by the wall clock; 0: none
 
     friend bool operator==(const Record&, const Record&) = default;
 
@@ -82,6 +83,13 @@ struct Record {
     [[nodiscard]] bool is_hidden() const {
         return value_version == 0U && (step != ActStep::begin || id.starts_with(node_act_prefix));
     }
+
+    [[nodiscard]] bool has_expired(std::uint64_t now_ms) const {
+        return expires_ms != 0 && expires_ms <= now_ms;
+    }
+
+    // Drops the value as a removal by another agent does. The acts stay.
+    void expire();
 
     [[nodiscard]] Bytes bytes() const;
     // Nothing: no such record.
@@ -136,13 +144,14 @@ struct Edit {
     // A beginning may announce the changes, so that their owners are checked before the act runs.
     ActStep step{};
     std::string act{};           // its id
-    std::uint64_t began_ms = 0;  // of a beginning
+    std::uint64_t began_ms = 0;  // by the asker's clock, which also decides what has expired
 
     std::string key{};
     std::string agent{};           // who edits
     Duration waited{};             // so long it was tried in vain: it goes before others
     NodeId node{};                 // where the agent is; no frame carries it: its sender is known
     const Rules* rules = nullptr;  // outlives the edit
+    bool reclaims = false;         // it only removes an expired value, which no rule forbids
 };
 
 // What the value of a record becomes, if nothing refuses the edit.
@@ -158,6 +167,9 @@ struct Edit {
 // Whether the record, which has this version, has had the same value since version `expected`.
 [[nodiscard]] bool is_unchanged_since(ByteView record, std::uint64_t version,
                                       std::uint64_t expected);
+
+// Whether the edit finds the value of the record expired, and so treats it as absent.
+[[nodiscard]] bool finds_expired(ByteView record, const Edit& edit);
 
 // Applies the edit to the contents, which have this version. A removed record leaves no contents.
 [[nodiscard]] EditVerdict apply_edit(std::optional<Bytes>& contents, const Edit& edit,

@@ -51,9 +51,7 @@ public:
     Changed operator()(const Edit& edit) {
         const auto* stands = as<Bytes>();
         if (!absent() && stands == nullptr) return refused(Reason::wrong_content);
-        const bool is_expected =
-            !edit.expected || is_at(*edit.expected) ||
-            (stands != nullptr && is_unchanged_since(*stands, snapshot_.version, *edit.expected));
+        const bool is_expected = !edit.expected || meets(edit, stands);
         if (STARLING_MUTANT(152, !is_expected, false)) return refused(Reason::version_mismatch);
         std::optional<Bytes> next;
         if (stands != nullptr) next = *stands;
@@ -163,6 +161,14 @@ public:
     }
 
 private:
+    // Whether the record has the version that the edit expects. An expired value is absent.
+    [[nodiscard]] bool meets(const Edit& edit, const Bytes* stands) const {
+        const std::uint64_t expected = edit.expected.value_or(0);
+        if (stands == nullptr || edit.reclaims) return is_at(expected);
+        if (finds_expired(*stands, edit)) return expected == 0;
+        return is_at(expected) || is_unchanged_since(*stands, snapshot_.version, expected);
+    }
+
     template <class T>
     T* as() {
         return std::get_if<T>(&snapshot_.contents);

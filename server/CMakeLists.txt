@@ -64,6 +64,7 @@ target_sources(starling_server PRIVATE
   routes/routes_limits.cpp
   routes/routes_listings.cpp
   routes/routes_mail.cpp
+  routes/routes_marks.cpp
   routes/routes_node.cpp
   routes/routes_removals.cpp
   routes/routes_overview.cpp
@@ -72,6 +73,8 @@ target_sources(starling_server PRIVATE
   routes/routes_questions.cpp
   routes/routes_recovery.cpp
   routes/routes_schedules.cpp
+  routes/routes_search.cpp
+  routes/routes_sql.cpp
   routes/routes_state.cpp
   routes/routes_steps.cpp
   routes/routes_tasks.cpp
@@ -79,6 +82,14 @@ target_sources(starling_server PRIVATE
   routes/routes_transfer.cpp
   routes/routes_votes.cpp
   routes/routes_watches.cpp
+  sql/memory.cpp
+  sql/query.cpp
+  sql/state_table.cpp
+  sql/statement.cpp
+  sql/stored_json.cpp
+  sql/table.cpp
+  sql/tables.cpp
+  sql/virtual_tables.cpp
   tools/routes_tools.cpp
   tools/tools.cpp
   tools/tools_acts.cpp
@@ -89,6 +100,14 @@ target_sources(starling_server PRIVATE
   tools/tools_results.cpp
   tools/tools_state.cpp
   tools/tools_tasks.cpp
+  tools/tool_choice.cpp
+  tools/tool_schemas.cpp
+  tools/tools_asks.cpp
+  tools/tools_context.cpp
+  tools/tools_limits.cpp
+  tools/tools_schedules.cpp
+  tools/tools_skills.cpp
+  tools/tools_votes.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/response_texts.cpp
 )
 

@@ -18,6 +18,7 @@ target_sources(starling_sim PRIVATE
   clients/decision_load.cpp
   disk/disk.cpp
   clients/edit_load.cpp
+  clients/expiry_load.cpp
   clients/fact_load.cpp
   clients/feature_load.cpp
   clients/group_load.cpp
@@ -31,6 +32,7 @@ target_sources(starling_sim PRIVATE
   clients/lease_load.cpp
   clients/limit_load.cpp
   clients/mail_load.cpp
+  clients/mark_load.cpp
   clients/member_watch.cpp
   checks/membership_check.cpp
   network/liar.cpp
@@ -81,6 +83,7 @@ target_sources(starling_sim PRIVATE
   checks/epoch_watch.cpp
   checks/step_account.cpp
   plan/swarm_steps.cpp
+  plan/swarm_fading.cpp
   checks/survey.cpp
   report/svg.cpp
   plan/swarm.cpp

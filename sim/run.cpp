@@ -24,12 +24,14 @@
 #include "sim/clients/conflict_load.hpp"
 #include "sim/clients/decision_load.hpp"
 #include "sim/clients/edit_load.hpp"
+#include "sim/clients/expiry_load.hpp"
 #include "sim/clients/fact_load.hpp"
 #include "sim/clients/feature_load.hpp"
 #include "sim/clients/group_load.hpp"
 #include "sim/clients/lease_load.hpp"
 #include "sim/clients/limit_load.hpp"
 #include "sim/clients/mail_load.hpp"
+#include "sim/clients/mark_load.hpp"
 #include "sim/clients/member_watch.hpp"
 #include "sim/clients/name_survey.hpp"
 #include "sim/clients/question_load.hpp"
@@ -109,8 +111,9 @@ LoadSetup writer_setup(const Plan& plan, std::uint32_t rate, const LostWrites& l
     return setup;
 }
 
-LoadSetup conflict_setup(const Plan& plan, const LostWrites& lost) {
-    LoadSetup setup = load_setup(plan, plan.load.conflicts, tasks_settle);
+// The same if their writes lead to further work of the nodes.
+LoadSetup slow_writer_setup(const Plan& plan, std::uint32_t rate, const LostWrites& lost) {
+    LoadSetup setup = load_setup(plan, rate, tasks_settle);
     setup.lost = &lost;
     return setup;
 }
@@ -206,7 +209,7 @@ struct Programs {
           claims(load_setup(plan, plan.load.records / 4, tasks_settle), findings),
           questions(load_setup(plan, plan.load.questions, tasks_settle), findings),
           votes(load_setup(plan, plan.load.votes, tasks_settle), findings),
-          conflicts(conflict_setup(plan, lost), findings),
+          conflicts(slow_writer_setup(plan, plan.load.conflicts, lost), findings),
           groups(publisher_setup(plan, plan.load.records + plan.load.events, lost, retention),
                  findings),
           retries(
@@ -217,14 +220,17 @@ struct Programs {
           reservations(load_setup(plan, plan.load.reservations, tasks_settle), plan, findings),
           tokens(load_setup(plan, plan.load.tokens, writes_settle), plan, findings),
           steps(step_setup(plan, lost, retention), plan, onlookers.epochs, findings),
+          marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
+          expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,    &state,   &registers,    &tasks,    &listings, &leases,    &decisions,
-                &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
-                &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
-                &questions, &votes,   &reservations, &features, &tokens,   &steps};
+        return {&survey,    &state,   &registers, &tasks,     &listings, &leases,
+                &decisions, &edits,   &facts,     &records,   &acts,     &claims,
+                &conflicts, &groups,  &mail,      &watches,   &members,  &names,
+                &bids,      &retries, &asks,      &questions, &votes,    &reservations,
+                &features,  &tokens,  &steps,     &marks,     &expiries};
     }
 
     Survey survey;
@@ -252,6 +258,8 @@ struct Programs {
     LimitLoad reservations;
     TokenLoad tokens;
     StepLoad steps;
+    MarkLoad marks;
+    ExpiryLoad expiries;
     WatchLoad watches;
     MemberWatch members;
 };

@@ -33,12 +33,9 @@ NO_REPLAY = Gap("It needs a handler that runs again from the top, and a model on
 RARE_FOR_MODELS = Gap("Models rarely need it, and every tool costs tokens in every conversation.")
 BY_SIGNAL = Gap("The process that owns the node drains it on SIGTERM.")
 BY_STRICT_KEYS = Gap("A strict key with `if_version` does the same for a model.")
-INBOX_TOOLS = Gap("The MCP tools for asking a human are not built yet.")
-LIMIT_TOOLS = Gap("The MCP tools for limits are not built yet.")
 NO_FILES = Gap("A simulated node has no files.")
 ON_DISCONNECT = Gap("The node does this when a worker that has drained disconnects.")
 REPLACED = Gap("It remains for C++ programs of 6ab1d7b, which acknowledged messages with it.")
-FEATURE_TOOLS = Gap("The tools for features come in a later release.")
 
 # Requests, routes and tools that are no capability of the node.
 OUTSIDE = {
@@ -126,6 +123,10 @@ TABLE = [
         "act_begin"),
     row("List keys", "ListAsk", "list", "GET /v1/state", "ls", "ls", "state_list"),
     row("Watch keys", "WatchAsk", "watch", "GET /v1/watch", "watch", "watch", NO_STREAMS),
+    row("Search by similarity", "SearchAsk", "search", "POST /v1/search", "search",
+        "search, ensure_vector_index", "search"),
+    row("Add and list marks", "MarkAddAsk MarkListAsk", "mark, marks",
+        "POST /v1/marks/{key}, GET /v1/marks", "mark, marks", "mark, marks", "mark_add, mark_list"),
     row("History of a key", "HistoryAsk", "history",
         "GET /v1/history/{key}", "history", "history", "state_history"),
     row("Export keys", "ExportAsk", "export_keys",
@@ -169,13 +170,13 @@ TABLE = [
         "set_limit, remove_limit", NOT_FOR_MODELS),
     row("Read limits", "LimitShowAsk LimitListAsk", "limit, list_limits",
         "GET /v1/limits/{limit}, GET /v1/limits", "limit show, limit ls", "limit, limits",
-        LIMIT_TOOLS),
+        "limit_list"),
     row("Reserve", "ReserveAsk", "reserve, try_reserve", "POST /v1/limits/{limit}/reserve",
-        "limit reserve", "reserve", LIMIT_TOOLS),
+        "limit reserve", "reserve", "limit_reserve"),
     row("Settle and return", "SettleAsk", "settle, end_hold, return_amount",
         "POST /v1/reservations/{reservation}/settle, POST /v1/reservations/{reservation}/end, "
         "POST /v1/reservations/{reservation}/return", "limit settle, limit return",
-        "settle, return_amount", LIMIT_TOOLS),
+        "settle, return_amount", "limit_settle"),
     row("Reconcile a share", "LimitReconcileAsk", "reconcile_limit",
         "POST /v1/limits/{limit}/reconcile", "limit reconcile", "reconcile_limit", NOT_FOR_MODELS),
     row("List claims", "ClaimListAsk", "claims", "GET /v1/claims", "claim ls", "claims",
@@ -183,7 +184,8 @@ TABLE = [
     row("Ask a human", "QuestionOpenAsk QuestionWaitAsk QuestionWithdrawAsk",
         "ask_human, wait_for_answer, withdraw_question",
         "POST /v1/questions, GET /v1/questions/{id}/end, POST /v1/questions/{id}/withdraw",
-        "inbox ask, inbox withdraw", "ask_human, withdraw_question", INBOX_TOOLS),
+        "inbox ask, inbox withdraw", "ask_human, withdraw_question",
+        "human_ask, human_show, human_withdraw"),
     row("Read and answer the human inbox", "QuestionListAsk QuestionFindAsk QuestionAnswerAsk",
         "list_questions, find_question, answer_question",
         "GET /v1/questions, GET /v1/questions/{id}, POST /v1/questions/{id}/answer",
@@ -215,9 +217,9 @@ TABLE = [
         "POST /v1/decisions/{decision}, POST /v1/decisions/{decision}/votes, "
         "GET /v1/decisions/{decision}, GET /v1/decisions",
         "decide propose, decide vote, decide show, decide ls",
-        "propose, vote, decision, decisions", RARE_FOR_MODELS),
+        "propose, vote, decision, decisions", "vote_propose, vote_cast, vote_show, vote_list"),
     row("Votes of agents", "VoteAsk", "decide, vote_requests, cast_vote", "POST /v1/votes",
-        "decide ask, run --vote", "decide, vote", Gap("The tools for votes are not written yet.")),
+        "decide ask, run --vote", "decide, vote", "vote_start"),
 
     # ---- events and messages
     row("Publish an event", "WriteAsk", "publish",
@@ -255,7 +257,7 @@ TABLE = [
 
     # ---- features
     row("Get the value of a feature", "FeatureGetAsk", "get_feature, await_feature",
-        "GET /v1/features/{feature}/value", "feature get", "get_feature", FEATURE_TOOLS),
+        "GET /v1/features/{feature}/value", "feature get", "get_feature", "feature_get"),
     row("Serve a feature", "FeatureServeAsk FeatureReportAsk FeatureDrainAsk",
         "serve_feature, finish_computation, fail_computation, drain_feature",
         "GET /v1/features/{feature}/serve, POST /v1/computations/{computation}/finish, "
@@ -263,7 +265,7 @@ TABLE = [
         "feature serve", "feature", NO_HANDLERS),
     row("List features and their values", "FeatureListAsk FeatureValuesAsk",
         "features, feature_values", "GET /v1/features, GET /v1/features/{feature}/values",
-        "feature ls", "features, feature_values", FEATURE_TOOLS),
+        "feature ls", "features, feature_values", "feature_list"),
     row("Remove a feature or a value", "FeatureRemoveAsk", "remove_feature, remove_feature_value",
         "DELETE /v1/features/{feature}, DELETE /v1/features/{feature}/value", "feature rm",
         "remove_feature, remove_feature_value", NOT_FOR_MODELS),
@@ -310,30 +312,35 @@ TABLE = [
     row("Drain workers", "WorkersDrainAsk", "drain_workers",
         "POST /v1/session/drain", "run --grace", "run", NO_HANDLERS),
     row("Hand one task back", "TaskHandBackAsk", "hand_back", *[ON_DISCONNECT] * 3, NO_HANDLERS),
+    row("Query with SQL", "ScanAsk",
+        Gap("SQL runs in the HTTP server, so a C++ program has to call the route."),
+        "POST /v1/sql, GET /v1/sql/schema", "sql, sql --schema", "sql, sql_schema",
+        "sql, sql_schema"),
     row("Pause and resume a skill", "SkillPauseAsk SkillResumeAsk SkillPausesAsk",
         "pause_skill, resume_skill, paused_skills",
         "POST /v1/pauses/{skill}, DELETE /v1/pauses/{skill}, GET /v1/pauses",
-        "skill pause, skill resume, skill pauses", "pause, resume, pauses", NOT_FOR_MODELS),
+        "skill pause, skill resume, skill pauses", "pause, resume, pauses",
+        "skill_pause, skill_resume, skill_pauses"),
     row("Retry a task after pausing its skill", "TaskFailAndPauseAsk", "fail_and_pause",
         "POST /v1/tasks/{task}/fail",
         Gap("A program under `starling run` calls `skill pause`, and exits with code 75."),
         "starling.Retry", RARE_FOR_MODELS),
     row("Ask one agent", "OneAnswerAsk", "ask", "POST /v1/ask", "ask", "ask",
-        Gap("The tools for asks come in a later release. A model can offer a task.")),
+        "ask"),
     row("Ask several agents", "AllAnswersAsk", "ask_all", "POST /v1/ask-all", "ask --answers",
-        "ask_all", Gap("The tools for asks come in a later release.")),
+        "ask_all", "ask_all"),
     row("Set and remove schedules", "ScheduleSetAsk ScheduleRemoveAsk",
         "set_schedule, remove_schedule",
         "POST /v1/schedules/{schedule}, DELETE /v1/schedules/{schedule}",
-        "schedule set, schedule rm", "schedule, unschedule", NOT_FOR_MODELS),
+        "schedule set, schedule rm", "schedule, unschedule", "schedule_set, schedule_remove"),
     row("Pause, resume or run a schedule", "SchedulePauseAsk ScheduleRunAsk",
         "pause_schedule, resume_schedule, run_schedule",
         "POST /v1/schedules/{schedule}/pause, POST /v1/schedules/{schedule}/resume, "
         "POST /v1/schedules/{schedule}/run", "schedule pause, schedule resume, schedule run",
-        "pause_schedule, resume_schedule, run_schedule", NOT_FOR_MODELS),
+        "pause_schedule, resume_schedule, run_schedule", "schedule_pause"),
     row("Read schedules", "ScheduleFindAsk ScheduleListAsk", "find_schedule, list_schedules",
         "GET /v1/schedules/{schedule}, GET /v1/schedules", "schedule show, schedule ls",
-        "schedule_info, schedules", RARE_FOR_MODELS),
+        "schedule_info, schedules", "schedule_list"),
     row("Collect bids", "BidsAsk", "bids", "POST /v1/bids", "task quote", "bids", "task_bids"),
     row("Bid with a function", "BidAnswerAsk BidAnswersAsk", "answer_bid, fail_bid, answer_bids",
         "POST /v1/bids/{request}, POST /v1/bids/{request}/fail, POST /v1/bid-answers",

@@ -58,7 +58,7 @@ def real_names(program, functions):
     starling = python_package()
     paths = program.json("openapi")["paths"]
     with program.node() as address, starling.connect_sync(node=address, timeout=60) as mesh:
-        tools = {tool["name"] for tool in mesh.tools()}
+        tools = {tool["name"] for tool in mesh.tools(groups=["all"])}
     python = set(dir(starling.Mesh)) & set(dir(starling.SyncMesh))
     python |= {f"Task.{name}" for name in set(dir(starling.Task)) & set(dir(starling.BlockingTask))}
     python |= {f"Message.{name}" for name in dir(starling.Message)}

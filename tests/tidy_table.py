@@ -35,14 +35,16 @@ LAYERS = {
              ["services/members", "services/agreement", "services/tasks", "services/voters"],
              ["services/recovery"],
              ["services/state"], ["services/events"], ["services/groups"], ["services/claims"],
-             ["services/causes"],
+             ["services/causes", "services/marks"],
+             ["services/scan"],
              ["services/consults", "services/questions"],
              ["services/votes", "services/limits", "services/asking", "services/features"],
+             ["services/search"],
              ["services/listings", "services/schedules", "services/steps"],
              ["services/ladder", "services/tokens"], ["services/overview"], ["core"]],
     "runtime": [["os"], ["json", "transport", "identity"], ["driver"], ["cluster"],
                 ["backend"], ["api"]],
-    "server": [["common"], ["http"], ["documents"], ["routes"], ["tools", "console"]],
+    "server": [["common"], ["http"], ["documents"], ["sql"], ["routes"], ["tools", "console"]],
 }
 # Tables are read by searching, so their length has no limit.
 TABLES = {"server/common/catalogue.cpp", "python/starling/named_errors.py"}
@@ -55,6 +57,9 @@ LIBRARY = DETERMINISTIC | {"journal", "runtime", "server", "cli"}
 SHIPPED = LIBRARY | {"examples"}
 SIM_MAIN = {"sim/main.cpp"}
 SIM_DISK = {"sim/disk/platter_vfs.hpp", "sim/disk/platter_vfs.cpp"}   # SQLite on a simulated disk
+SQL_FILES = {f"server/sql/{name}" for name in (
+    "memory.cpp", "state_table.cpp", "statement.cpp", "table.cpp", "table.hpp",
+    "virtual_tables.cpp")}
 # Bytes that carry a Value must carry its double; nothing else in base may.
 VALUE_FILES = {"include/starling/value.hpp", "base/value.cpp", "base/codec.hpp", "base/codec.cpp",
                "base/value_codec.hpp", "base/value_codec.cpp", "base/condition.cpp",
@@ -64,9 +69,19 @@ BID_FILES = {"include/starling/bid.hpp", "include/starling/session.hpp", "base/f
              "auction/bid_values.hpp", "auction/bid_values.cpp"}
 # A merged answer goes only to its caller, so no replica depends on its arithmetic.
 MERGE_FILES = {"node/services/asking/merging.cpp"}
+# The same for the scores of a search, which use only operations that IEEE 754 rounds exactly.
+MERGE_FILES |= {"include/starling/search.hpp", "base/vectors.hpp", "base/vectors.cpp",
+                "base/packed_vectors.hpp", "node/policy/vector_rule.hpp",
+                "node/policy/vector_rule.cpp", "node/client/search_calls.cpp",
+                *(f"node/services/search/{name}" for name in (
+                    "sketch.hpp", "sketch.cpp", "sketch_graph.cpp", "nearest_keys.hpp",
+                    "nearest_keys.cpp", "search_service.cpp"))}
 # The same for the weights and confidences of votes.
 BID_FILES |= {"include/starling/decision.hpp", "include/starling/vote.hpp",
               "node/kit/vote_numbers.hpp", "node/kit/vote_numbers.cpp"}
+# The same for the amounts of marks, which decay in fixed point.
+BID_FILES |= {"include/starling/mark.hpp", "node/calls/marks.hpp", "node/client/mark_calls.cpp",
+              "node/services/marks/mark_numbers.hpp"}
 
 
 @dataclass
@@ -160,7 +175,7 @@ BANS = [
         "patterns are reached through base/schema/pattern.hpp",
         {"base/schema/pattern.cpp", "base/schema/formats.cpp"}),
     Ban("sqlite", SHIPPED - {"journal"}, r"\bsqlite3\w*|" + includes("sqlite3"),
-        "only journal/ knows SQLite", SIM_DISK),
+        "only journal/ and server/sql/ know SQLite", SIM_DISK | SQL_FILES),
     Ban("zmq", SHIPPED - {"runtime"}, r"\bzmq::|\bzmq_\w+|" + includes("zmq"),
         "only runtime knows ZeroMQ"),
     Ban("sodium", SHIPPED - {"base", "runtime"},

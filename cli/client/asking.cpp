@@ -101,15 +101,18 @@ Result<Value::List> all_members(const HttpClient& client) {
 }
 
 Result<EntriesFound> entries_under(const HttpClient& client, const std::string& prefix,
-                                   std::uint64_t most) {
+                                   std::uint64_t most, const ListOptions& options) {
     constexpr std::uint64_t page_max = 500;
     EntriesFound found;
     std::string after;
     do {
         const auto wanted = std::min<std::uint64_t>(page_max, most - found.items.size());
-        const auto page = client.get(
-            "/v1/state" +
-            query_of({{"prefix", prefix}, {"after", after}, {"max", std::to_string(wanted)}}));
+        const auto page =
+            client.get("/v1/state" + query_of({{"prefix", prefix},
+                                               {"after", after},
+                                               {"max", std::to_string(wanted)},
+                                               {"reverse", options.reverse ? "true" : ""},
+                                               {"keys_only", options.keys_only ? "true" : ""}}));
         if (!page) return tl::unexpected(page.error());
         const auto& items = list_at(*page, "items");
         found.items.insert(found.items.end(), items.begin(), items.end());

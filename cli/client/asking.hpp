@@ -7,6 +7,7 @@
 #include "cli/terminal.hpp"
 #include "server/http/client.hpp"
 #include <starling/error.hpp>
+#include <starling/state.hpp>
 #include <starling/value.hpp>
 
 #include <chrono>
@@ -59,6 +60,7 @@ struct EntriesFound {
 // What the keys hold that begin with a prefix, in their order.
 [[nodiscard]] Result<EntriesFound> entries_under(const HttpClient& client,
                                                  const std::string& prefix,
-                                                 std::uint64_t most = UINT64_MAX);
+                                                 std::uint64_t most = UINT64_MAX,
+                                                 const ListOptions& options = {});
 
 }  // namespace starling::cli

@@ -87,6 +87,8 @@ std::string key_rule_text(const Value& rule) {
         add("owner of " + each.first, text_at(owners, each.first));
     add("defers to", rule_names_text(list_at(rule, "defers_to")));
     add("contract", text_at(rule, "contract"));
+    if (number_at(rule, "ttl_ms") > 0) add("ttl", age_at(rule, "ttl_ms"));
+    if (!at(rule, "vector").is_null()) add("vector", at(rule, "vector").json());
     if (text_at(rule, "merge") != "none") add("merge", text_at(rule, "merge"));
     add("preferred", rule_names_text(list_at(rule, "preferred")));
     if (number_at(rule, "negotiate_ms") > 0) add("negotiate", age_at(rule, "negotiate_ms"));

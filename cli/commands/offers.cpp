@@ -8,6 +8,7 @@
 #include "cli/commands.hpp"
 #include "cli/commands/tasks.hpp"
 #include "cli/task_steps/step_client.hpp"
+#include "server/common/fresh_key.hpp"
 #include "server/common/json.hpp"
 #include "server/common/moments.hpp"
 #include "server/common/places.hpp"
@@ -19,7 +20,6 @@
 #include <starling/task_step.hpp>
 
 #include <fmt/format.h>
-#include <sys/random.h>
 
 #include <algorithm>
 #include <array>
@@ -43,13 +43,6 @@ constexpr Option bid_within_option{"bid-within", "TIME",
 
 constexpr Option offer_flag(std::string_view name, std::string_view value, std::string_view help) {
     return {.name = name, .value = value, .help = help, .only_flag = true};
-}
-
-// With a key, an offer whose response was lost can be repeated.
-std::string fresh_key() {
-    std::array<std::uint64_t, 2> random{};
-    static_cast<void>(::getrandom(random.data(), sizeof(random), 0));
-    return fmt::format("cli-{:016x}{:016x}", random[0], random[1]);
 }
 
 // "1s..5m", or only the first delay.
@@ -220,7 +213,7 @@ Result<Exit> offer(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     auto body = offer_of(call, *client);
     if (!body) return tl::unexpected(body.error());
-    const std::string key = call.has("key") ? call.text("key") : fresh_key();
+    const std::string key = call.has("key") ? call.text("key") : fresh_key("cli");
     body->insert({{"key", key}, {"wait", call.has("wait")}});
     if (call.has("wait")) (*body)["within"] = environment_value("STARLING_TASK_ID").value_or("");
     if (call.has("wait") && call.timeout_given) (*body)["timeout_ms"] = timeout_value(call);

@@ -9,6 +9,7 @@
 #include "server/common/words.hpp"
 #include "server/documents/documents.hpp"
 #include "server/http/message.hpp"
+#include <starling/state.hpp>
 
 #include <fmt/format.h>
 
@@ -34,10 +35,27 @@ const std::vector<Option> write_options{
 const Option if_version_option{
     "if-version", "N", "write only if the strict key still has this version, as printed by get"};
 
+const Option key_ttl_option{"ttl", "TIME", "expire the value after TIME, such as 30s or 7d"};
+
 std::vector<Option> write_options_and(std::initializer_list<Option> more) {
     std::vector<Option> all = write_options;
     all.insert(all.end(), more);
     return all;
+}
+
+// Other durations end at a year, but a ttl in days can be longer.
+Result<Value> key_ttl_of(const Invocation& call) {
+    const std::string text = call.text("ttl");
+    const auto days =
+        text.ends_with('d') ? parse_number(text.substr(0, text.size() - 1)) : std::nullopt;
+    constexpr std::uint64_t days_max = key_ttl_max / std::chrono::days{1};
+    if (days && *days <= days_max) return Value(static_cast<std::int64_t>(*days) * 86'400'000);
+    if (auto ttl = duration_of(call, "ttl")) return ttl;
+    return failure(ErrorCode::invalid, "bad_option",
+                   fmt::format("--ttl: must be a duration such as 30s or 7d, at most {}d, and in "
+                               "days if it exceeds a year",
+                               days_max),
+                   fmt::format("starling help {}", call.command->name));
 }
 
 Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) {
@@ -45,6 +63,9 @@ Result<Exit> write(const Invocation& call, Terminal& terminal, Value::Map step) 
     if (!client) return tl::unexpected(client.error());
     const auto copies = call.number("copies", 1, 65'535);
     if (!copies) return tl::unexpected(copies.error());
+    const auto ttl = key_ttl_of(call);
+    if (!ttl) return tl::unexpected(ttl.error());
+    if (!ttl->is_null()) step["ttl_ms"] = *ttl;
     step["key"] = call.words[0];
     const Value body = Value::Map{{"steps", Value::List{std::move(step)}},
                                   {"agent", call.text("as")},
@@ -175,9 +196,19 @@ Result<Exit> get(const Invocation& call, Terminal& terminal) {
     NodeNames names(*client);
     for (const Value& entry : list_at(*answer, "items")) {
         const std::string key = printable(text_at(entry, "key"));
-        terminal.note((call.words.size() > 1 ? key + "  " : "") + provenance_text(names.in(entry)));
+        const std::string expires = text_at(entry, "expires_at");
+        terminal.note((call.words.size() > 1 ? key + "  " : "") + provenance_text(names.in(entry)) +
+                      (expires.empty() ? "" : ", expires at " + expires));
     }
     return Exit::ok;
+}
+
+std::string listed_keys_text(const Value& page) {
+    std::string text;
+    for (const Value& entry : list_at(page, "items")) {
+        text += printable(text_at(entry, "key")) + "\n";
+    }
+    return text;
 }
 
 Result<Exit> ls(const Invocation& call, Terminal& terminal) {
@@ -185,10 +216,13 @@ Result<Exit> ls(const Invocation& call, Terminal& terminal) {
     if (!client) return tl::unexpected(client.error());
     const auto most = call.has("limit") ? call.number("limit", 1, INT64_MAX) : UINT64_MAX;
     if (!most) return tl::unexpected(most.error());
-    const auto found = entries_under(*client, call.words.empty() ? "" : call.words[0], *most);
+    const ListOptions options{.reverse = call.has("reverse"), .keys_only = call.has("keys-only")};
+    const auto found =
+        entries_under(*client, call.words.empty() ? "" : call.words[0], *most, options);
     if (!found) return tl::unexpected(found.error());
     const Value document = Value::Map{{"items", found->items}, {"more", found->more}};
-    auto exit = print_named(*client, document, terminal, entries_text);
+    auto exit = print_named(*client, document, terminal,
+                            options.keys_only ? listed_keys_text : entries_text);
     if (found->more) terminal.note("more keys follow; raise --limit to see them");
     return exit;
 }
@@ -260,10 +294,12 @@ const std::vector<Command> state_table{
      .options = options_and(write_options_and({
          {"type", "TYPE", "lww: the last writer wins; mv: concurrent values are all retained",
           "lww"},
+         key_ttl_option,
          if_version_option,
      })),
      .examples = {"starling set stock/sku-42 6 --reason 'recount' --as picker-1",
-                  "starling set page - < page.json", "starling set logo - --bytes < logo.png"},
+                  "starling set session/ann online --ttl 1m", "starling set page - < page.json",
+                  "starling set logo - --bytes < logo.png"},
      .notes = value_notes,
      .run = set},
     {.name = "update",
@@ -273,6 +309,7 @@ const std::vector<Command> state_table{
      .options = options_and(write_options_and({
          {"if", "CONDITION",
           "update only if the value meets this condition; otherwise exit with code 5"},
+         key_ttl_option,
          if_version_option,
      })),
      .examples = {"starling update plan/sku-42 '{\"price\":\"keep\"}' --if .reorder",
@@ -325,8 +362,11 @@ const std::vector<Command> state_table{
      .group = "state",
      .summary = "list keys and values by prefix",
      .usage = "[PREFIX]",
-     .options = {{"limit", "N", "show at most N items (default all)"}},
-     .examples = {"starling ls stock/", "starling ls -o name", "starling ls stock/ --limit 20"},
+     .options = {{"limit", "N", "show at most N items (default all)"},
+                 {"reverse", "", "list the keys in descending order"},
+                 {"keys-only", "", "list the keys without fetching their values"}},
+     .examples = {"starling ls stock/", "starling ls --keys-only",
+                  "starling ls log/ --reverse --limit 20"},
      .run = ls},
     {.name = "history",
      .aliases = {"log"},

@@ -59,6 +59,7 @@ Value entry_removal(const std::string& name) {
 
 std::string entry_text_of(const Value& event) {
     const Value& entry = at(event, "entry");
+    if (flag_at(event, "expired")) return printable(text_at(entry, "key")) + "  expired";
     if (!flag_at(event, "removed") || !text_at(entry, "node").empty()) return change_text(event);
     return printable(text_at(entry, "key")) + "  removed while the node was unreachable";
 }

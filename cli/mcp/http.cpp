@@ -129,6 +129,7 @@ public:
         : agent_(options.agent),
           allow_policy_(options.allow_policy),
           calls_(options.find, options.patience),
+          server_(calls_, options.tools),
           locks_(options.find) {}
 
     // Until this is called, only the owner's clients are served.
@@ -307,7 +308,7 @@ private:
     std::string token_;
     Sessions sessions_;
     NodeCalls calls_;
-    McpServer server_{calls_};
+    McpServer server_;
     LockSessions locks_;
     std::vector<UnderWay> under_way_;
 };

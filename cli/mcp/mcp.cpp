@@ -10,14 +10,34 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <iterator>
 #include <system_error>
 
 namespace starling::cli {
 namespace {
 
+Result<ToolChoice> chosen_tools(const Invocation& call) {
+    ToolChoice choice{.read_only = call.has("read-only")};
+    for (const auto& [option, names] :
+         {std::pair{"tools", &choice.groups}, std::pair{"skill", &choice.skills}}) {
+        for (const std::string& given : call.texts(option)) {
+            std::ranges::copy(split(given, ','), std::back_inserter(*names));
+        }
+        if (call.has(option) && names->empty()) {
+            return failure(ErrorCode::invalid, "bad_option",
+                           "--" + std::string(option) + " is empty",
+                           "give a name, or omit the option");
+        }
+    }
+    if (const auto error = choice.fault()) return tl::unexpected(*error);
+    return choice;
+}
+
 Result<Exit> serve_models(const Invocation& call, Terminal& terminal) {
+    const auto choice = chosen_tools(call);
+    if (!choice) return tl::unexpected(choice.error());
     const McpOptions options{call.text("as"), [&call] { return node_socket(call); }, call.timeout,
-                             call.has("allow-policy")};
+                             call.has("allow-policy"), *choice};
     if (call.has("http")) return serve_http(options, call.text("http"), terminal);
     return serve_stdio(options, terminal);
 }
@@ -45,6 +65,13 @@ std::vector<std::string> server_arguments(const Invocation& call) {
         arguments.push_back("--" + std::string(option));
         arguments.push_back(call.text(option));
     }
+    for (const std::string_view option : {"tools", "skill"}) {
+        for (const std::string& names : call.texts(option)) {
+            arguments.push_back("--" + std::string(option));
+            arguments.push_back(names);
+        }
+    }
+    if (call.has("read-only")) arguments.emplace_back("--read-only");
     if (call.has("allow-policy")) arguments.emplace_back("--allow-policy");
     return arguments;
 }
@@ -100,6 +127,7 @@ Result<Exit> print_config(const Invocation& call, Terminal& terminal) {
                        "there is no configuration for " + printable(call.words[0]),
                        "starling mcp config claude, vscode or cursor");
     }
+    if (const auto choice = chosen_tools(call); !choice) return tl::unexpected(choice.error());
     const auto entry = call.has("http") ? http_entry(call.text("http")) : entry_for(*client, call);
     if (!entry) return tl::unexpected(entry.error());
     const Value config =
@@ -114,27 +142,48 @@ Result<Exit> print_config(const Invocation& call, Terminal& terminal) {
 constexpr Option agent_option{"as", "NAME",
                               "the agent name (default the name that the client reports)"};
 constexpr Option policy_option{"allow-policy", "", "let the model write the policy and contracts"};
+constexpr Option tool_groups_option{.name = "tools",
+                                    .value = "GROUP,..",
+                                    .help = "serve these groups or single tools, or all",
+                                    .repeats = true,
+                                    .only_flag = true};
+constexpr Option tool_skill_option{.name = "skill",
+                                   .value = "SKILL",
+                                   .help = "serve this skill as a tool; repeatable",
+                                   .repeats = true,
+                                   .only_flag = true};
+constexpr Option read_only_option{"read-only", "", "serve only tools that change nothing"};
 
 const std::vector<Command> mcp_table{
     {.name = "mcp",
      .group = "models",
      .summary = "run a Model Context Protocol (MCP) server",
      .options = {agent_option,
+                 tool_groups_option,
+                 tool_skill_option,
+                 read_only_option,
                  policy_option,
                  {"http", "HOST:PORT",
                   "serve local clients at http://HOST:PORT/mcp instead of standard input"}},
-     .examples = {"starling mcp --as sales", "starling mcp --http 127.0.0.1:7900"},
+     .examples = {"starling mcp --as sales", "starling mcp --tools default,sql --read-only",
+                  "starling mcp --skill research", "starling mcp --http 127.0.0.1:7900"},
      .notes =
          "Editors and agents start this server themselves; starling mcp config prints their "
          "configuration. The server looks up the node on each call, so the node may start later or "
          "restart. With --http, clients of the same Unix user need no token; all others must send "
-         "Authorization: Bearer TOKEN, with the token in STATE/starling/mcp/http.token.",
+         "Authorization: Bearer TOKEN, with the token in STATE/starling/mcp/http.token. The "
+         "default groups are state, acts, claims, tasks, work, mail, mesh, leases, events and why; "
+         "with --skill there are none. The others are sql, search, marks, features, ask, human, "
+         "votes, limits, schedules and pauses.",
      .run = serve_models},
     {.name = "mcp config",
      .group = "models",
      .summary = "print the MCP configuration for an editor",
      .usage = "claude|vscode|cursor",
      .options = {agent_option,
+                 tool_groups_option,
+                 tool_skill_option,
+                 read_only_option,
                  policy_option,
                  {"http", "HOST:PORT", "connect to a server that runs with this --http"}},
      .examples = {"starling mcp config claude --as ann", "starling mcp config vscode --node dev-2",

@@ -2,15 +2,18 @@
 
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
+#include "server/documents/fields.hpp"
 #include "server/http/message.hpp"
 #include "server/http/traceparent.hpp"
 #include "server/tools/tools.hpp"
 #include <starling/version.hpp>
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <utility>
 
 namespace starling::cli {
@@ -123,16 +126,33 @@ std::optional<Value::Map> fault_of(const McpMessage& request, const std::string&
 }
 
 Value tool_item(const Value& tool) {
-    return Value::Map{{"name", at(tool, "name")},
-                      {"description", at(tool, "description")},
-                      {"inputSchema", at(tool, "input_schema")},
-                      {"annotations", Value::Map{{"readOnlyHint", at(tool, "read_only")}}}};
+    Value::Map item{{"name", at(tool, "name")},
+                    {"description", at(tool, "description")},
+                    {"inputSchema", at(tool, "input_schema")},
+                    {"annotations", Value::Map{{"readOnlyHint", at(tool, "read_only")}}}};
+    const Value& output = at(tool, "output_schema");  // earlier nodes have none
+    if (!output.is_null()) item["outputSchema"] = output;
+    return item;
 }
 
+// Clients validate structuredContent against the output schema, so a failure has none.
 Value::Map tool_result(const Value& answer) {
-    return {
-        {"content", Value::List{Value::Map{{"type", "text"}, {"text", text_at(answer, "text")}}}},
-        {"isError", at(answer, "is_error")}};
+    const std::string text = text_at(answer, "text");
+    Value::Map result{{"content", Value::List{Value::Map{{"type", "text"}, {"text", text}}}},
+                      {"isError", at(answer, "is_error")}};
+    if (flag_at(answer, "is_error")) return result;
+    if (auto document = json_value(text)) result["structuredContent"] = std::move(*document);
+    return result;
+}
+
+// The fields that differ from the defaults, because earlier nodes reject them in a call.
+std::map<std::string, std::string> choice_fields(const ToolChoice& choice) {
+    std::map<std::string, std::string> fields{
+        {"groups", fmt::format("{}", fmt::join(choice.groups, ","))},
+        {"skills", fmt::format("{}", fmt::join(choice.skills, ","))},
+        {"read_only", choice.read_only ? "true" : ""}};
+    std::erase_if(fields, [](const auto& field) { return field.second.empty(); });
+    return fields;
 }
 
 // No node answered: the model hears why, and who can help.
@@ -237,9 +257,14 @@ std::uint64_t McpServer::list_tools(const McpMessage& request, const Reply& repl
                         "invalid cursor: the list has only one page"));
         return 0;
     }
-    return node_->get("/v1/tools", [request, reply](const Result<Value>& answer) {
+    std::string target = "/v1/tools";
+    char separator = '?';
+    for (const auto& [name, text] : choice_fields(tools_)) {
+        target += std::exchange(separator, '&') + name + '=' + percent_encoded(text);
+    }
+    return node_->get(target, [request, reply, choice = tools_](const Result<Value>& answer) {
         Value::List items;
-        const Value list = answer ? *answer : Value(tools_document());
+        const Value list = answer ? *answer : Value(tools_document(choice));
         for (const Value& tool : list_at(list, "items")) items.push_back(tool_item(tool));
         reply(response_to(request, lasting(request, {{"tools", std::move(items)}})));
     });
@@ -259,6 +284,7 @@ std::uint64_t McpServer::call_tool(const McpMessage& request, const McpAgent& ag
     if (cause.empty()) cause = valid_traceparent(agent.traceparent);
     if (!cause.empty()) body["trace"] = cause;
     if (agent.allow_policy) body["allow_policy"] = true;  // earlier nodes reject the field
+    for (const auto& [field, text] : choice_fields(tools_)) body[field] = text;
     return node_->post(
         "/v1/tools/" + percent_encoded(name), body, [request, reply](const Result<Value>& answer) {
             reply(response_to(request,

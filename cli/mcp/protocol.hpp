@@ -15,6 +15,7 @@
 #pragma once
 
 #include "cli/mcp/node_calls.hpp"
+#include "server/tools/tools.hpp"
 #include <starling/value.hpp>
 
 #include <chrono>
@@ -24,6 +25,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace starling::cli {
 
@@ -85,7 +87,8 @@ class McpServer {
 public:
     using Reply = std::function<void(Value::Map response)>;
 
-    explicit McpServer(NodeCalls& node) : node_(&node) {}
+    explicit McpServer(NodeCalls& node, ToolChoice tools = {})
+        : node_(&node), tools_(std::move(tools)) {}
 
     // Answers a request, at once or later, in the name of this agent.  The result names the call of
     // the node for NodeCalls::drop; 0: it is answered already.
@@ -96,6 +99,7 @@ private:
     std::uint64_t call_tool(const McpMessage& request, const McpAgent& agent, const Reply& reply);
 
     NodeCalls* node_;
+    ToolChoice tools_;
 };
 
 }  // namespace starling::cli

@@ -5,6 +5,7 @@
 
 #include "cli/mcp/node_calls.hpp"
 #include "cli/terminal.hpp"
+#include "server/tools/tools.hpp"
 #include <starling/error.hpp>
 
 #include <string>
@@ -17,6 +18,7 @@ struct McpOptions {
     NodeCalls::Find find;  // the node's socket
     std::chrono::milliseconds patience{};
     bool allow_policy = false;  // the model may write the policy and contracts
+    ToolChoice tools{};
 };
 
 // A message a line on standard input, a response a line on standard output and nothing else there.

@@ -95,7 +95,8 @@ public:
           agent_(options.agent),
           allow_policy_(options.allow_policy),
           calls_(options.find, options.patience),
-          presence_(options.find) {}
+          presence_(options.find),
+          server_(calls_, options.tools) {}
 
     void run() {
         Polled input(STDIN_FILENO, POLLIN, [this] {
@@ -156,7 +157,7 @@ private:
     std::string client_;  // what it calls itself
     NodeCalls calls_;
     Presence presence_;
-    McpServer server_{calls_};
+    McpServer server_;
     MessageLines lines_;
     std::map<std::string, std::uint64_t> under_way_;      // calls of the node, by the request's id
     Clock::time_point until_ = Clock::time_point::max();  // the input is over

@@ -32,7 +32,7 @@ constexpr std::chrono::seconds import_batch_time{5};
 std::string exported_line(const Value& record) {
     std::string line;
     for (const char* name : {"key", "type", "value", "element", "concurrent", "agent", "reason",
-                             "trace", "written_at"}) {
+                             "trace", "written_at", "expires_at"}) {
         if (!record.as<Value::Map>()->contains(name)) continue;
         line += fmt::format("{}\"{}\":{}", line.empty() ? "{" : ",", name, json_text(record[name]));
     }
@@ -153,7 +153,8 @@ public:
         std::string text = fmt::format("{} written", counts_.at("written"));
         for (const auto& [name, words] : {std::pair{"unchanged", "already present"},
                                           std::pair{"kept", "skipped for an existing value"},
-                                          std::pair{"concurrent", "skipped as concurrent"}}) {
+                                          std::pair{"concurrent", "skipped as concurrent"},
+                                          std::pair{"expired", "skipped as expired"}}) {
             if (counts_.at(name) > 0) text += fmt::format(", {} {}", counts_.at(name), words);
         }
         return text;
@@ -207,7 +208,7 @@ private:
     std::string source_;
     std::vector<ImportLine> batch_;
     std::map<std::string, std::int64_t> counts_{
-        {"written", 0}, {"unchanged", 0}, {"kept", 0}, {"concurrent", 0}};
+        {"written", 0}, {"unchanged", 0}, {"kept", 0}, {"concurrent", 0}, {"expired", 0}};
 };
 
 Result<Exit> import_lines(const Invocation& call, Terminal& terminal) {
@@ -260,7 +261,8 @@ const std::vector<Command> transfer_table{
                   "fail"}},
      .examples = {"starling import keys.jsonl",
                   "starling import --node new --existing overwrite < keys.jsonl"},
-     .notes = "A line needs key and value, and may have type, agent, reason, trace and written_at. "
+     .notes = "A line needs key and value, and may have type, agent, reason, trace, written_at "
+              "and expires_at. "
               "A line of type set has element instead of value. Without FILE, or with -, the "
               "command reads standard input. It checks the form of a whole file first, writes "
               "the lines in order, and stops at the first one that the node refuses. Each line "

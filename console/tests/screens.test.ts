@@ -13,6 +13,7 @@ const EMPTY = {
   Schedules: "No schedule is set",
   Events: "No consumer group exists",
   Records: "No record was written yet",
+  Query: "Ask a question in SQL",
   Limits: "No limit is set",
   Simulations: "No report is open",
 };
@@ -53,6 +54,13 @@ group("every screen is accessible and free of errors", async ({ mesh, check, ope
       await inspect(tab, `${String(index + 1).padStart(2, "0")}-${screen}`);
     });
   }
+
+  await check("a typed query runs, and keeps the digits of a number", async () => {
+    await tab.go("query");
+    await page.getByLabel("SQL query").fill("select 9007199254740992 + 1 as n, null as n");
+    await page.keyboard.press("Control+Enter");
+    await page.getByRole("cell", { name: "9007199254740993" }).waitFor();
+  });
 
   await check("a change asks first, and keeps the digits of a number", async () => {
     await tab.go("records", { key: "stock/kettle" });

@@ -153,6 +153,7 @@ export async function runStory(mesh: Mesh, named: Named = (text) => text): Promi
     view("Schedules", {}, "count-stock"),
     view("Events", { group: named("invoicing") }, "no address"),
     view("Records", { prefix: "promise/", key: promise }, "next-day"),
+    view("Query", { sql: "select key, value, agent, reason, time from state" }, "counted"),
     view("Limits", { name: named("goodwill") }, "support"),
     view("Agents", { name: named("carrier-2") }, "book-carrier"),
     { ...view("Nodes", { name: "dev-2" }, ""), text: "dev-5" },

@@ -69,7 +69,8 @@ inline constexpr std::chrono::nanoseconds quorum_timeout = std::chrono::seconds(
     const std::string& key, std::chrono::nanoseconds timeout = quorum_timeout);
 [[nodiscard]] STARLING_EXPORT Request<EntryPage> list(const std::string& prefix,
                                                       const std::string& after = {},
-                                                      std::uint32_t max = 996);
+                                                      std::uint32_t max = 996,
+                                                      const ListOptions& options = {});
 [[nodiscard]] STARLING_EXPORT Request<ContestPage> contests(const std::string& prefix = {},
                                                             const std::string& after = {},
                                                             std::uint32_t max = 32);

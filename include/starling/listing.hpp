@@ -56,6 +56,8 @@ struct KeyRule {
     std::string arbiter{};
     std::string escalate{};
     std::vector<std::string> defers_to{};  // the agents to which its `defer` rules give priority
+    std::chrono::nanoseconds ttl{};        // of writes that have none; zero: they do not expire
+    Value vector{};  // the field, dimensions, metric and index of its vector; null: it has none
 };
 
 enum class MatchKind : std::uint8_t { key, task, agent, node, group, question, limit, trace };

@@ -206,9 +206,10 @@ public:
                                             Time timeout = agreement_timeout) const;
 
     // Returns up to `max` entries (at most 996) of keys that begin with `prefix` and come after
-    // `after`.
+    // `after` in the order of the listing.
     [[nodiscard]] Pending<EntryPage> list(const std::string& prefix, const std::string& after = {},
-                                          std::uint32_t max = 996) const;
+                                          std::uint32_t max = 996,
+                                          const ListOptions& options = {}) const;
 
     // Returns up to `max` shared keys (at most 32) that hold concurrent values, with a prefix and
     // behind `after`.

@@ -36,6 +36,7 @@
 #include <starling/lock.hpp>
 #include <starling/log.hpp>
 #include <starling/mail.hpp>
+#include <starling/mark.hpp>
 #include <starling/member.hpp>
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
@@ -51,6 +52,7 @@
 #include <starling/request.hpp>
 #include <starling/run_agent.hpp>
 #include <starling/schedule.hpp>
+#include <starling/search.hpp>
 #include <starling/session.hpp>
 #include <starling/state.hpp>
 #include <starling/status.hpp>

@@ -46,6 +46,9 @@ enum class WriteAction : std::uint8_t {
     publish,  // an event; its type stands for the key
 };
 
+// The longest time to live of a value: ten years.
+inline constexpr std::chrono::hours key_ttl_max{24 * 3650};
+
 // One change of a write.
 struct STARLING_EXPORT WriteStep {
     std::string key;
@@ -69,6 +72,19 @@ struct STARLING_EXPORT WriteStep {
     bool derived = false;
 
     bool replace = false;  // begin, end: each change replaces its field instead of merging into it
+
+    // put, patch: the value expires this long after the write, from 1 ms to key_ttl_max. Without
+    // it, the `ttl` of the prefix in the policy applies. Without both, a patch and a derived put
+    // keep the deadline of the stored value, and any other put never expires. Counters and sets
+    // cannot expire: error type_mismatch.
+    std::optional<std::chrono::nanoseconds> ttl{};
+
+    // This step with a time to live.
+    [[nodiscard]] WriteStep with_ttl(std::chrono::nanoseconds time) const {
+        WriteStep step = *this;
+        step.ttl = time;
+        return step;
+    }
 
     [[nodiscard]] static WriteStep set(std::string key, Value value,
                                        KeyType type = KeyType::last_writer);
@@ -158,9 +174,15 @@ struct STARLING_EXPORT Entry {
     bool behind = false;        // of a strict key: this node lacks state that its writer had seen
     std::string traceparent{};  // the step that wrote it: the cause of a reaction (trace.hpp)
     std::string cause{};        // the id of the step that caused the write; empty: none
+    std::uint64_t expires_ms = 0;  // when the value expires, in milliseconds since 1970; 0: never
 
     // The sum of a counter, the list of elements of a set, otherwise the first value.
     [[nodiscard]] Value value() const;
+};
+
+struct ListOptions {
+    bool reverse = false;    // the keys descend, and `after` names the key below which they start
+    bool keys_only = false;  // the entries have no values and no sum
 };
 
 struct STARLING_EXPORT EntryPage {
@@ -220,6 +242,9 @@ struct PastChange {
     bool value_gone = false;
 
     std::string act{};  // of a strict key: an act that this write began or ended, or that failed
+
+    std::uint64_t expires_ms = 0;  // put: as in Entry
+    bool expired = false;          // erase: a node removed the value because it had expired
 };
 
 struct STARLING_EXPORT HistoryPage {
@@ -250,6 +275,8 @@ struct StateChange {
 
     // Time from the commit at a remote writer to this event, by the two nodes' clocks.
     std::chrono::nanoseconds staleness{};
+
+    bool expired = false;  // with `removed`: the value reached its deadline, and nobody deleted it
 };
 
 [[nodiscard]] STARLING_EXPORT std::string_view name_of(KeyType type);  // lww, mv, counter, set

@@ -32,6 +32,8 @@ struct KeyRecord {
     // It was written concurrently with the key's first record. An import skips it, because one node
     // cannot write concurrent values.
     bool concurrent = false;
+
+    std::uint64_t expires_ms = 0;  // as in Entry; an import keeps this deadline
 };
 
 struct KeyRecordPage {
@@ -51,8 +53,11 @@ struct ImportProgress {
     std::uint32_t kept = 0;          // the key kept a different value
     std::uint32_t concurrent = 0;    // skipped, see KeyRecord::concurrent
     std::optional<Error> refusal{};  // of the record after the handled ones
+    std::uint32_t expired = 0;       // skipped, because the deadline of the record has passed
 
-    [[nodiscard]] std::uint32_t handled() const { return written + unchanged + kept + concurrent; }
+    [[nodiscard]] std::uint32_t handled() const {
+        return written + unchanged + kept + concurrent + expired;
+    }
 };
 
 namespace calls {

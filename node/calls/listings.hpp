@@ -17,7 +17,7 @@ STARLING_DESCRIBE(PrefixQuery, prefix, delimiter, after, max)
 STARLING_DESCRIBE(KeyPrefix, prefix, keys, exact, strict)
 STARLING_DESCRIBE(PrefixPage, entries, prefixes, more, last, as_of)
 STARLING_DESCRIBE(KeyRule, key, prefix, strict, owner, field_owners, contract, merge, preferred,
-                  negotiate, arbiter, escalate, defers_to)
+                  negotiate, arbiter, escalate, defers_to, ttl, vector)
 STARLING_DESCRIBE(Match, kind, id, title, detail)
 STARLING_DESCRIBE(MatchList, matches, more, partial)
 

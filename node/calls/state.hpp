@@ -18,14 +18,14 @@ constexpr WriteAction last_of(WriteAction) {
 }
 
 STARLING_DESCRIBE(WriteStep, key, action, value, type, amount, if_version, condition, act, derived,
-                  replace)
+                  replace, ttl)
 STARLING_DESCRIBE(WriteOptions, agent, reason, trace, copies, within, id, waited, root_signature,
                   seen_by, seen_within)
 STARLING_DESCRIBE(Written, version, copies)
 
 STARLING_DESCRIBE(Act, id, agent, what, began_ms, runs)
 STARLING_DESCRIBE(Entry, key, type, values, sum, version, node, agent, reason, trace, written_ms,
-                  age, conflicted, acts, behind, traceparent, cause)
+                  age, conflicted, acts, behind, traceparent, cause, expires_ms)
 
 // The values of an entry are all elements of a set.
 inline void read_struct(Reader& in, Entry& entry) {
@@ -36,9 +36,9 @@ STARLING_DESCRIBE(EntryPage, entries, more, as_of, last)
 STARLING_DESCRIBE(Rival, value, version, node, agent, reason, written_ms)
 STARLING_DESCRIBE(Contest, key, type, values, rung, state)
 STARLING_DESCRIBE(ContestPage, contests, more, last)
-STARLING_DESCRIBE(StateChange, phase, entry, removed, remote, lost, staleness)
+STARLING_DESCRIBE(StateChange, phase, entry, removed, remote, lost, staleness, expired)
 STARLING_DESCRIBE(PastChange, action, type, value, amount, version, node, agent, reason, trace,
-                  written_ms, age, value_gone, act)
+                  written_ms, age, value_gone, act, expires_ms, expired)
 STARLING_DESCRIBE(HistoryPage, changes, last, more, since_ms)
 
 }  // namespace starling
@@ -87,10 +87,12 @@ struct ListAsk {
     using Answer = EntryPage;
 
     std::string prefix;
-    std::string after;  // keys behind this one
+    std::string after;  // keys behind this one, in the order of the listing
     std::uint32_t max = limits::page_items;
+    bool reverse = false;  // as in ListOptions
+    bool keys_only = false;
 
-    STARLING_FIELDS(prefix, after, max)
+    STARLING_FIELDS(prefix, after, max, reverse, keys_only)
 };
 
 // Answered with a stream of StateChange: current values, one `caught_up`, then each change in the

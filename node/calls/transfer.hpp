@@ -12,9 +12,10 @@ constexpr ExistingKeys last_of(ExistingKeys) {
     return ExistingKeys::overwrite;
 }
 
-STARLING_DESCRIBE(KeyRecord, key, type, value, agent, reason, trace, written_ms, concurrent)
+STARLING_DESCRIBE(KeyRecord, key, type, value, agent, reason, trace, written_ms, concurrent,
+                  expires_ms)
 STARLING_DESCRIBE(KeyRecordPage, records, last, more)
-STARLING_DESCRIBE(ImportProgress, written, unchanged, kept, concurrent, refusal)
+STARLING_DESCRIBE(ImportProgress, written, unchanged, kept, concurrent, refusal, expired)
 
 }  // namespace starling
 

@@ -44,8 +44,10 @@ Request<EntryPage> latest(const std::string& key, std::chrono::nanoseconds timeo
     return detail::request_of(node::LatestAsk{key, timeout});
 }
 
-Request<EntryPage> list(const std::string& prefix, const std::string& after, std::uint32_t max) {
-    return detail::request_of(node::ListAsk{prefix, after, max});
+Request<EntryPage> list(const std::string& prefix, const std::string& after, std::uint32_t max,
+                        const ListOptions& options) {
+    return detail::request_of(
+        node::ListAsk{prefix, after, max, options.reverse, options.keys_only});
 }
 
 Request<ContestPage> contests(const std::string& prefix, const std::string& after,

@@ -452,6 +452,10 @@ std::optional<Boot> NodeCore::superseded() const {
     return told;
 }
 
+std::size_t NodeCore::stored_values() const {
+    return parts_->store.values().rows();
+}
+
 bool NodeCore::ready() const {
     return parts_->seems_ready();
 }

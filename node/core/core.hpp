@@ -95,6 +95,9 @@ public:
     // Joined (or alone by choice) and able to serve: /readyz.
     [[nodiscard]] bool ready() const;
 
+    // The values in memory, including expired ones that have not been removed yet.
+    [[nodiscard]] std::size_t stored_values() const;
+
 private:
     FrameVerdict open(const NodeId& from, const FrameHeader& header, ByteView body, Moment now,
                       Effects& out);

@@ -301,7 +301,8 @@ void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>
 
 template <class Ask>
 void decode_and_serve(const Serving& request, ByteView bytes) {
-    auto ask = request_from<Ask>(request.parts.decoder, bytes);
+    LargeRequest large(request.parts, request.turn);
+    auto ask = large.decode<Ask>(bytes);
     if (!ask) {
         refuse(request, "call_malformed", "the node cannot decode the request",
                "use a client of the same version as the node");
@@ -316,7 +317,6 @@ void decode_and_serve(const Serving& request, ByteView bytes) {
         refuse_for_lack_of_room(request);
         return;
     }
-    LargeRequest large(request.parts, request.turn);
     if (auto fault = large.take(*ask, bytes)) {
         return request.turn.out.answer(request.call, Failed{std::move(*fault)});
     }

@@ -22,6 +22,7 @@
 #include "node/services/limits/limit_service.hpp"
 #include "node/services/listings/find_service.hpp"
 #include "node/services/listings/task_search.hpp"
+#include "node/services/marks/mark_service.hpp"
 #include "node/services/members/agent_service.hpp"
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
@@ -31,7 +32,9 @@
 #include "node/services/overview/overview_service.hpp"
 #include "node/services/questions/question_service.hpp"
 #include "node/services/recovery/recovery_service.hpp"
+#include "node/services/scan/scan_service.hpp"
 #include "node/services/schedules/schedule_service.hpp"
+#include "node/services/search/search_service.hpp"
 #include "node/services/state/act_service.hpp"
 #include "node/services/state/contract_service.hpp"
 #include "node/services/state/history_service.hpp"
@@ -52,11 +55,12 @@ namespace starling::node {
 using Services =
     std::tuple<ActivityService, RecoveryService, VoterService, StateService, HistoryService,
                ContractService, TokenService, TransferService, EventService, EventExchange,
-               EventSweeper, GroupService, SurveyService, MailService, SeenByService,
-               AgreementService, TaskService, TaskSearchService, FindService, WorkerService,
-               GateService, AskService, AgentService, ActService, ClaimService, RemovalService,
-               DepartureService, FeatureService, QuestionService, ConsultService, HandlerService,
-               VoteService, LimitService, ScheduleService, StepService, GraphService, DoctorService,
-               OverviewService, FeedService, LadderService, CauseService>;
+               SearchService, EventSweeper, GroupService, SurveyService, MailService, SeenByService,
+               AgreementService, TaskService, TaskSearchService, FindService, ScanService,
+               WorkerService, GateService, AskService, AgentService, ActService, ClaimService,
+               RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
+               ConsultService, HandlerService, VoteService, LimitService, ScheduleService,
+               StepService, GraphService, DoctorService, OverviewService, FeedService,
+               LadderService, CauseService>;
 
 }  // namespace starling::node

@@ -6,6 +6,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -34,7 +35,7 @@ std::optional<Error> fault_in_record(const KeyRecord& record) {
         return record_refusal(record, "the value of a counter must be a 64-bit integer",
                               "write it without quotes and without a fraction");
     }
-    if (record.written_ms >= imported_ms_end) {
+    if (std::max(record.written_ms, record.expires_ms) >= imported_ms_end) {
         return record_refusal(record, "its time is after the year 2261", "correct the time");
     }
     for (const auto& [name, text] :

@@ -3,8 +3,8 @@
 #include "base/hash.hpp"
 #include "base/json_numbers.hpp"
 #include "base/mutant.hpp"
+#include "crdt/ancestry.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/policy/ancestry.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -19,7 +19,7 @@ namespace {
 struct Contender {
     crdt::Sibling written;
     Value value;
-    Ancestry ancestry;
+    crdt::Ancestry ancestry;
 
     // Null: it has no such field.  REQUIRES: the value is a map.
     [[nodiscard]] const Value* field(const std::string& name) const {
@@ -34,7 +34,7 @@ using Contenders = std::vector<Contender>;  // the latest first
 Contenders contenders_in(const crdt::View& view) {
     Contenders all;
     for (const crdt::Sibling& sibling : view.siblings) {
-        Contender each{sibling, detail::unpacked(sibling.value), Ancestry::in(sibling.value)};
+        Contender each{sibling, detail::unpacked(sibling.value), crdt::Ancestry::in(sibling.value)};
         // A node may write the values of a commit long after it.
         if (each.ancestry.slot != 0) each.written.time = HybridTime::of(each.ancestry.time_ms, 0);
         all.push_back(std::move(each));
@@ -50,7 +50,7 @@ std::uint64_t imprint_of(const crdt::View& view) {
     if (view.blend != 0) return view.blend;
     Hasher hasher("starling/v1/rows");
     const auto add = [&](const crdt::Dot& dot) {
-        hasher.add(ShortDot::of(dot).origin).add(dot.counter);
+        hasher.add(crdt::ShortDot::of(dot).origin).add(dot.counter);
     };
     add(view.version);
     for (const crdt::Sibling& each : view.siblings) add(each.version);
@@ -110,7 +110,7 @@ std::optional<Value> by_rule(Merge merge, const std::vector<const Value*>& value
 }
 
 // Whether one of the writers saw this change of the field, and replaced or removed it.
-bool is_replaced(const Contenders& all, const FieldStamp& stamp) {
+bool is_replaced(const Contenders& all, const crdt::FieldStamp& stamp) {
     return std::ranges::any_of(all, [&](const Contender& each) {
         if (STARLING_MUTANT(220, !each.ancestry.covers(stamp.dot), true)) return false;
         const auto dots = each.ancestry.dots_of(stamp.field);
@@ -121,14 +121,14 @@ bool is_replaced(const Contenders& all, const FieldStamp& stamp) {
 
 // The values of a field that nobody replaced.  Their stamps join `stamps`.
 std::vector<const Value*> live_values(const Contenders& all, const std::string& field,
-                                      std::set<FieldStamp>& stamps) {
+                                      std::set<crdt::FieldStamp>& stamps) {
     std::vector<const Value*> live;
     for (const Contender& each : all) {
         if (each.field(field) == nullptr) continue;
-        for (const ShortDot& dot : each.ancestry.dots_of(field)) {
+        for (const crdt::ShortDot& dot : each.ancestry.dots_of(field)) {
             if (is_replaced(all, {field, dot})) continue;
             live.push_back(each.field(field));
-            if (dot != ShortDot{}) stamps.insert({field, dot});
+            if (dot != crdt::ShortDot{}) stamps.insert({field, dot});
         }
     }
     return live;
@@ -143,13 +143,13 @@ bool have_one_base(const Contenders& all) {
 
 // Each gets the changes of the others, and keeps its own value of a field that is contested.
 void join_fields(Contenders& all, Merge merge) {
-    Ancestry joined{.base = all.front().ancestry.base};
+    crdt::Ancestry joined{.base = all.front().ancestry.base};
     std::set<std::string> fields;
     for (const Contender& each : all) {
-        for (const ShortDot& dot : each.ancestry.clock) joined.cover(dot);
+        for (const crdt::ShortDot& dot : each.ancestry.clock) joined.cover(dot);
         for (const auto& [field, value] : *each.value.as<Value::Map>()) fields.insert(field);
     }
-    std::set<FieldStamp> stamps;
+    std::set<crdt::FieldStamp> stamps;
     std::vector<Value::Map> records(all.size());
     for (const std::string& field : fields) {
         const auto live = live_values(all, field, stamps);
@@ -218,14 +218,14 @@ Bytes changed_fields(const crdt::View* view, const Value& next, const crdt::Dot&
     const auto* old = before.as<Value::Map>();
     const auto* fields = next.as<Value::Map>();
     if (old == nullptr || fields == nullptr) return value_bytes(next);
-    Ancestry ancestry;
+    crdt::Ancestry ancestry;
     if (view != nullptr) {
-        ancestry = Ancestry::in(view->value);
-        const bool is_full = ancestry.clock.size() >= Ancestry::origins_max ||
-                             ancestry.stamps.size() >= Ancestry::stamps_max;
+        ancestry = crdt::Ancestry::in(view->value);
+        const bool is_full = ancestry.clock.size() >= crdt::Ancestry::origins_max ||
+                             ancestry.stamps.size() >= crdt::Ancestry::stamps_max;
         if (ancestry.clock.empty() || is_full) ancestry = {.base = imprint_of(*view)};
     }
-    ancestry.change(*old, *fields, ShortDot::of(dot));
+    ancestry.change(*old, *fields, crdt::ShortDot::of(dot));
     return ancestry.behind(next);
 }
 

@@ -234,11 +234,12 @@ private:
             }
             const auto* fields = map_at(place, rules);
             if (fields == nullptr) return;
-            policy_.records_[prefix] = records_in(place, *fields);
+            policy_.records_[prefix] = records_in(prefix, *fields);
         }
     }
 
-    Records records_in(const std::string& place, const Value::Map& fields) {
+    Records records_in(const std::string& prefix, const Value::Map& fields) {
+        const std::string place = below("records", prefix);
         Records records;
         for (const auto& [field, value] : fields) {
             const std::string where = below(place, field);
@@ -254,8 +255,13 @@ private:
                 take_conflicts(where, value, records);
             } else if (field == "contract") {
                 records.contract = contract_at(where, value);
+            } else if (field == "ttl") {
+                records.ttl = time_at(where, value);
+            } else if (field == "vector") {
+                take_vector(prefix, value, records);
             } else {
-                unknown(where, {"strict", "owners", "defer", "conflicts", "contract"});
+                unknown(where,
+                        {"strict", "owners", "defer", "conflicts", "contract", "ttl", "vector"});
             }
         }
         if (records.strict) return records;
@@ -268,6 +274,16 @@ private:
                   "agent for the whole prefix");
         }
         return records;
+    }
+
+    void take_vector(const std::string& prefix, const Value& value, Records& records) {
+        auto rule = VectorRule::parse(prefix, value);
+        if (!rule) {
+            if (!fault_) fault_ = std::move(rule.error());
+            return;
+        }
+        records.vector = std::move(*rule);
+        policy_.vector_prefixes_.push_back(prefix);
     }
 
     void take_owners(const std::string& place, const Value& value, Records& records) {

@@ -14,6 +14,8 @@
 //   owners     who alone changes the whole record, or a field of a strict one
 //   defer      whose turn it is while a condition holds: others begin no act
 //   conflicts  how concurrent values end (node/policy/conflicts.hpp); strict keys have none
+//   ttl        how long a value lives if its write gives no time
+//   vector     the field that similarity search indexes (node/policy/vector_rule.hpp)
 //   contract   what values look like: of a key, an event, a task, its result
 //   (node/policy/contracts.hpp) keep       how long events of a type stay notify     the groups for
 //   which a publisher waits, and `within` how long max_lag    how long an event may wait for a
@@ -31,6 +33,7 @@
 #include "node/policy/conflicts.hpp"
 #include "node/policy/contracts.hpp"
 #include "node/policy/skill_limits.hpp"
+#include "node/policy/vector_rule.hpp"
 #include "node/policy/voter_rules.hpp"
 #include "quorum/record.hpp"
 #include <starling/error.hpp>
@@ -80,6 +83,22 @@ public:
 
     // The prefix of the rule that applies to the key.
     [[nodiscard]] std::optional<std::string> prefix_of(std::string_view key) const;
+
+    // How long a value of this key lives if its write gives no time.
+    [[nodiscard]] std::optional<Duration> ttl_of(std::string_view key) const {
+        const Records* records = records_of(key);
+        return records == nullptr ? std::nullopt : records->ttl;
+    }
+
+    // Null: the key has no vector rule.
+    [[nodiscard]] const VectorRule* vector_of(std::string_view key) const {
+        const Records* records = vector_prefixes_.empty() ? nullptr : records_of(key);
+        return records == nullptr || !records->vector ? nullptr : &*records->vector;
+    }
+
+    [[nodiscard]] const std::vector<std::string>& vector_prefixes() const {
+        return vector_prefixes_;
+    }
 
     // Whether both strict and shared keys can begin with this prefix.
     [[nodiscard]] bool has_kinds_under(std::string_view prefix) const;
@@ -164,6 +183,8 @@ private:
         std::map<std::string, std::string> owners{};  // by field; empty: of the whole record
         std::vector<Deferral> deferrals{};
         std::string contract{};
+        std::optional<Duration> ttl{};
+        std::optional<VectorRule> vector{};
     };
 
     class Parser;
@@ -173,6 +194,7 @@ private:
     std::map<std::string, Records, std::less<>> records_;                    // by prefix
     std::map<std::string, std::vector<std::string>, std::less<>> speakers_;  // by agent: its nodes
     std::optional<std::vector<std::string>> may_apply_;
+    std::vector<std::string> vector_prefixes_;
     VoterRules voters_;
     // Names of contracts, by what is governed and its name; of records they stand in records_.
     std::map<Governed, std::map<std::string, std::string, std::less<>>> governed_;

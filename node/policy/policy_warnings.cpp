@@ -46,6 +46,7 @@ public:
     std::vector<PolicyWarning> run(const Value& policy) {
         for (const auto& [prefix, rules] : object_fields(policy["records"]))
             check_record(prefix, rules);
+        check_vectors(object_fields(policy["records"]));
         for (const auto& [type, rules] : object_fields(policy["events"])) check_events(type, rules);
         for (const std::string_view section : {"skills", "results"}) {
             for (const auto& [skill, rules] : object_fields(policy[section])) {
@@ -108,6 +109,29 @@ private:
                         rules["strict"] == Value(true));
         if (const auto* deferrals = rules["defer"].as<Value::List>()) {
             for (const Value& rule : *deferrals) check_deferral(field_path(path, "defer"), rule);
+        }
+    }
+
+    void check_vectors(const Value::Map& records) {
+        for (auto each = records.begin(); each != records.end(); ++each) {
+            const auto& [prefix, rules] = *each;
+            if (rules["vector"].is_null()) continue;
+            const std::string path = field_path(field_path("records", prefix), "vector.field");
+            if (const auto* field = rules["vector"]["field"].as<std::string>()) {
+                check_name(path, *field, "field");
+                if (field->starts_with('.')) {
+                    reject(path, "expected a field name, not a path; remove the leading dot");
+                } else if (field->find('.') != std::string::npos) {
+                    warn(path, "this indexes a top-level field named " + in_quotes(*field) +
+                                   "; a nested field cannot be indexed");
+                }
+            }
+            for (auto inner = std::next(each);
+                 inner != records.end() && inner->first.starts_with(prefix); ++inner) {
+                warn(field_path("records", inner->first),
+                     "a search of " + in_quotes(prefix) +
+                         " leaves out these keys, because the longest prefix applies");
+            }
         }
     }
 

@@ -77,6 +77,10 @@ std::optional<Error> StandingRules::foreign_agent(const std::string& agent,
 
 std::optional<Error> StandingRules::fault_in(Governed what, std::string_view name,
                                              const Value& value) const {
+    const VectorRule* vector = what == Governed::records ? policy_.vector_of(name) : nullptr;
+    if (vector != nullptr) {
+        if (auto fault = vector->fault_in(name, value)) return fault;
+    }
     const std::string* contract = policy_.contract_of(what, name);
     if (contract == nullptr || BlobRef::from_value(value)) return std::nullopt;
     return contracts_.fault_in(*contract, value, subject_of(what, name));

@@ -84,6 +84,7 @@ from .listings import Match as Match
 from .listings import TaskCounts as TaskCounts
 from .mail import Message as Message
 from .mail import Note as Note
+from .marks import Mark as Mark
 from .mesh import Mesh as Mesh
 from .mesh import connect as connect
 from .named_errors import *  # noqa: F403 - a class for each name of the catalogue
@@ -105,9 +106,13 @@ from .records import TaskStepInfo as TaskStepInfo
 from .records import TaskWaitInfo as TaskWaitInfo
 from .records import Vote as Vote
 from .schedules import ScheduleInfo as ScheduleInfo
+from .search import Hit as Hit
+from .sql import Row as Row
+from .sql import Rows as Rows
 from .task import BlockingTask as BlockingTask
 from .task import HumanAnswer as HumanAnswer
 from .task import Task as Task
+from .task import current_task as current_task
 from .tracing import Trace as Trace
 from .tracing import current_trace as current_trace
 from .votes import VoteRequest as VoteRequest

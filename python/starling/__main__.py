@@ -1,8 +1,9 @@
-"""Creates and runs Python agents."""
+"""Creates and runs Python agents, and serves skills over A2A."""
 
 from __future__ import annotations
 
 import argparse
+import asyncio
 import json
 import sys
 import traceback
@@ -10,6 +11,7 @@ from pathlib import Path
 
 from . import program
 from .errors import Error
+from .extras import MissingExtra
 from .launcher import folders_of, load_agent, split_target
 from .reloader import CHANNEL_OPTION, Reloader
 from .watched_imports import ImportReporter
@@ -60,6 +62,17 @@ def _reload(target: str, node: str | None) -> int:
     return Reloader([sys.executable, *flags, "-m", "starling", "run", target, *options]).run()
 
 
+def _a2a(given: argparse.Namespace) -> int:
+    try:
+        from .a2a.server import serve
+    except MissingExtra as error:
+        print(f"error: {error}", file=sys.stderr)
+        return 1
+    options = {name: getattr(given, name) for name in ("agent", "node", "url", "token_file")}
+    asyncio.run(serve(given.skill, given.http, **options))
+    return 0
+
+
 def _print_error(error: Error) -> None:
     """An error that passed through the user's code needs its traceback."""
     frames = traceback.extract_tb(error.__traceback__)
@@ -88,6 +101,25 @@ def _parser() -> argparse.ArgumentParser:
     )
     run.add_argument(CHANNEL_OPTION, dest="channel", type=int, help=argparse.SUPPRESS)
     run.allow_abbrev = False
+    a2a = commands.add_parser("a2a", help="serve skills to clients of the A2A protocol")
+    a2a.add_argument("--skill", action="append", required=True, help="a skill to serve; repeatable")
+    a2a.add_argument(
+        "--http",
+        default="127.0.0.1:8080",
+        metavar="HOST:PORT",
+        help="the address to listen on (default %(default)s); port 0 selects a free one",
+    )
+    a2a.add_argument(
+        "--token-file",
+        type=Path,
+        metavar="FILE",
+        help="the callers, one 'NAME TOKEN' per line; required unless the address is loopback",
+    )
+    a2a.add_argument("--url", help="the gateway's public URL, if it is behind a proxy")
+    a2a.add_argument("--node", help="the node to connect to")
+    a2a.add_argument(
+        "--as", dest="agent", default="a2a", help="the gateway's agent name (default %(default)s)"
+    )
     return parser
 
 
@@ -96,6 +128,8 @@ def main(words: list[str] | None = None) -> int:
     if given.command == "new":
         return _new(given.path)
     try:
+        if given.command == "a2a":
+            return _a2a(given)
         if given.reload:
             return _reload(given.target, given.node)
         return _run(given.target, given.node, given.channel)

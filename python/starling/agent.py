@@ -92,7 +92,7 @@ class Agent(metaclass=AlsoNamesRecords):
         name: Any = None,
         *,
         slots: int = 1,
-        description: str = "",
+        description: str | None = None,
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
@@ -105,7 +105,7 @@ class Agent(metaclass=AlsoNamesRecords):
         Args:
             name: The skill. The default is the name of the function.
             slots: How many tasks run at a time.
-            description: What the skill does, for people and models.
+            description: What the skill does, for people and models. The default is the docstring.
             labels: What a task's `require` is matched against.
             bid: A fixed Bid, or a function that receives a task's data and returns one.
             validate: Whether to check the data against annotations such as `int` or `dict` too.
@@ -125,7 +125,7 @@ class Agent(metaclass=AlsoNamesRecords):
         if callable(name):
             return self.skill(**options)(name)
         self._checker.skill(name, **options)
-        Bidding(description, labels, bid)
+        Bidding("" if description is None else description, labels, bid)
 
         def declare(handler: SkillHandler) -> SkillHandler:
             check_handler(handler)

@@ -25,6 +25,7 @@ from .blocking_listings import SyncListings
 from .blocking_parts import SyncMessage
 from .blocking_pauses import SyncPauses
 from .blocking_questions import SyncQuestions
+from .blocking_search import SyncSearch
 from .conflicts import ConflictHandler
 from .connection_string import selected_node
 from .consults import SLOTS
@@ -94,7 +95,7 @@ async def _next(items: AsyncGenerator[R, None]) -> R:
 _watch: Callable[..., Iterator[Record]] = _iterating(Mesh.watch)
 
 
-class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions):
+class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions, SyncSearch):
     """The blocking client. See Mesh for the behaviour and guarantees of each method."""
 
     def __init__(self, mesh: Mesh) -> None:
@@ -155,6 +156,8 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions)
     write = _blocking(Mesh.write)
     ls = _blocking(Mesh.ls)
     history = _blocking(Mesh.history)
+    mark = _blocking(Mesh.mark)
+    marks = _blocking(Mesh.marks)
     conflicts = _blocking(Mesh.conflicts)
     escalations = _blocking(Mesh.escalations)
     resolve_conflict = _blocking(Mesh.resolve_conflict)
@@ -202,6 +205,8 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions)
     pause_schedule = _blocking(Mesh.pause_schedule)
     resume_schedule = _blocking(Mesh.resume_schedule)
     run_schedule = _blocking(Mesh.run_schedule)
+    sql = _blocking(Mesh.sql)
+    sql_schema = _blocking(Mesh.sql_schema)
 
     register_cas = _blocking(Mesh.register_cas)
     register_delete = _blocking(Mesh.register_delete)
@@ -301,8 +306,15 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions)
         options |= {"require": require, "prefer": prefer, "id": id}
         return self._loop.run(self._mesh.ask_all(skill, data, returns=returns, **options))
 
-    def tools(self, form: Literal["anthropic", "openai"] = "anthropic") -> list[dict[str, Any]]:
-        return self._mesh.tools(form)
+    def tools(
+        self,
+        form: Literal["anthropic", "openai"] = "anthropic",
+        *,
+        groups: Iterable[str] | None = None,
+        skills: Iterable[str] = (),
+        read_only: bool = False,
+    ) -> list[dict[str, Any]]:
+        return self._mesh.tools(form, groups=groups, skills=skills, read_only=read_only)
 
     @overload
     def get(

@@ -38,10 +38,17 @@ def is_model(kind: type) -> bool:
     return hasattr(kind, "__pydantic_validator__")
 
 
+def is_array(value: object) -> bool:
+    """Whether this is a numpy array or scalar of numbers. It does not import numpy."""
+    kind = getattr(getattr(value, "dtype", None), "kind", None)
+    return kind in ("b", "i", "u", "f") and hasattr(value, "tolist")
+
+
 def is_typed(value: object) -> bool:
     """Whether plain() converts this value as a whole."""
     kind = type(value)
-    return isinstance(value, _SCALARS) or dataclasses.is_dataclass(kind) or is_model(kind)
+    is_record = dataclasses.is_dataclass(kind) or is_model(kind)
+    return isinstance(value, _SCALARS) or is_record or is_array(value)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -76,6 +83,8 @@ def plain(value: Any, levels: int = LEVELS) -> Any:
         return found if len(found) == len(value) else value  # such as 1 beside "1"
     if isinstance(value, Set):
         return _in_order([plain(item, levels) for item in value])
+    if is_array(value):
+        return plain(value.tolist(), levels)
     return _text_of(value)
 
 

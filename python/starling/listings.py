@@ -68,6 +68,8 @@ class KeyRule:
     arbiter: str
     escalate: str  # who decides a conflict in the inbox
     defers_to: list[str]  # the agents to which its `defer` rules give priority
+    ttl: float | None  # seconds, for writes that have no ttl; None if they do not expire
+    vector: Document | None  # the field, dimensions, metric and index of its vector
     document: Document = field(default_factory=dict, compare=False, repr=False)
 
 
@@ -168,7 +170,11 @@ class Listings(Session):
             key: A key, which need not exist, or a prefix.
         """
         rule = await self._node.call("GET", path_of("rules", key))
-        added = {"negotiate": rule["negotiate_ms"] / 1000, "document": rule}
+        added = {
+            "negotiate": rule["negotiate_ms"] / 1000,
+            "ttl": rule["ttl_ms"] / 1000 or None,
+            "document": rule,
+        }
         return KeyRule(**_members(KeyRule, rule | added))
 
     async def find(self, text: str, *, max: int = 10) -> list[Match]:

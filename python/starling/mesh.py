@@ -31,18 +31,20 @@ from .listings import Listings
 from .local_node import LocalNode
 from .mail import Mail
 from .mail_handler import MailHandlers
+from .marks import Marks
 from .named_errors import AgentMismatch
 from .overview import Overviews
 from .pauses import Pauses
 from .places import node_place
-from .policy import Policy
 from .questions import Questions
 from .records import AgentInfo, Member, Status
 from .remote_node import RemoteNode
 from .schedules import Schedules
+from .search import Search
 from .session import GRACE
 from .signatures import SkillHandler, SkillOptions
-from .skills import Skill
+from .skills import Skill, description_of
+from .sql import Sql
 from .supervisor import Registration
 from .tools import Tools
 from .votes import Votes
@@ -52,7 +54,7 @@ from .work import Work
 
 
 class Mesh(
-    Policy,
+    Search,
     Causes,
     Watches,
     Conflicts,
@@ -61,10 +63,12 @@ class Mesh(
     Mail,
     Limits,
     Listings,
+    Marks,
     Overviews,
     Pauses,
     Questions,
     Schedules,
+    Sql,
     Votes,
     Work,
     DeadLetters,
@@ -173,7 +177,7 @@ class Mesh(
         name: Any = None,
         *,
         slots: int = 1,
-        description: str = "",
+        description: str | None = None,
         labels: Mapping[str, Any] | None = None,
         bid: Bid | BidFunction | None = None,
         validate: bool = False,
@@ -193,7 +197,8 @@ class Mesh(
         Args:
             name: The skill. Without it, as in `@mesh.skill`, the function's name is used.
             slots: How many tasks the function may run at a time.
-            description: What the skill does, for people and models.
+            description: What the skill does, for people and models. The default is the function's
+                docstring, up to 1,024 bytes.
             labels: The values that a task's `require` is matched against.
             bid: A fixed Bid, or a function that receives a task's data and returns one. That
                 function and the handler may raise Decline.
@@ -229,7 +234,8 @@ class Mesh(
             bidder = decoding_bid(bid, handler, validate)
 
             def make() -> Skill:
-                bidding = Bidding(description, labels, bidder)
+                text = description_of(handler) if description is None else description
+                bidding = Bidding(text, labels, bidder)
                 return Skill(self, skill, slots, function, bidding, suspend_after)
 
             self._begin(Registration(("skill", skill), handler, make), replace=True)

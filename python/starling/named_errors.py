@@ -302,12 +302,28 @@ class BreakingChange(Conflict):
     """The schema is incompatible with the previous version of the contract."""
 
 
+class VectorMalformed(Invalid):
+    """A vector has the wrong length, or an element that is not a finite number."""
+
+
+class VectorIndexMissing(Invalid):
+    """The policy has no vector rule for the prefix."""
+
+
 class BrokenContract(Invalid):
     """The value violates its contract and was rejected."""
 
 
 class ValueTooDeep(Invalid):
     """The value has more than 15 levels of nested lists and maps."""
+
+
+class SqlInvalid(Invalid):
+    """The query is not one valid SELECT, or its parameters do not fit it."""
+
+
+class SqlLimit(Invalid):
+    """The query exceeded its limit on time, rows, bytes or memory, and was stopped."""
 
 
 class NotApplied(Conflict):

@@ -71,6 +71,16 @@ class Record(Generic[T]):
         )
 
     @property
+    def expires_at(self) -> datetime | None:
+        """When the value expires, or None if it does not."""
+        return time_of(self.document.get("expires_at"))
+
+    @property
+    def expired(self) -> bool:
+        """In a watch or a history: whether this is the removal of a value that expired."""
+        return bool(self.document.get("expired"))
+
+    @property
     def behind(self) -> bool:
         """For a strict key: whether this node is missing writes that the writer had seen."""
         return bool(self.document.get("behind"))

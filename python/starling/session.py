@@ -76,7 +76,7 @@ class Session:
         `next_of` is the field of the last item that serves as the cursor with nodes of earlier
         releases, which send none with keys and members.
         """
-        after, moves = "", 0
+        after, moves = query.get("after") or "", 0
         while True:
             page = await self._node.call("GET", path + query_of({**query, "after": after}))
             if after and moves != self._node.moves and path.startswith("/v1/history/"):

@@ -34,7 +34,7 @@ MailHandler = TypeVar(
 
 class SkillOptions(TypedDict, total=False):
     slots: int
-    description: str
+    description: str | None
     labels: Mapping[str, Any] | None
     bid: Bid | BidFunction | None
     validate: bool

@@ -10,6 +10,8 @@ has added to the task's history meanwhile.
 
 from __future__ import annotations
 
+import functools
+import inspect
 from collections import OrderedDict
 from collections.abc import Callable
 from contextlib import aclosing
@@ -31,6 +33,7 @@ from .task import BlockingTask, Task
 from .tracing import handle
 from .wire import path_of, query_of
 
+DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
 RESULT_MAX = 16 * 1024 * 1024  # bytes; nodes refuse a longer one, too
 
@@ -205,6 +208,15 @@ class Skill(Serving):
             if len(self._late) > REMEMBERED_MAX:
                 self._late.popitem(last=False)
         return action != "finish" and epoch != attempt.epoch
+
+
+def description_of(handler: Callable[..., Any]) -> str:
+    """The handler's docstring, cut to the length that a node accepts."""
+    while isinstance(handler, functools.partial):
+        handler = handler.func
+    docstring = handler.__doc__ if isinstance(handler.__doc__, str) else ""
+    text = inspect.cleandoc(docstring).encode(errors="replace")
+    return text[:DESCRIPTION_MAX].decode(errors="ignore")
 
 
 def _version_of(task: Task) -> tuple[str, int]:

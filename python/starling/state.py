@@ -11,55 +11,21 @@ from datetime import UTC, datetime
 from typing import Any, TypedDict, Unpack
 
 from .errors import Conflict, Error, Invalid
+from .named_errors import KeyMissing
 from .records import Document, Record
+from .state_fields import check_type, steps_of, ttl_field, write_options
 from .state_reads import StateReads
 from .stored import as_stored, is_identical
 from .wire import given, path_of
 
 LOSSES = 3  # then an update goes before those that began later
+DELETED_AT_ONCE = 200  # steps of one write
 
 _NEVER = ". and . == null"  # a condition that no value meets
 _INCIDENTAL = {"agent", "trace", "timeout_ms", "waited_ms"}  # options that need no write
-_STEPS = {"set": "value", "add": "amount", "insert": "value", "remove": "value"}
 
 
 _Condition = TypedDict("_Condition", {"if": str}, total=False)  # `when` under its HTTP name
-
-
-def _step(step: Any) -> dict[str, Any]:
-    action, key, *values = step if isinstance(step, tuple | list) and len(step) > 1 else ("", "")
-    if action == "delete" and not values:
-        return {"action": "del", "key": key}
-    if action not in _STEPS or len(values) != 1:
-        raise Invalid(
-            f"{step!r:.100} is not a valid step of a write",
-            'pass a list of steps such as ("set", key, value), ("delete", key) or ("add", key, 5)',
-        )
-    return {"action": action, "key": key, _STEPS[action]: values[0]}
-
-
-def _check_type(method: str, type: object) -> None:
-    if type is not None and not isinstance(type, str):
-        raise TypeError(
-            f'mesh.{method}(): type= is the kind of entry, "lww" or "mv", not '
-            f"{getattr(type, '__name__', type)}: remove it, and pass the class to get(type=...)"
-        )
-
-
-def _options(
-    id: str | None,
-    copies: int | None,
-    agent: str | None,
-    trace: str | None,
-    timeout_ms: int | None,
-    waited_ms: int | None,
-) -> dict[str, Any]:
-    """The fields for the options that all writes have. Most writes set none."""
-    if (id, copies, agent, trace, timeout_ms, waited_ms) == (None,) * 6:
-        return {}
-    return given(
-        id=id, copies=copies, agent=agent, trace=trace, timeout_ms=timeout_ms, waited_ms=waited_ms
-    )
 
 
 def _changed(value: Any, change: Callable[[Any], Any]) -> Any:
@@ -82,6 +48,7 @@ class State(StateReads):
         key: str,
         value: Any,
         *,
+        ttl: float | None = None,
         reason: str | None = None,
         if_version: str | None = None,
         type: str | None = None,
@@ -98,6 +65,8 @@ class State(StateReads):
         Args:
             key: The key.
             value: A JSON value, bytes, or a typed value such as a dataclass.
+            ttl: The seconds after which the value expires. The default is the `ttl` of the key's
+                prefix in the policy, or no expiry.
             reason: Why the change is made. It is stored with the change.
             if_version: Write only if the key has this version on this node. "" means no value.
             type: "lww" keeps the last of concurrent values, and "mv" keeps all.
@@ -118,10 +87,12 @@ class State(StateReads):
             CopiesMissing: The write is stored, but too few replicas confirmed it in time.
             TypeError: The value has a type that cannot be sent.
         """
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         fields["value"] = value
+        if ttl is not None:
+            fields |= ttl_field(ttl)
         if (if_version, type, derived) != (None,) * 3:
-            _check_type("set", type)
+            check_type("set", type)
             fields |= given(if_version=if_version, type=type, derived=derived)
         return await self._write("PUT", path_of("state", key), self._signed(reason, fields))
 
@@ -132,6 +103,7 @@ class State(StateReads):
         changes: dict[str, Any],
         *,
         when: str | None = None,
+        ttl: float | None = None,
         reason: str | None = None,
         if_version: str | None = None,
         id: str | None = None,
@@ -148,6 +120,7 @@ class State(StateReads):
             key: The key.
             changes: A JSON merge patch.
             when: A condition that the current value must meet, such as ".left > 3".
+            ttl: As for set(), but by default the value keeps its expiry time.
             if_version, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
 
         Returns:
@@ -158,8 +131,8 @@ class State(StateReads):
         """
         if condition and (unknown := condition.keys() - {"if"}):
             raise TypeError(f"patch() got an unexpected keyword argument {min(unknown)!r}")
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
-        fields |= {"value": changes, **condition}
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields |= {"value": changes, **condition, **ttl_field(ttl)}
         if when is not None:
             fields["if"] = when
         if if_version is not None:
@@ -172,6 +145,7 @@ class State(StateReads):
         key: str,
         change: Callable[[Any], Any],
         *,
+        ttl: float | None = None,
         reason: str | None = None,
         type: str | None = None,
         id: str | None = None,
@@ -186,8 +160,8 @@ class State(StateReads):
         """Applies `change` to the current value (None if absent) and returns the written record.
 
         `change` may return a new value, or modify its argument in place and return it.
-        If the result is identical to the stored value, nothing is written unless `id` or `copies`
-        is given; 1, 1.0 and True are different values.
+        If the result is identical to the stored value, nothing is written unless `id`, `copies` or
+        `ttl` is given; 1, 1.0 and True are different values.
         If another agent on this node writes first, `change` is called again with the new value.
         Two nodes can update a shared key at the same time; then different fields are both kept,
         and of the same field one value wins. For a strict key `change` is called again instead,
@@ -200,6 +174,7 @@ class State(StateReads):
         Args:
             key: The key.
             change: A function from the current plain value to the new value.
+            ttl: As for set(), but by default the value keeps its expiry time.
             type, derived, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
             if_version: Not supported, because `change` gets the current version.
 
@@ -216,9 +191,9 @@ class State(StateReads):
             )
         if not callable(change):
             raise TypeError(f"update() needs a function, but got {change!r:.60}; use set() instead")
-        more = _options(None, copies, agent, trace, timeout_ms, waited_ms)
-        _check_type("update", type)
-        more |= given(type=type, derived=derived)
+        more = write_options(None, copies, agent, trace, timeout_ms, waited_ms)
+        check_type("update", type)
+        more |= given(type=type, derived=derived, ttl=ttl)
         began = time.monotonic()
         losses = 0
         while (record := await self._try_update(key, change, id, reason, more)) is None:
@@ -249,6 +224,8 @@ class State(StateReads):
         fields: dict[str, Any] = (
             {"id": id, "derived": True} if id else {"id": secrets.token_hex(16)}
         )
+        if record.expires_at is not None:
+            fields["derived"] = True  # keeps the expiry time
         try:
             version = await self.set(
                 key, value, reason=reason, if_version=record.version or "", **more | fields
@@ -270,7 +247,8 @@ class State(StateReads):
     async def _version_under(self, id: str, record: Record, more: dict[str, Any]) -> str | None:
         """Repeats the update with this id if there was one, and writes nothing otherwise."""
         step = {"key": record.key, "value": record.value, "derived": True, "if": _NEVER}
-        options = {name: value for name, value in more.items() if name not in ("type", "derived")}
+        step |= ttl_field(more.get("ttl"))
+        options = {name: more[name] for name in more.keys() - {"type", "derived", "ttl"}}
         try:
             fields = self._signed(None, {"steps": [step], "id": id, **options})
             return await self._write("POST", "/v1/state", fields)
@@ -293,8 +271,9 @@ class State(StateReads):
     async def delete(
         self,
         /,
-        key: str,
+        key: str | None = None,
         *,
+        prefix: str | None = None,
         reason: str | None = None,
         if_version: str | None = None,
         id: str | None = None,
@@ -304,22 +283,53 @@ class State(StateReads):
         timeout_ms: int | None = None,
         waited_ms: int | None = None,
     ) -> str:
-        """Deletes a key.
+        """Deletes a key, or all keys that this node has under a prefix.
+
+        Deleting a prefix takes several writes, so it is not atomic and takes no `if_version` or
+        `id`. Keys that are written meanwhile may remain.
 
         Args:
             key: The key.
+            prefix: The beginning of the keys to delete, instead of `key`. It cannot be empty.
             if_version, reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
 
         Returns:
-            The version of the write.
+            The version of the last write, or "" if there was no key under the prefix.
 
         Raises:
             KeyMissing: The key does not exist. See set() for other errors.
+            Invalid: The prefix holds a counter, which cannot be deleted. Nothing was deleted.
         """
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        if key is None and prefix and (if_version, id) == (None, None):
+            return await self._delete_under(prefix, reason, fields)
+        if key is None or prefix is not None:
+            raise Invalid(
+                "delete() needs either a key or a prefix that is not empty",
+                "pass only one of them, and no if_version or id with a prefix",
+            )
         if if_version is not None:
             fields["if_version"] = if_version
         return await self._write("DELETE", path_of("state", key), self._signed(reason, fields))
+
+    async def _delete_under(self, prefix: str, reason: str | None, fields: Document) -> str:
+        types = [(r.key, r.document["type"]) for r in await self.ls(prefix, values=False)]
+        if counters := [key for key, type in types if type == "counter"]:
+            raise Invalid(
+                f"cannot delete the prefix {prefix!r}, because {counters[0]!r} is a counter",
+                "delete the other keys one by one, or by a longer prefix",
+            )
+        shared = sorted({key for key, type in types if type != "strict"})
+        batches = [[key] for key, type in types if type == "strict"]
+        batches += [shared[i : i + DELETED_AT_ONCE] for i in range(0, len(shared), DELETED_AT_ONCE)]
+        version = ""
+        while batches:
+            keys = batches.pop()
+            try:
+                version = await self._apply([("delete", k) for k in keys], reason, {**fields}, None)
+            except KeyMissing:  # a key has expired, or another agent has deleted it
+                batches += [[key] for key in keys if len(keys) > 1]
+        return version
 
     async def add(
         self,
@@ -347,7 +357,7 @@ class State(StateReads):
         Returns:
             The version of the write.
         """
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         return await self._apply([("add", key, amount)], reason, fields, root_signature)
 
     async def insert(
@@ -376,7 +386,7 @@ class State(StateReads):
         Returns:
             The version of the write.
         """
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         return await self._apply([("insert", key, element)], reason, fields, root_signature)
 
     async def remove(
@@ -408,7 +418,7 @@ class State(StateReads):
         Raises:
             ElementMissing: The element is not in the set.
         """
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
         return await self._apply([("remove", key, element)], reason, fields, root_signature)
 
     async def write(
@@ -416,6 +426,7 @@ class State(StateReads):
         /,
         steps: Iterable[tuple[Any, ...]],
         *,
+        ttl: float | None = None,
         reason: str | None = None,
         id: str | None = None,
         copies: int | None = None,
@@ -430,6 +441,7 @@ class State(StateReads):
         Args:
             steps: Each is ("set", key, value), ("delete", key), ("add", key, 5), ("insert", key,
                 element) or ("remove", key, element).
+            ttl: The seconds after which the values of all "set" steps expire.
             reason, id, copies, agent, trace, timeout_ms, waited_ms: As for set().
             root_signature: The signature of a policy, if the write changes the policy.
 
@@ -439,13 +451,18 @@ class State(StateReads):
         Raises:
             Invalid: A step has another form. See set() for other errors.
         """
-        fields = _options(id, copies, agent, trace, timeout_ms, waited_ms)
-        return await self._apply(steps, reason, fields, root_signature)
+        fields = write_options(id, copies, agent, trace, timeout_ms, waited_ms)
+        return await self._apply(steps, reason, fields, root_signature, ttl)
 
     async def _apply(
-        self, steps: Iterable[Any], reason: str | None, fields: Document, signature: str | None
+        self,
+        steps: Iterable[Any],
+        reason: str | None,
+        fields: Document,
+        signature: str | None,
+        ttl: float | None = None,
     ) -> str:
-        fields["steps"] = [_step(step) for step in steps]
+        fields["steps"] = steps_of(steps, ttl)
         if signature is not None:
             fields["root_signature"] = signature
         return await self._write("POST", "/v1/state", self._signed(reason, fields))

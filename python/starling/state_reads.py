@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator
+from contextlib import aclosing
+from numbers import Integral
 from typing import Any, overload
 
 from .decoding import decoded, shape_of
+from .errors import Invalid
 from .generics import UNTYPED, T, TypeOf
 from .named_errors import KeyMissing
 from .records import Record
@@ -13,6 +16,8 @@ from .session import Session
 from .shapes import Shape
 from .values import to_json
 from .wire import path_of, query_of
+
+PAGE_KEYS = 996  # the most that a node returns at once
 
 
 def _typed(record: Record[Any], shape: Shape | None) -> Record[Any]:
@@ -78,12 +83,25 @@ class StateReads(Session):
         record = Record.of(page["items"][0], page.get("as_of_ms"))
         return record if shape is None else _typed(record, shape)
 
-    async def ls(self, prefix: str = "", *, type: TypeOf[T] | None = UNTYPED) -> list[Record[T]]:
-        """Lists all keys with this prefix, in key order.
+    async def ls(
+        self,
+        prefix: str = "",
+        *,
+        type: TypeOf[T] | None = UNTYPED,
+        reverse: bool = False,
+        after: str = "",
+        limit: int | None = None,
+        values: bool = True,
+    ) -> list[Record[T]]:
+        """Lists the keys with this prefix, in key order.
 
         Args:
             prefix: The beginning of the keys.
             type: A class into which each value is decoded.
+            reverse: List the keys in descending order.
+            after: List only the keys that follow this one in the order of the listing.
+            limit: The largest number of records to return.
+            values: If False, the values are not fetched, and each record has the value None.
 
         Returns:
             A record for each key.
@@ -92,10 +110,20 @@ class StateReads(Session):
             ValueMismatch: A value does not fit `type`.
         """
         shape = None if type is None else shape_of(type)
+        if shape is not None and not values:
+            raise Invalid("ls() cannot decode values that it does not fetch", "remove type=")
+        if limit is not None and (not isinstance(limit, Integral) or limit < 0):
+            raise Invalid(f"invalid limit={limit!r}", "use a whole number from 0, or None")
+        query = {"prefix": prefix, "after": after, "reverse": reverse, "keys_only": not values}
+        most = None if limit is None else max(1, min(int(limit), PAGE_KEYS))
         records: list[Record[T]] = []
-        async for page in self._pages("/v1/state", "key", prefix=prefix):
-            as_of = page.get("as_of_ms")
-            records += [_typed(Record.of(item, as_of), shape) for item in page["items"]]
+        async with aclosing(self._pages("/v1/state", "key", max=most, **query)) as pages:
+            async for page in pages:
+                as_of = page.get("as_of_ms")
+                items = page["items"][: None if limit is None else limit - len(records)]
+                records += [_typed(Record.of(item, as_of), shape) for item in items]
+                if len(records) == limit:
+                    break
         return records
 
     async def history(self, key: str) -> list[Record]:
@@ -127,9 +155,9 @@ class StateReads(Session):
     async def watch(self, prefix: str = "", *, type: Any = None) -> AsyncGenerator[Record, None]:
         """Yields the records under a prefix, then each change, indefinitely.
 
-        A deleted key is yielded as a record without a value. After the node restarts, the watch
-        resumes with what changed in the meantime. Intermediate changes to a key may be skipped, but
-        never the latest.
+        A deleted key is yielded as a record without a value, and so is an expired one, with
+        `expired` set. After the node restarts, the watch resumes with what changed in the meantime.
+        Intermediate changes to a key may be skipped, but never the latest.
 
         Args:
             prefix: The beginning of the keys.
@@ -156,7 +184,8 @@ class StateReads(Session):
                     slot = (entry["key"], entry.get("type", ""))
                     if document.get("removed"):
                         shown.pop(slot, None)
-                        yield Record.of({**entry, "value": None, "version": None})
+                        gone = {"value": None, "version": None, "expired": document.get("expired")}
+                        yield Record.of(entry | gone)
                         continue
                     present.add(slot)
                     contents = _contents(entry)

@@ -157,8 +157,11 @@ class StepLog:
             self.recorded[name] = step
         return step
 
-    def name_of_offer(self, skill: str, payload: Any) -> str:
-        """The payload must come from as_replayed(). Stored tasks depend on the form of the name."""
+    def name_of_call(self, skill: str, payload: Any) -> str:
+        """Names a subtask, or a step of a framework. Equal calls are numbered in their order.
+
+        The payload must come from as_replayed(). Stored tasks depend on the form of the name.
+        """
         log, step = _enclosing.get() or (None, "")
         call = [skill, payload, step] if log is self else [skill, payload]
         digest = hashlib.sha256(to_json(call)).hexdigest()[:16]

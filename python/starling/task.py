@@ -9,7 +9,7 @@ import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Unpack
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypedDict, Unpack
 from urllib.parse import quote
 
 from .bids import Bid
@@ -20,11 +20,22 @@ from .generics import UNTYPED, R, T, TypeOf
 from .offers import SubtaskOptions, result_of, subtask_fields
 from .questions import DAY, question_fields
 from .records import Document, Record, TaskInfo, Vote, time_of
-from .runs import Run
+from .runs import Run, current_run
 from .shapes import Shape
 from .step_log import StepLog, as_replayed, typed_result
 from .tracing import current_trace
 from .wire import given, milliseconds, not_a_string
+
+
+class QuestionOptions(TypedDict, total=False):
+    """The keywords that Task.ask_human shares with Mesh.ask_human."""
+
+    default: Any
+    within: float
+    to: str | None
+    keys: Iterable[str | Record[Any]]
+    votes: Iterable[Vote | Mapping[str, Any]]
+    details: Any
 
 
 @dataclass(slots=True)
@@ -222,29 +233,28 @@ class Task(Generic[T]):
         question: str,
         options: Iterable[str] = (),
         *,
-        default: Any = None,
-        within: float = DAY,
-        to: str | None = None,
-        keys: Iterable[str | Record[Any]] = (),
-        votes: Iterable[Vote | Mapping[str, Any]] = (),
-        details: Any = None,
         returns: TypeOf[R] | None = UNTYPED,
+        **more: Unpack[QuestionOptions],
     ) -> HumanAnswer[R]:
         """Puts a question into the human inbox, once for all runs, and waits until it has ended.
 
-        The question is withdrawn when the task ends.
+        The question is withdrawn when the task ends. The keywords `default`, `within`, `to`,
+        `keys`, `votes` and `details` are those of Mesh.ask_human.
 
         Args:
             name: The name of the wait, as for step().
-            question, options, default, within, to, keys, votes, details, returns: As for
-                Mesh.ask_human.
+            question, options, returns: As for Mesh.ask_human.
 
         Returns:
             The answer. Its `state` is "answered", "expired" or "withdrawn".
         """
         shape = None if returns is None else shape_of(returns)
-        fields = question_fields(question, options, default, shape, keys, votes)
-        fields |= given(within_ms=milliseconds("within", within), to=to, details=details)
+        for unknown in sorted(more.keys() - QuestionOptions.__annotations__.keys()):
+            raise TypeError(f"task.ask_human() got an unexpected keyword argument {unknown!r}")
+        cited = more.get("keys", ()), more.get("votes", ())
+        fields = question_fields(question, options, more.get("default"), shape, *cited)
+        within_ms = milliseconds("within", more.get("within", DAY))
+        fields |= given(within_ms=within_ms, to=more.get("to"), details=more.get("details"))
         step = await self._log.wait(
             name, "human", {"question": fields | {"agent": self._log.agent}}
         )
@@ -291,11 +301,21 @@ class Task(Generic[T]):
         fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
         fields |= given(agent=self._log.agent or None, trace=trace and trace.id)
         if name is None:
-            name = self._log.name_of_offer(skill, payload)
+            name = self._log.name_of_call(skill, payload)
         step = await self._log.wait(name, "subtask", {"task": fields})
         ended = TaskInfo.of({**step["details"], "skill": skill, "result": step.get("value")})
         result: R = result_of(ended, shape)
         return result
+
+
+def current_task() -> Task[Any] | None:
+    """Returns the task whose handler runs this code, or None outside the handler of a skill.
+
+    It is for libraries that a handler calls. The methods of the task must be awaited in the event
+    loop of its worker, also if the handler is not a coroutine.
+    """
+    run = current_run.get()
+    return run.item if run is not None and isinstance(run.item, Task) else None
 
 
 class BlockingTask(Generic[T]):
@@ -396,18 +416,12 @@ class BlockingTask(Generic[T]):
         question: str,
         options: Iterable[str] = (),
         *,
-        default: Any = None,
-        within: float = DAY,
-        to: str | None = None,
-        keys: Iterable[str | Record[Any]] = (),
-        votes: Iterable[Vote | Mapping[str, Any]] = (),
-        details: Any = None,
         returns: TypeOf[R] | None = UNTYPED,
+        **more: Unpack[QuestionOptions],
     ) -> HumanAnswer[R]:
         """Asks a person, and waits for the answer. See Task.ask_human."""
-        more: dict[str, Any] = {"default": default, "within": within, "to": to, "keys": keys}
-        more |= {"votes": votes, "details": details, "returns": returns}
-        answer: HumanAnswer[R] = self._call(self._task.ask_human(name, question, options, **more))
+        asking = self._task.ask_human(name, question, options, returns=returns, **more)
+        answer: HumanAnswer[R] = self._call(asking)
         return answer
 
     def offer(

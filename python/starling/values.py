@@ -131,11 +131,18 @@ def _spelt(value: Any, path: _Path, levels: int = _REQUEST_LEVELS) -> Any:
             return value
         case list() | tuple() | dict() if len(path) >= levels:
             raise _too_deep(path)
+        case list() if _is_finite_floats(value):
+            return value
         case list() | tuple():
             return [_spelt(item, (*path, index), levels) for index, item in enumerate(value)]
         case dict():
             return _spelt_map(value, path, levels)
     return _spelt(_converted(value, path), path, levels)
+
+
+def _is_finite_floats(items: list[Any]) -> bool:
+    """A vector needs no look at each element's path."""
+    return set(map(type, items)) == {float} and math.isfinite(sum(items))
 
 
 def _converted(value: Any, path: _Path) -> Any:

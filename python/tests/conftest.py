@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import importlib.util
 import inspect
 import os
 from collections.abc import Iterator
@@ -12,6 +13,37 @@ import pytest
 from starling.testing import PrivateMesh
 
 PATIENCE = 60.0  # seconds for something that must happen, however slow the machine is
+NIGHTLY = os.environ.get("STARLING_NIGHTLY") == "1"  # slow tests run at their full size
+
+# The tests and guides that need a framework, and its module. scripts/python installs them all.
+FRAMEWORKS = {
+    "langgraph": "langgraph",
+    "pydantic_ai": "pydantic_ai",
+    "openai_agents": "agents",
+    "a2a": "a2a",
+}
+MISSING = [name for name, module in FRAMEWORKS.items() if not importlib.util.find_spec(module)]
+collect_ignore_glob = [f"test_{name}*.py" for name in MISSING]
+
+os.environ.update(
+    LANGSMITH_TRACING="false",
+    LANGSMITH_TRACING_V2="false",
+    LANGCHAIN_TRACING_V2="false",
+    OPENAI_AGENTS_DISABLE_TRACING="1",
+    OTEL_INSTRUMENTATION_A2A_SDK_ENABLED="false",
+)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "nightly: runs only with STARLING_NIGHTLY=1")
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("nightly") and not NIGHTLY:
+        pytest.skip("it runs with STARLING_NIGHTLY=1")
+    for name in MISSING:
+        if f"docs/guides/{name.replace('_', '-')}.md" in item.name:
+            pytest.skip(f"{FRAMEWORKS[name]} is not installed")
 
 
 @pytest.hookimpl(tryfirst=True)

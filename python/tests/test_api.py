@@ -32,9 +32,9 @@ INTERNAL = {"of", "begin", "end", "conclude"}  # only the package calls these me
 # its other parameters.
 ROUTES = [
     ("get", "get /v1/state/{key}", ""),
-    ("set", "put /v1/state/{key}", ""),
-    ("update", "put /v1/state/{key}", "value"),
-    ("patch", "patch /v1/state/{key}", "value if"),
+    ("set", "put /v1/state/{key}", "ttl_ms"),
+    ("update", "put /v1/state/{key}", "value ttl_ms"),
+    ("patch", "patch /v1/state/{key}", "value if ttl_ms"),
     ("delete", "delete /v1/state/{key}", ""),
     ("write", "post /v1/state", ""),
     *[(name, "post /v1/state", "steps") for name in ("add", "insert", "remove")],

@@ -144,6 +144,10 @@ def test_a_viewer_may_use_only_reads_and_the_actions(viewers: tuple[Client, Clie
             if path == "/v1/console/login":
                 continue
             route = f"{method.upper()} {path.replace('{', '').replace('}', '')}"
+            if route == "POST /v1/sql":  # a read whose query is in the body
+                assert acting.refusal(route, stray=1) == "query_malformed"
+                assert reading.refusal(route, stray=1) == "query_malformed"
+                continue
             is_action = f"{method.upper()} {path}" in ACTIONS
             assert (acting.refusal(route, stray=1) != NARROW) == is_action, route
             if is_action:

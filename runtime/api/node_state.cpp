@@ -42,8 +42,8 @@ Pending<EntryPage> Node::latest(const std::string& key, Time timeout) const {
 }
 
 Pending<EntryPage> Node::list(const std::string& prefix, const std::string& after,
-                              std::uint32_t max) const {
-    return ask(calls::list(prefix, after, max));
+                              std::uint32_t max, const ListOptions& options) const {
+    return ask(calls::list(prefix, after, max, options));
 }
 
 Pending<ContestPage> Node::contests(const std::string& prefix, const std::string& after,

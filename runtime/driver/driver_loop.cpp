@@ -6,6 +6,8 @@
 #include "runtime/os/clocks.hpp"
 #include "runtime/os/thread.hpp"
 
+#include <malloc.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -111,6 +113,17 @@ std::optional<BootTime> DriverLoop::wake_at() const {
     return earlier(core_->next_deadline(), transport_->next_deadline());
 }
 
+// The allocator keeps the small blocks of removed values. Returning them takes time in proportion
+// to the heap, so it happens only when half of the values have gone.
+void DriverLoop::return_memory() {
+    constexpr std::size_t values_min = 10'000;
+    const std::size_t values = core_->stored_values();
+    values_peak_ = std::max(values_peak_, values);
+    if (values_peak_ < values_min || values > values_peak_ / 2) return;
+    values_peak_ = values;
+    ::malloc_trim(0);
+}
+
 void DriverLoop::turn() {
     const Moment now = read_clocks();
     TurnStore::Turn turn = turns_.next();
@@ -118,6 +131,7 @@ void DriverLoop::turn() {
     backlog_ = take_in(now, *turn);
     core_->on_tick(now, backlog_, *turn);
     ready_ = core_->ready() && !failed_;
+    return_memory();
     if (const auto boot = core_->superseded()) return give_way(*boot);
     release(now);
     carry_out(std::move(turn), now);

@@ -110,6 +110,7 @@ private:
     void answer(const Effects& turn, Gate gate);
     void release(Moment now);
     void finish();
+    void return_memory();
     void give_way(Boot boot);
     void end_by_itself(const Error& why);
     [[nodiscard]] WatchdogOptions watching(const Parts& parts);
@@ -125,6 +126,7 @@ private:
     CallQueue calls_;
     std::atomic<bool> stopping_{false};
     std::atomic<bool> ready_{false};
+    std::size_t values_peak_ = 0;  // since memory was last returned; only the loop uses it
     std::atomic<bool> failed_{false};
     std::atomic<unsigned> silent_rounds_{0};
     std::function<void(const Error& why)> on_failure_;

@@ -43,6 +43,17 @@ std::optional<std::uint64_t> rfc3339_ms(std::string text) {
     return utc > 0 ? std::optional(static_cast<std::uint64_t>(utc)) : std::nullopt;
 }
 
+// Zero if the record has no such field.
+std::uint64_t record_time_in(Fields& in, const std::string& name) {
+    const std::string time = in.text(name);
+    const std::uint64_t ms = rfc3339_ms(time).value_or(0);
+    if (ms == 0 && !time.empty()) {
+        in.fault(name + " is " + printable(shortened(time, 64)) +
+                 ", expected a time after 1970 with a zone, such as 2025-01-15T10:00:00Z");
+    }
+    return ms;
+}
+
 KeyType record_type_in(Fields& in) {
     const std::string name = in.text("type");
     for (const KeyType type : {KeyType::last_writer, KeyType::multi_value, KeyType::counter,
@@ -64,6 +75,7 @@ Value::Map key_record_document(const KeyRecord& record) {
     if (!record.reason.empty()) document["reason"] = record.reason;
     if (!record.trace.empty()) document["trace"] = record.trace;
     if (record.concurrent) document["concurrent"] = true;
+    if (record.expires_ms != 0) document["expires_at"] = time_text(record.expires_ms);
     return document;
 }
 
@@ -80,13 +92,8 @@ Result<KeyRecord> key_record_in(const Value& document) {
     record.reason = in.text("reason");
     record.trace = in.text("trace");
     record.concurrent = in.flag("concurrent");
-    if (const std::string time = in.text("written_at"); !time.empty()) {
-        record.written_ms = rfc3339_ms(time).value_or(0);
-        if (record.written_ms == 0) {
-            in.fault("written_at is " + printable(shortened(time, 64)) +
-                     ", expected a time after 1970 with a zone, such as 2025-01-15T10:00:00Z");
-        }
-    }
+    record.written_ms = record_time_in(in, "written_at");
+    record.expires_ms = record_time_in(in, "expires_at");
     auto error = in.error();
     if (!error) return record;
     error->hint = "starling help import describes the records";

@@ -27,6 +27,7 @@ constexpr auto idempotent_paths = std::to_array<std::pair<std::string_view, std:
     {key_path, "id"},
     {"/v1/events", "id"},
     {"/v1/mail", "id"},
+    {"/v1/marks/{key}", "id"},
     {"/v1/limits/{limit}/reserve", "id"},
     {"/v1/reservations/{reservation}/return", "id"},
     {"/v1/tasks", "key"},

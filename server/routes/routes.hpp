@@ -115,9 +115,12 @@ struct Route {
 [[nodiscard]] std::span<const Route> step_routes();       // routes_steps.cpp
 [[nodiscard]] std::span<const Route> schedule_routes();   // routes_schedules.cpp
 [[nodiscard]] std::span<const Route> listing_routes();    // routes_listings.cpp
+[[nodiscard]] std::span<const Route> sql_routes();        // routes_sql.cpp
 [[nodiscard]] std::span<const Route> ask_routes();        // routes_asks.cpp
 [[nodiscard]] std::span<const Route> bid_routes();        // routes_bids.cpp
 [[nodiscard]] std::span<const Route> pause_routes();      // routes_pauses.cpp
+[[nodiscard]] std::span<const Route> search_routes();     // routes_search.cpp
+[[nodiscard]] std::span<const Route> mark_routes();       // routes_marks.cpp
 [[nodiscard]] std::span<const Route> consult_routes();    // routes_consults.cpp
 [[nodiscard]] std::span<const Route> agent_routes();      // routes_agents.cpp
 [[nodiscard]] std::span<const Route> token_routes();      // routes_tokens.cpp

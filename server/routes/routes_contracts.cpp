@@ -15,7 +15,9 @@ constexpr std::string_view contracts_path = "/v1/contracts/";
 
 Value::Map shown_contract(const ContractVersion& contract) {
     Value::Map document = document_of(contract.entry);
-    for (const char* field : {"key", "type", "value", "version", "acts"}) document.erase(field);
+    for (const char* field : {"key", "type", "value", "version", "acts", "expires_at"}) {
+        document.erase(field);
+    }
     document["contract"] = contract.label();
     document["level"] = text_or_null(contract.level);
     return document;

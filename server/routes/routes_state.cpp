@@ -52,6 +52,11 @@ void take_conditions(Fields& in, WriteStep& step) {
     if (in.has("if")) step.condition = in.text("if");
 }
 
+void take_ttl(Fields& in, WriteStep& step) {
+    constexpr std::uint64_t most = std::chrono::milliseconds{key_ttl_max}.count();
+    if (in.has("ttl_ms")) step.ttl = std::chrono::milliseconds(in.number("ttl_ms", 0, {1, most}));
+}
+
 WriteStep set_step(Fields& in, const std::string& key, const Value& value, KeyType type) {
     WriteStep step = WriteStep::set(key, value, type);
     step.derived = in.flag("derived");
@@ -84,6 +89,7 @@ WriteStep step_in(Fields& in) {
     const std::string key = in.required("key");
     WriteStep step = step_for(in, key, in.text("action"));
     take_conditions(in, step);
+    take_ttl(in, step);
     return step;
 }
 
@@ -138,6 +144,7 @@ void put_entry(Node& node, const HttpRequest& request, const Exchange& exchange)
     const WriteOptions options = options_in(in);
     WriteStep step = set_step(in, path_rest(request, state_path), value, type);
     step.if_version = version_in(in);
+    take_ttl(in, step);
     if (const auto error = in.error()) return exchange.fail(*error);
     write_entry(node, step, options, exchange);
 }
@@ -148,6 +155,7 @@ void patch_entry(Node& node, const HttpRequest& request, const Exchange& exchang
     const WriteOptions options = options_in(in);
     WriteStep step = WriteStep::patch(path_rest(request, state_path), patch);
     take_conditions(in, step);
+    take_ttl(in, step);
     if (const auto error = in.error()) return exchange.fail(*error);
     write_entry(node, step, options, exchange);
 }
@@ -179,6 +187,19 @@ void write_entries(Node& node, const HttpRequest& request, const Exchange& excha
     answer_with(node.write(all, options), exchange, shown_document);
 }
 
+Value::Map keys_document(const EntryPage& page) {
+    Value::Map document = document_of(page);
+    Value::List items;
+    for (const Entry& entry : page.entries) {
+        Value::Map item = document_of(entry);
+        item["value"] = Value();
+        item.erase("siblings");
+        items.emplace_back(std::move(item));
+    }
+    document["items"] = std::move(items);
+    return document;
+}
+
 void list_entries(Node& node, const HttpRequest& request, const Exchange& exchange) {
     Fields in = Fields::of_query(request);
     const std::string prefix = in.text("prefix");
@@ -186,10 +207,17 @@ void list_entries(Node& node, const HttpRequest& request, const Exchange& exchan
     const auto max =
         static_cast<std::uint32_t>(in.number("max", entries_page_max, {1, entries_page_max}));
     const std::string delimiter = in.text("delimiter");
+    const ListOptions options{.reverse = in.flag("reverse"), .keys_only = in.flag("keys_only")};
+    if (!delimiter.empty() && (options.reverse || options.keys_only)) {
+        in.fault("reverse and keys_only cannot be combined with delimiter");
+    }
     if (const auto error = in.error()) return exchange.fail(*error);
     if (!delimiter.empty())
         return answer_with_prefixes(node, {prefix, delimiter, after, max}, exchange);
-    answer_with(node.list(prefix, after, max), exchange, shown_document);
+    answer_with(node.ask(calls::list(prefix, after, max, options)), exchange,
+                [options](const EntryPage& page) {
+                    return options.keys_only ? keys_document(page) : document_of(page);
+                });
 }
 
 void list_contests(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -296,20 +324,25 @@ std::vector<Field> write_fields_and(std::vector<Field> more) {
 constexpr Field if_version_field{
     "if_version", "write only if the key has this version on this node; empty means absent"};
 
+constexpr Field key_ttl_field{"ttl_ms", "the value expires this long after the write",
+                              Field::duration};
+
 const std::vector<Route> state_route_table{
     {"GET",
      "/v1/state",
      "lists keys and values in key order, paginated",
      list_entries,
      {{"prefix", "only keys with this prefix"},
-      {"after", "only keys after this one"},
+      {"after", "only keys after this one, in the order of the listing"},
+      {"reverse", "list the keys in descending order", Field::flag},
+      {"keys_only", "return null instead of each value", Field::flag},
       {"delimiter", "group and count the keys that have this text after the prefix, such as /"},
       {"max", "maximum number of entries and prefixes per page", Field::number}}},
     {"POST", "/v1/state", "applies a batch of steps atomically", write_entries,
      write_fields_and(
          {{"steps",
            "each {key, action: set, patch, del, add, insert, remove, begin, end or fail, value, "
-           "type, amount, if_version, if, derived, act, replace}",
+           "type, amount, if_version, if, derived, act, replace, ttl_ms}",
            Field::maps, Field::required},
           {"root_signature",
            "the signature of a policy, as created by starling apply --root-key"}}),
@@ -328,12 +361,14 @@ const std::vector<Route> state_route_table{
                         "the value was computed from the stored one, so a retry under the same id "
                         "may carry another value",
                         Field::flag},
+                       key_ttl_field,
                        if_version_field}),
      Answer::late},
     {"PATCH", "/v1/state/{key}", "updates fields of a value with a JSON merge patch", patch_entry,
      write_fields_and(
          {{"value", "the patch", Field::value, Field::required},
           {"if", "update only if the value meets this condition, such as .left < 10 and .open"},
+          key_ttl_field,
           if_version_field}),
      Answer::late},
     {"DELETE", "/v1/state/{key}", "deletes a key", erase_entry,

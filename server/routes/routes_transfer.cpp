@@ -39,11 +39,9 @@ ExistingKeys existing_keys_in(Fields& in) {
 }
 
 Value::Map shown_import(const ImportProgress& progress) {
-    Value::Map document{{"handled", progress.handled()},
-                        {"written", progress.written},
-                        {"unchanged", progress.unchanged},
-                        {"kept", progress.kept},
-                        {"concurrent", progress.concurrent}};
+    Value::Map document{{"handled", progress.handled()},     {"written", progress.written},
+                        {"unchanged", progress.unchanged},   {"kept", progress.kept},
+                        {"concurrent", progress.concurrent}, {"expired", progress.expired}};
     if (progress.refusal) document["refusal"] = document_of(*progress.refusal);
     return document;
 }

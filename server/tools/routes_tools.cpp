@@ -8,8 +8,20 @@ namespace {
 
 constexpr std::string_view tools_path = "/v1/tools/";
 
-void list_tools(const Served&, const HttpRequest&, const Exchange& exchange) {
-    exchange.reply(Value(tools_document()));
+ToolChoice tool_choice_in(Fields& in) {
+    return {in.texts("groups"), in.texts("skills"), in.flag("read_only")};
+}
+
+void list_tools(const Served& served, const HttpRequest& request, const Exchange& exchange) {
+    Fields in = Fields::of_query(request);
+    const ToolChoice choice = tool_choice_in(in);
+    if (const auto error = in.error()) return exchange.fail(*error);
+    if (const auto error = choice.fault()) return exchange.fail(*error);
+    if (choice.skills.empty()) return exchange.reply(Value(tools_document(choice)));
+    find_skill_tools(*served.node, choice.skills, true, [choice, exchange](const auto& found) {
+        if (!found) return exchange.fail(found.error());
+        exchange.reply(Value(tools_document(choice, *found)));
+    });
 }
 
 void use_tool(const Served& served, const HttpRequest& request, const Exchange& exchange) {
@@ -19,14 +31,26 @@ void use_tool(const Served& served, const HttpRequest& request, const Exchange& 
                             in.text("agent"),
                             in.text("trace"),
                             in.text("session"),
-                            in.flag("allow_policy")};
+                            in.flag("allow_policy"),
+                            tool_choice_in(in)};
     if (const auto error = in.error()) return exchange.fail(*error);
+    if (const auto error = asked.choice.fault()) return exchange.fail(*error);
     call_tool(served, asked, exchange);
 }
 
+constexpr Field tool_groups_field{
+    "groups",
+    "groups of tools, single tools, `default` or `all`; with `skills` the default is none",
+    Field::texts};
+constexpr Field tool_skills_field{"skills", "skills that each become a tool", Field::texts};
+constexpr Field tool_read_only_field{"read_only", "only tools that change nothing", Field::flag};
+
 const std::vector<Route> tool_route_table{
-    {"GET", "/v1/tools", "lists the MCP tools with their descriptions and JSON schemas",
-     list_tools},
+    {"GET",
+     "/v1/tools",
+     "lists the MCP tools with their descriptions and JSON schemas",
+     list_tools,
+     {tool_groups_field, tool_skills_field, tool_read_only_field}},
     {"POST",
      "/v1/tools/{tool}",
      "calls a tool; returns text for the model, and whether it is an error",
@@ -35,7 +59,10 @@ const std::vector<Route> tool_route_table{
       {"agent", "the agent name to act as"},
       {"trace", "W3C trace id or traceparent"},
       {"session", "the session from /v1/session, if the client has one"},
-      {"allow_policy", "let the call write the policy and contracts (default false)", Field::flag}},
+      {"allow_policy", "let the call write the policy and contracts (default false)", Field::flag},
+      tool_groups_field,
+      tool_skills_field,
+      tool_read_only_field},
      Answer::late},
 };
 

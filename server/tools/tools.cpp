@@ -1,6 +1,8 @@
 #include "server/tools/tools.hpp"
 
+#include "base/assert.hpp"
 #include "server/common/catalogue.hpp"
+#include "server/common/fresh_key.hpp"
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/http/traceparent.hpp"
@@ -45,72 +47,17 @@ constexpr auto next_steps = std::to_array<Step>({
     {"task_ended", "no further action is needed"},
     {"finish_unknown",
      "no further action is needed: the node stores the result and keeps submitting it"},
+    {"limit_missing", "limit_list shows the limits"},
+    {"limit_reached", "reserve less, or wait until the limit resets; do not spend the amount"},
+    {"schedule_missing", "schedule_list shows the schedules"},
+    {"broken_contract", "correct the value as the message says, and call again"},
+    {"no_answer", "agent_list shows who serves the skill; ask again with a longer wait"},
+    {"no_such_option", "vote_show lists the options"},
+    {"reservation_ambiguous", "call again with the name of the limit"},
+    {"sql_invalid", "correct the query; sql_schema lists the tables and columns"},
+    {"sql_limit", "add LIMIT or a narrower condition, or select fewer columns"},
     {"timed_out", "it may still take effect: check before you repeat it"},
 });
-
-std::string_view kind_name(Field::Kind kind) {
-    switch (kind) {
-        case Field::text:
-        case Field::moment:
-            return "string";
-        case Field::texts:
-        case Field::maps:
-            return "array";
-        case Field::number:
-        case Field::duration:
-            return "integer";
-        case Field::flag:
-            return "boolean";
-        case Field::object:
-            return "object";
-        case Field::value:
-            return "any JSON";
-    }
-    return "";
-}
-
-std::string_view type_name(const Tool& tool, const Field& field) {
-    return field.name == tool.object_field ? "object" : kind_name(field.kind);
-}
-
-// Every argument names its types: clients send an argument without one as a string.
-Value::Map schema_of(const Tool& tool, const Field& field) {
-    Value::Map schema{{"description", std::string(field.help)},
-                      {"type", std::string(type_name(tool, field))}};
-    if (field.kind == Field::value && field.name != tool.object_field) {
-        schema["type"] = Value::List{"object", "array", "string", "number", "boolean", "null"};
-        schema["items"] = Value::Map{};  // some providers reject an array type without it
-    }
-    if (field.kind == Field::texts) schema["items"] = Value::Map{{"type", "string"}};
-    if (field.kind == Field::maps) schema["items"] = Value::Map{{"type", "object"}};
-    return schema;
-}
-
-Value::Map tool_document(const Tool& tool) {
-    Value::Map properties;
-    Value::List required;
-    for (const Field& field : tool.fields) {
-        properties.emplace(field.name, schema_of(tool, field));
-        if (field.need == Field::required) required.emplace_back(std::string(field.name));
-    }
-    Value::Map schema{{"type", "object"}, {"properties", std::move(properties)}};
-    if (!required.empty()) schema["required"] = std::move(required);
-    return {{"name", std::string(tool.name)},
-            {"description", std::string(tool.description)},
-            {"input_schema", std::move(schema)},
-            {"read_only", tool.effect == Tool::reads}};
-}
-
-// "state_get takes key (string): the name of the value".
-std::string tool_usage(const Tool& tool) {
-    std::string usage;
-    for (const Field& field : tool.fields) {
-        usage += fmt::format("{}{} ({}{}): {}", usage.empty() ? " takes " : "; ", field.name,
-                             type_name(tool, field),
-                             field.need == Field::required ? ", required" : "", field.help);
-    }
-    return std::string(tool.name) + (usage.empty() ? " takes no arguments" : usage);
-}
 
 bool is_about_arguments(const Error& error) {
     return error.name == "query_malformed" || error.name == "json_malformed";
@@ -127,10 +74,19 @@ std::string next_step(const Tool& tool, const Error& error) {
     return error.hint;
 }
 
-std::string names_of_tools() {
-    std::string names;
-    for (const Tool& tool : tools()) names += (names.empty() ? "" : ", ") + std::string(tool.name);
-    return names;
+Value::Map unknown_tool(const ToolRequest& request, bool exists) {
+    std::vector<std::string> names;
+    for (const std::string& skill : request.choice.skills) names.push_back(SkillTool{skill}.name());
+    for (const Tool& tool : tools()) {
+        if (request.choice.has(tool)) names.emplace_back(tool.name);
+    }
+    const std::string name = printable(request.tool);
+    const char* why = request.choice.read_only ? " in read-only mode" : "";
+    return refusal_document({ErrorCode::not_found, "tool_unknown",
+                             exists ? fmt::format("the tool {} is not enabled{}", name, why)
+                                    : "there is no tool " + name,
+                             "", Changed::no},
+                            fmt::format("the tools are {}", fmt::join(names, ", ")));
 }
 
 // Refuses a change of a name that belongs to Starling (I4).
@@ -160,7 +116,8 @@ bool decode_list(Value& value) {
     return text == nullptr || !(text->starts_with("[\"") || text->starts_with("['"));
 }
 
-// Decodes arrays and objects that arrived as strings, and rejects a non-object where one is needed.
+// Fills in defaults, decodes arrays and objects that arrived as strings, and rejects a non-object
+// where one is needed.
 Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
     const auto* map = given.as<Value::Map>();
     if (map == nullptr && !given.is_null()) {
@@ -168,7 +125,10 @@ Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
                        "the arguments must be a JSON object");
     }
     Value::Map arguments = map == nullptr ? Value::Map{} : *map;
-    for (const Field& field : tool.fields) {
+    for (const ToolField& field : tool.fields) {
+        if (!field.preset.is_null() && at(given, field.name).is_null()) {
+            arguments[std::string(field.name)] = field.preset;
+        }
         if (field.kind != Field::texts && field.kind != Field::maps) continue;
         const auto list = arguments.find(field.name);
         if (list == arguments.end() || decode_list(list->second)) continue;
@@ -188,7 +148,7 @@ Result<Value::Map> arguments_for(const Tool& tool, const Value& given) {
 
 // Where any JSON is allowed a string stays a string, but the model may not have meant that.
 std::string note_on_strings(const Tool& tool, const Value::Map& arguments) {
-    for (const Field& field : tool.fields) {
+    for (const ToolField& field : tool.fields) {
         const auto found = arguments.find(field.name);
         if (field.kind != Field::value || found == arguments.end()) continue;
         const bool is_decoded = field.name == "labels" || field.name == "bid";
@@ -211,55 +171,100 @@ std::string cause_of_call(const Served& served, const ToolRequest& request) {
     return cause.empty() ? current_context().traceparent : cause;
 }
 
+void run_tool(const Served& served, const Tool& tool, const ToolRequest& request,
+              const std::string& cause, const Exchange& exchange) {
+    if (const auto error = reserved_target(tool, request)) {
+        return exchange.reply(Value(refusal_document(*error, error->hint)));
+    }
+    ToolAnswer answer(tool, exchange, served.cut);
+    if (request.tool != tool.name) answer.expect_result();  // the tool of a skill
+    auto arguments = arguments_for(tool, request.arguments);
+    if (!arguments) return answer.refuse(arguments.error());
+    answer.set_note(note_on_strings(tool, *arguments));
+    ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
+                  request.agent, request.trace, request.session, answer,
+                  tool};
+    const TraceScope scope({cause, request.agent});
+    tool.handler(call);
+}
+
+// The call of a skill's tool is a call of task_offer.
+void run_skill_tool(const Served& served, const SkillTool& skill, ToolRequest request,
+                    const std::string& cause, const Exchange& exchange) {
+    const Value given = request.arguments.is_null() ? Value(Value::Map{}) : request.arguments;
+    const auto* map = given.as<Value::Map>();
+    if (map == nullptr || (skill.wraps() && map->size() > map->count("data"))) {
+        return exchange.reply(Value(refusal_document(
+            {ErrorCode::invalid, "query_malformed",
+             skill.wraps() ? "the arguments must be a JSON object whose only field is data"
+                           : "the arguments must be a JSON object",
+             "", Changed::no},
+            "call it again as its input schema says")));
+    }
+    request.arguments = Value::Map{
+        {"skill", skill.skill}, {"key", fresh_key("tool")}, {"data", skill.payload(*map)}};
+    run_tool(served, *std::ranges::find(tools(), "task_offer", &Tool::name), request, cause,
+             exchange);
+}
+
 }  // namespace
 
 void ToolAnswer::give(Value::Map document) const {
     cut_long_fields(document, *cut_);
     if (!note_.empty()) document["note"] = note_;
-    exchange_.reply(Value(text_document(std::move(document), false)));
+    const bool has_failed = expects_result_ && (document["state"] == Value("dead") ||
+                                                document["state"] == Value("cancelled"));
+    if (has_failed) document["next"] = "the skill gave no result; task_show lists its attempts";
+    exchange_.reply(Value(text_document(std::move(document), has_failed)));
 }
 
 void ToolAnswer::refuse(const Error& error, Value::Map now) const {
     exchange_.reply(Value(refusal_document(error, next_step(*tool_, error), std::move(now))));
 }
 
-std::span<const Tool> tools() {
-    static const std::vector<Tool> all = [] {
-        std::vector<Tool> joined;
-        for (const auto table : {state_tools(), act_tools(), task_tools(), mail_tools(),
-                                 mesh_tools(), event_tools(), cause_tools(), result_tools()}) {
-            joined.insert(joined.end(), table.begin(), table.end());
-        }
-        return joined;
-    }();
-    return all;
+void ToolAnswer::keep(Result<Watch> watch) const {
+    if (!watch) return refuse(watch.error());
+    const auto kept = std::make_shared<std::optional<Watch>>(std::move(*watch));
+    exchange_.when_abandoned([kept] { kept->reset(); });
 }
 
-Value::Map tools_document() {
-    Value::List items;
-    for (const Tool& tool : tools()) items.emplace_back(tool_document(tool));
-    return {{"items", std::move(items)}};
+std::uint32_t ToolCall::number(std::string_view name) {
+    const auto field = std::ranges::find(tool.fields, name, &ToolField::name);
+    STARLING_ASSERT(field != tool.fields.end());
+    const Range range = field->range.value_or(Range{0, UINT32_MAX});
+    return static_cast<std::uint32_t>(arguments.number(name, 0, range));
+}
+
+std::chrono::seconds ToolCall::seconds(std::string_view name) {
+    return std::chrono::seconds(number(name));
+}
+
+double ToolCall::real(std::string_view name) {
+    Value given = arguments.value(name);
+    if (const auto* text = given.as<std::string>()) given = json_value(*text).value_or(Value());
+    if (const auto* whole = given.as<std::int64_t>()) return static_cast<double>(*whole);
+    if (const auto* fraction = given.as<double>()) return *fraction;
+    arguments.fault(fmt::format("{} must be a number", name));
+    return 0;
 }
 
 void call_tool(const Served& served, const ToolRequest& request, const Exchange& exchange) {
+    const std::string cause = cause_of_call(served, request);
+    for (const std::string& skill : request.choice.skills) {
+        if (SkillTool{skill}.name() != request.tool) continue;
+        return find_skill_tools(
+            *served.node, {skill}, false, [served, request, cause, exchange](const auto& found) {
+                if (found) {
+                    return run_skill_tool(served, found->front(), request, cause, exchange);
+                }
+                exchange.reply(Value(refusal_document(found.error())));
+            });
+    }
     const auto tool = std::ranges::find(tools(), request.tool, &Tool::name);
-    if (tool == tools().end()) {
-        return exchange.reply(
-            Value(refusal_document({ErrorCode::not_found, "tool_unknown",
-                                    "there is no tool " + printable(request.tool), "", Changed::no},
-                                   "the tools are " + names_of_tools())));
+    if (tool == tools().end() || !request.choice.has(*tool)) {
+        return exchange.reply(Value(unknown_tool(request, tool != tools().end())));
     }
-    if (const auto error = reserved_target(*tool, request)) {
-        return exchange.reply(Value(refusal_document(*error, error->hint)));
-    }
-    ToolAnswer answer(*tool, exchange, served.cut);
-    auto arguments = arguments_for(*tool, request.arguments);
-    if (!arguments) return answer.refuse(arguments.error());
-    answer.set_note(note_on_strings(*tool, *arguments));
-    ToolCall call{*served.node,  served.taken,  served.acts,     Fields(std::move(*arguments)),
-                  request.agent, request.trace, request.session, answer};
-    const TraceScope cause({cause_of_call(served, request), request.agent});
-    tool->handler(call);
+    run_tool(served, *tool, request, cause, exchange);
 }
 
 Value::Map refusal_document(const Error& error, const std::string& next, Value::Map now) {

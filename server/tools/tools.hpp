@@ -2,17 +2,19 @@
 //
 //   {arguments, agent} ──call_tool──> the row of this name ──its handler──> {text, is_error}
 //
-// Each row stands beside its handler, in a table for each file; tools.cpp joins them.  GET and POST
-// of /v1/tools (routes_tools.cpp), `starling mcp` and the Python client are made from the rows.
+// Each row stands beside its handler, in a table for each group; tool_choice.cpp joins them.
+// The routes of /v1/tools (routes_tools.cpp), `starling mcp` and the Python client use the rows.
 //
 // Invariants:
 //   I1  Every call is answered once, with the JSON text of what a model needs and no more.
 //   I2  A failure is an answer, too: the error's name, what is there now, and the next step in
 //       terms of these tools.
-//   I3  All rows together have at most 20 KiB as JSON: each conversation of a model carries them.
+//   I3  The names, descriptions and input schemas of the default groups have at most 20 KiB as
+//       JSON: each conversation of a model carries them.
 //   I4  No tool changes a key or lease under starling/. ToolRequest::allow_policy makes an
 //       exception for the keys of the policy and of contracts.
 //   I5  A field of a result that is too long for a model is truncated; result_read has the rest.
+//   I6  A successful result matches the output schema of its tool, also when it is truncated.
 //
 // Not thread safe, as server/routes/routes.hpp.
 #pragma once
@@ -25,8 +27,10 @@
 #include <starling/node.hpp>
 #include <starling/value.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -39,8 +43,38 @@ namespace starling::cli {
 
 inline constexpr std::size_t tool_rows_bytes = 20 * 1024;
 inline constexpr std::uint64_t tool_wait_seconds_max = 50;  // many clients give up after 60
+inline constexpr std::int64_t tool_brief_wait_seconds = 4;  // and some after 5
 
 struct Tool;
+
+// An argument of a tool. Its schema, its default and the check of its range all come from here.
+struct ToolField {
+    std::string_view name;
+    std::string_view help;
+    Field::Kind kind = Field::text;
+    Field::Need need = Field::optional;
+    std::string_view type{};  // in the notation of Tool::output, where `kind` is not precise enough
+    std::optional<Range> range{};
+    Value preset{};  // replaces an argument that is absent or null
+};
+
+[[nodiscard]] inline ToolField ranged(std::string_view name, std::string_view help, Range range,
+                                      Value preset = {}) {
+    return {name, help, Field::number, Field::optional, {}, range, std::move(preset)};
+}
+
+[[nodiscard]] inline ToolField wait_argument(std::string_view help, std::int64_t seconds) {
+    return ranged("wait_seconds", help, {0, tool_wait_seconds_max}, seconds);
+}
+
+[[nodiscard]] inline ToolField one_of(std::string_view name, std::string_view help,
+                                      std::string_view choices) {
+    return {.name = name, .help = help, .type = choices};
+}
+
+[[nodiscard]] inline ToolField cursor_argument() {
+    return {"after", "cursor: more_after of the previous page"};
+}
 
 // Where the answer of one call goes.  Copyable; all but the first answer is dropped.
 class ToolAnswer {
@@ -50,6 +84,9 @@ public:
 
     // Adds a `note` to a successful result.
     void set_note(std::string note) { note_ = std::move(note); }
+
+    // Marks the result as an error if it shows a task that has ended without a result.
+    void expect_result() { expects_result_ = true; }
 
     void give(Value::Map document) const;
 
@@ -66,6 +103,19 @@ public:
         });
     }
 
+    // The same for a call that ends in the node when the model's client disconnects.
+    template <class T, class Show>
+    void give_while_connected(Node& node, calls::Request<T> request, Show show) const {
+        keep(node.follow(calls::Stream<T>{std::move(request.call), std::move(request.read)},
+                         [answer = *this, show](const Result<T>& result) {
+                             if (result) return answer.give(Value::Map(show(*result)));
+                             answer.refuse(result.error());
+                         }));
+    }
+
+    // Ends the call of a Watch when the client has been answered, or disconnects.
+    void keep(Result<Watch> watch) const;
+
     [[nodiscard]] const Exchange& exchange() const { return exchange_; }
 
     [[nodiscard]] const CutResults& cut_results() const { return *cut_; }
@@ -75,6 +125,7 @@ private:
     Exchange exchange_;
     std::shared_ptr<CutResults> cut_;
     std::string note_;
+    bool expects_result_ = false;
 };
 
 // A call on its way: handlers take the arguments first, then ask arguments.error().
@@ -87,6 +138,14 @@ struct ToolCall {
     std::string trace;    // W3C trace id or traceparent; may be empty
     std::string session;  // of its /v1/session, if it has one
     ToolAnswer answer;
+    const Tool& tool;
+
+    // An argument that has a range in the tool's row; 0 if it is absent and has no default.
+    [[nodiscard]] std::uint32_t number(std::string_view name);
+    [[nodiscard]] std::chrono::seconds seconds(std::string_view name);
+
+    // An argument that is any number, or the text of one.
+    [[nodiscard]] double real(std::string_view name);
 };
 
 struct Tool {
@@ -96,26 +155,88 @@ struct Tool {
     std::string_view description;
     Effect effect{};
     void (*handler)(ToolCall& call) = nullptr;
-    std::vector<Field> fields{};
+    // The members of a result, separated by spaces: NAME, NAME:TYPE, or NAME?:TYPE if it may be
+    // absent. TYPE is string (the default), int, number, bool, null, object, any, {a,b} for one of
+    // these strings, [TYPE] for an array, or (MEMBERS) for an object.
+    std::string output{};
+    std::vector<ToolField> fields{};
     std::string_view target_field{};  // the field that names the key or lease that it changes
     std::string_view object_field{};  // a field of kind `value` that takes only a JSON object
+    std::string_view group{};         // set by tools()
 };
 
-// The tables, one a file.
-[[nodiscard]] std::span<const Tool> state_tools();   // tools_state.cpp
-[[nodiscard]] std::span<const Tool> event_tools();   // tools_events.cpp
-[[nodiscard]] std::span<const Tool> result_tools();  // tools_results.cpp
-[[nodiscard]] std::span<const Tool> act_tools();     // tools_acts.cpp
-[[nodiscard]] std::span<const Tool> task_tools();    // tools_tasks.cpp
-[[nodiscard]] std::span<const Tool> mail_tools();    // tools_mail.cpp
-[[nodiscard]] std::span<const Tool> mesh_tools();    // tools_mesh.cpp
-[[nodiscard]] std::span<const Tool> cause_tools();   // tools_causes.cpp
+// The tables, one for each group.
+[[nodiscard]] std::span<const Tool> state_tools();     // tools_state.cpp
+[[nodiscard]] std::span<const Tool> search_tools();    // tools_state.cpp
+[[nodiscard]] std::span<const Tool> event_tools();     // tools_events.cpp
+[[nodiscard]] std::span<const Tool> result_tools();    // tools_results.cpp
+[[nodiscard]] std::span<const Tool> act_tools();       // tools_acts.cpp
+[[nodiscard]] std::span<const Tool> claim_tools();     // tools_acts.cpp
+[[nodiscard]] std::span<const Tool> task_tools();      // tools_tasks.cpp
+[[nodiscard]] std::span<const Tool> work_tools();      // tools_tasks.cpp
+[[nodiscard]] std::span<const Tool> mail_tools();      // tools_mail.cpp
+[[nodiscard]] std::span<const Tool> mesh_tools();      // tools_mesh.cpp
+[[nodiscard]] std::span<const Tool> lease_tools();     // tools_mesh.cpp
+[[nodiscard]] std::span<const Tool> cause_tools();     // tools_causes.cpp
+[[nodiscard]] std::span<const Tool> sql_tools();       // tools_context.cpp
+[[nodiscard]] std::span<const Tool> mark_tools();      // tools_context.cpp
+[[nodiscard]] std::span<const Tool> feature_tools();   // tools_context.cpp
+[[nodiscard]] std::span<const Tool> ask_tools();       // tools_asks.cpp
+[[nodiscard]] std::span<const Tool> human_tools();     // tools_asks.cpp
+[[nodiscard]] std::span<const Tool> vote_tools();      // tools_votes.cpp
+[[nodiscard]] std::span<const Tool> limit_tools();     // tools_limits.cpp
+[[nodiscard]] std::span<const Tool> schedule_tools();  // tools_schedules.cpp
+[[nodiscard]] std::span<const Tool> pause_tools();     // tools_schedules.cpp
 
 // All of them, in the order in which a model reads them.
 [[nodiscard]] std::span<const Tool> tools();
 
-// {items: each {name, description, input_schema, read_only}}; the schema is JSON Schema.
-[[nodiscard]] Value::Map tools_document();
+// The tools that a host gives to its model (tool_choice.cpp). Without groups and skills, they are
+// those of the default groups. result_read is always one of them, and so is task_show with skills.
+struct ToolChoice {
+    std::vector<std::string> groups{};  // names of groups or single tools, "default" or "all"
+    std::vector<std::string> skills{};  // each becomes a tool
+    bool read_only = false;
+
+    [[nodiscard]] bool has(const Tool& tool) const;
+
+    // tool_unknown for a name in `groups`; invalid if the skills cannot be tools.
+    [[nodiscard]] std::optional<Error> fault() const;
+};
+
+// What the mesh knows about a skill that is a tool (tools_skills.cpp).
+struct SkillTool {
+    std::string skill;
+    std::string description{};
+    Value contract{};  // the JSON Schema of its payloads; null if there is none
+
+    // A name that model providers accept, and that no built-in tool has.
+    [[nodiscard]] std::string name() const;
+
+    // Whether the payload is the argument `data`. Otherwise the arguments are the payload.
+    [[nodiscard]] bool wraps() const;
+    [[nodiscard]] Value::Map input_schema() const;
+
+    // Drops the optional arguments that are null but may not be, and decodes the arrays and objects
+    // that arrived as strings.
+    [[nodiscard]] Value payload(Value::Map arguments) const;
+};
+
+// Contracts come from the policy, and descriptions from the connected workers. Without `describe`,
+// other nodes are asked only if the caller may not read the policy.
+void find_skill_tools(Node& node, const std::vector<std::string>& skills, bool describe,
+                      std::function<void(const Result<std::vector<SkillTool>>&)> then);
+
+// {items: each {name, description, input_schema, output_schema, read_only, group}}. The item of a
+// skill also has {skill, wraps}. A chosen skill that `known` lacks takes any data.
+[[nodiscard]] Value::Map tools_document(const ToolChoice& choice = {},
+                                        std::span<const SkillTool> known = {});
+
+// JSON Schemas and their text form (tool_schemas.cpp).
+[[nodiscard]] Value::Map input_schema_of(const Tool& tool);
+[[nodiscard]] Value::Map output_schema_of(const Tool& tool);
+[[nodiscard]] Value::Map schema_of_any_json();
+[[nodiscard]] std::string tool_usage(const Tool& tool);
 
 // A call of a model.
 struct ToolRequest {
@@ -125,6 +246,7 @@ struct ToolRequest {
     std::string trace{};
     std::string session{};
     bool allow_policy = false;  // set by the host of the model, never by the model
+    ToolChoice choice{};        // likewise; a call of any other tool is refused
 };
 
 // Calls the tool.  A name that there is not, and arguments that do not fit, are answers that a
@@ -144,5 +266,24 @@ void cut_long_fields(Value::Map& document, CutResults& results);
 
 // Puts a value into an item of a list.  Of a long one only the beginning, with its size in `bytes`.
 void put_cut(Value::Map& item, const Value& value);
+
+// Omits an empty text, which would only cost tokens.
+inline void put_text(Value::Map& item, const char* name, const std::string& text) {
+    if (!text.empty()) item[name] = text;
+}
+
+template <class Item, class Show>
+[[nodiscard]] Value::List shown_each(const std::vector<Item>& items, Show show) {
+    Value::List shown;
+    for (const Item& item : items) shown.emplace_back(show(item));
+    return shown;
+}
+
+template <class Page>
+[[nodiscard]] Value::Map shown_page(const Page& page, Value::List items) {
+    Value::Map shown{{"items", std::move(items)}};
+    if (page.more) shown["more_after"] = page.last;
+    return shown;
+}
 
 }  // namespace starling::cli

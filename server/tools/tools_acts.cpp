@@ -14,8 +14,6 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::uint64_t act_wait_seconds = 20;
-
 // A model that waits for a lock.
 struct LockCaller {
     Node& node;
@@ -131,8 +129,7 @@ void begin_act(ToolCall& call) {
     Fields& in = call.arguments;
     const std::string key = in.required("key");
     ActOptions options{call.agent, in.required("action"), call.trace};
-    options.wait = std::chrono::seconds(
-        in.number("wait_seconds", act_wait_seconds, {0, tool_wait_seconds_max}));
+    options.wait = call.seconds("wait_seconds");
     options.id = random_name();
     if (const auto error = in.error()) return call.answer.refuse(*error);
     hold_for_model(call, options.id, key, calls::act(key, options));
@@ -213,23 +210,29 @@ const std::vector<Tool> act_tool_table{
      "other agent can act on it until you call act_end. Returns its value and a handle.",
      Tool::changes,
      begin_act,
+     "handle record:any unfinished?:[object] next?",
      {{"key", "the strict key", Field::text, Field::required},
       {"action", "what you are going to do, in a word or two", Field::text, Field::required},
-      {"wait_seconds", "how long to wait for access, up to 50; default 20", Field::number}},
+      wait_argument("how long to wait for access", 20)},
      "key"},
     {"act_end",
      "Ends an act from act_begin and writes its result.",
      Tool::changes,
      end_model_act,
+     "ended:bool version",
      {{"handle", "from act_begin", Field::text, Field::required},
       {"set", "fields of the value to write, as an object; null removes one", Field::value},
       {"failed", "true if the action failed; nothing is written", Field::flag}},
      {},
      "set"},
+};
+
+const std::vector<Tool> claim_tool_table{
     {"claim_acquire",
      "Locks files before you edit them, until claim_release. Fails if another agent claimed one.",
      Tool::changes,
      acquire_model_claim,
+     "handle agent patterns:[string] reason? project?",
      {{"patterns", "files, or FOLDER/** for a tree", Field::texts, Field::required},
       {"reason", "shown to other agents"},
       {"folder", "absolute path that patterns are relative to"},
@@ -238,11 +241,13 @@ const std::vector<Tool> act_tool_table{
      "Releases a claim, so that other agents can edit its files.",
      Tool::changes,
      release_model_claim,
+     "released:bool",
      {{"handle", "from claim_acquire", Field::text, Field::required}}},
     {"claim_list",
      "Lists claimed files and their holders.",
      Tool::reads,
      list_model_claims,
+     "items:[(agent patterns:[string] reason? project?)]",
      {{"project", "only this project"}}},
 };
 
@@ -250,6 +255,10 @@ const std::vector<Tool> act_tool_table{
 
 std::span<const Tool> act_tools() {
     return act_tool_table;
+}
+
+std::span<const Tool> claim_tools() {
+    return claim_tool_table;
 }
 
 }  // namespace starling::cli

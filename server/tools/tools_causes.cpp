@@ -49,6 +49,8 @@ const std::vector<Tool> cause_tool_table{
      "Lists the steps that led to something, causes first: which agent did what, and why.",
      Tool::reads,
      tell_why,
+     "steps:[(at what agent? reason? detail? on_stale_state?:bool)] omitted?:int why? "
+     "complete?:bool",
      {{"thing", "a key, or the id of a task, event or message", Field::text, Field::required}}},
 };
 

@@ -9,8 +9,6 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::uint64_t tool_events_max = 200;
-constexpr std::uint64_t tool_events_by_default = 20;
 constexpr std::uint32_t empty_pages_max = 256;  // that one call skips
 
 void publish_tool_event(ToolCall& call) {
@@ -66,9 +64,8 @@ void list_tool_events(ToolCall& call) {
     }
     if (in.has("from") && !query.after.empty()) in.fault("give either from or after");
     if (query.after.empty()) query.since_ms = in.has("from") ? moment_in(in, "from") : 0;
-    query.max =
-        static_cast<std::uint32_t>(in.number("max", tool_events_by_default, {1, tool_events_max}));
-    query.wait = std::chrono::seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
+    query.max = call.number("max");
+    query.wait = call.seconds("wait_seconds");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     give_first_events(call.node, call.answer, query, 0);
 }
@@ -78,6 +75,7 @@ const std::vector<Tool> event_tool_table{
      "Publishes an event: a fact that any agent can read or subscribe to.",
      Tool::changes,
      publish_tool_event,
+     "id",
      {{"type", "such as order.paid", Field::text, Field::required},
       {"data", "any JSON up to 1 MiB", Field::value},
       {"subject", "what it is about; events with one subject are handled in order"},
@@ -87,11 +85,12 @@ const std::vector<Tool> event_tool_table{
      "Lists events, oldest first. Pass the returned after to get only newer ones.",
      Tool::reads,
      list_tool_events,
+     "items:[(type id data:any age subject? agent?)] after more:bool",
      {{"type", "a type, or a pattern such as order.*; default all"},
       {"from", "start (default), now, or a time such as 10:00"},
       {"after", "cursor from the previous call"},
-      {"max", "page size, 1 to 200; default 20", Field::number},
-      {"wait_seconds", "how long to wait if there is none, 0 to 50; default 0", Field::number}}},
+      ranged("max", "page size", {1, 200}, 20),
+      wait_argument("how long to wait if there is none", 0)}},
 };
 
 }  // namespace

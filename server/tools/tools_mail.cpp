@@ -53,7 +53,7 @@ void send_as_model(ToolCall& call) {
 void list_for_model(ToolCall& call) {
     Fields& in = call.arguments;
     MailQuery query{call.agent, true, in.text("after"), messages_shown};
-    query.wait = std::chrono::seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
+    query.wait = call.seconds("wait_seconds");
     if (refuses_mail_call(call)) return;
     call.answer.give(call.node.ask(calls::list_messages(query)), [](const MailPage& page) {
         Value::List items;
@@ -83,14 +83,16 @@ void acknowledge_as_model(ToolCall& call) {
     call.answer.give(call.node.ask(calls::acknowledge_message(name, reply)), message_head);
 }
 
-constexpr Field message_id_field{"id", "message id", Field::text, Field::required};
-constexpr Field message_sender_field{"sender", "only if ids collide"};
+const std::string message_members = "id sender age state reply_to? failure?";
+const ToolField message_id_field{"id", "message id", Field::text, Field::required};
+const ToolField message_sender_field{"sender", "only if ids collide"};
 
 const std::vector<Tool> mail_tool_table{
     {"mail_send",
      "Sends a message to an agent. It is stored until the agent reads it.",
      Tool::changes,
      send_as_model,
+     "id",
      {{"to", "agent name", Field::text, Field::required},
       {"value", "the message", Field::value, Field::required},
       {"id", "idempotency key"}}},
@@ -98,17 +100,20 @@ const std::vector<Tool> mail_tool_table{
      "Lists your unread messages, including replies. Call mail_ack for each.",
      Tool::reads,
      list_for_model,
-     {{"wait_seconds", "how long to wait for one, 0 to 50; default 0", Field::number},
+     "items:[(value:any bytes?:int " + message_members + ")] more_after?",
+     {wait_argument("how long to wait for one", 0),
       {"after", "cursor: more_after of the previous page"}}},
     {"mail_show",
      "Returns a whole message and its state, such as whether one that you sent was read.",
      Tool::reads,
      show_to_model,
+     "to value:any " + message_members,
      {message_id_field, {"to", "only if ids collide"}, message_sender_field}},
     {"mail_ack",
      "Marks one of your messages as read, and optionally replies to its sender.",
      Tool::changes,
      acknowledge_as_model,
+     message_members,
      {message_id_field, {"reply", "your reply", Field::value}, message_sender_field}},
 };
 

@@ -11,10 +11,8 @@
 namespace starling::cli {
 namespace {
 
-using std::chrono::seconds;
-
 constexpr std::uint32_t members_shown = 100;
-constexpr std::uint64_t term_seconds = 120;  // a model thinks for long between two calls
+constexpr std::int64_t term_seconds = 120;  // a model thinks for long between two calls
 constexpr std::uint64_t term_seconds_max = 3600;
 
 Value::Map shown_mesh(const Status& status, const MemberPage& page) {
@@ -132,8 +130,8 @@ void acquire(ToolCall& call) {
     const std::string name = in.required("name");
     LeaseOptions options;
     options.holder = call.agent;
-    options.term = seconds(in.number("seconds", term_seconds, {1, term_seconds_max}));
-    options.wait = seconds(in.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
+    options.term = call.seconds("seconds");
+    options.wait = call.seconds("wait_seconds");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     answer_lease_call(
         call.answer, name, call.node.lease_await(name, options),
@@ -147,7 +145,7 @@ void renew(ToolCall& call) {
     const std::string name = in.required("name");
     const std::uint64_t fence = in.number("fence", 0);
     if (!in.has("fence")) in.fault("the field fence is missing");
-    const seconds term(in.number("seconds", 0, {0, term_seconds_max}));
+    const auto term = call.seconds("seconds");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     answer_lease_call(call.answer, name, call.node.lease_renew(name, fence, term));
 }
@@ -161,39 +159,49 @@ void release(ToolCall& call) {
     answer_lease_call(call.answer, name, call.node.lease_release(name, fence));
 }
 
-constexpr Field lease_field{"name", "lease name, such as deploy", Field::text, Field::required};
-constexpr Field held_fence_field{"fence", "fencing token from lease_acquire", Field::number,
+constexpr const char* lease_members = "name held:bool fence?:int yours_for?";
+const ToolField lease_field{"name", "lease name, such as deploy", Field::text, Field::required};
+const ToolField held_fence_field{"fence", "fencing token from lease_acquire", Field::number,
                                  Field::required};
 
 const std::vector<Tool> mesh_tool_table{
     {"mesh_status", "Lists the nodes of the mesh and whether each is alive.", Tool::reads,
-     tell_mesh},
+     tell_mesh,
+     "mesh ready:bool alive:int dead:int members:[(id state name? self?:bool)] "
+     "members_left_out?:bool"},
     {"agent_list",
      "Lists connected agents and their skills for task_offer, with descriptions and labels.",
      Tool::reads,
      list_attached,
+     "items:[(agent node skills:[string] workers?:[(skill description? labels?:object "
+     "data_schema_key? result_schema_key? reliability?:number breaker?)])] more_after? "
+     "partial?:bool",
      {{"after", "cursor: more_after of the previous page"}}},
+};
+
+const std::vector<Tool> lease_tool_table{
     {"lease_acquire",
      "Acquires a lease: a named lock that expires. Use it before work that must be exclusive. "
      "Fails while another agent holds it.",
      Tool::changes,
      acquire,
-     {lease_field,
-      {"seconds", "lease duration, 1 to 3600; default 120", Field::number},
-      {"wait_seconds", "how long to wait for it, 0 to 50; default 0", Field::number}},
+     lease_members,
+     {lease_field, ranged("seconds", "lease duration", {1, term_seconds_max}, term_seconds),
+      wait_argument("how long to wait for it", 0)},
      "name"},
     {"lease_renew",
      "Extends a lease that you hold. Call it before the lease expires.",
      Tool::changes,
      renew,
-     {lease_field,
-      held_fence_field,
-      {"seconds", "new duration from now, 1 to 3600; default unchanged", Field::number}},
+     lease_members,
+     {lease_field, held_fence_field,
+      ranged("seconds", "new duration from now; default unchanged", {0, term_seconds_max})},
      "name"},
     {"lease_release",
      "Releases a lease that you hold, so that others can acquire it.",
      Tool::changes,
      release,
+     lease_members,
      {lease_field, held_fence_field},
      "name"},
 };
@@ -202,6 +210,10 @@ const std::vector<Tool> mesh_tool_table{
 
 std::span<const Tool> mesh_tools() {
     return mesh_tool_table;
+}
+
+std::span<const Tool> lease_tools() {
+    return lease_tool_table;
 }
 
 }  // namespace starling::cli

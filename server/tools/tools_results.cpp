@@ -64,8 +64,9 @@ const std::vector<Tool> result_tool_table{
      "Reads the next piece of a result that says it was truncated.",
      Tool::reads,
      read_result_on,
+     "text bytes:int next?",
      {{"handle", "from the truncated result", Field::text, Field::required},
-      {"offset", "the byte at which to start; default 0", Field::number}}},
+      {.name = "offset", .help = "the first byte", .kind = Field::number, .preset = 0}}},
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include "server/common/json.hpp"
 #include "server/common/words.hpp"
 #include "server/tools/tools.hpp"
+#include <starling/search.hpp>
 
 #include <fmt/format.h>
 
@@ -12,10 +13,7 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::uint64_t entries_listed_max = 200;
-constexpr std::uint64_t entries_listed = 50;
-constexpr std::uint64_t told_changes_max = 32;
-constexpr std::uint64_t told_changes_unless_told = 10;
+constexpr std::uint64_t ttl_seconds_max = 3650ULL * 86'400;
 
 WriteOptions signed_by(ToolCall& call) {
     return {.agent = call.agent, .reason = call.arguments.text("reason"), .trace = call.trace};
@@ -42,6 +40,7 @@ Value::Map whole_entry(const Entry& entry) {
         shown["siblings"] = Value::List(entry.values);
     }
     if (entry.conflicted) shown["conflicted"] = true;
+    if (entry.expires_ms != 0) shown["expires_at"] = time_text(entry.expires_ms);
     return shown;
 }
 
@@ -50,6 +49,7 @@ Value::Map listed_entry(const Entry& entry) {
     put_cut(shown, entry.value());
     put_type(shown, entry.type);
     put_origin(shown, entry);
+    if (entry.expires_ms != 0) shown["expires_at"] = time_text(entry.expires_ms);
     return shown;
 }
 
@@ -59,6 +59,7 @@ Value::Map past_change(const PastChange& change) {
     const bool valued = change.action != WriteAction::add && change.action != WriteAction::erase;
     if (valued && !change.value_gone) put_cut(shown, change.value);
     if (change.value_gone) shown["value_gone"] = true;
+    if (change.expired) shown["expired"] = true;
     put_origin(shown, change);
     return shown;
 }
@@ -147,6 +148,7 @@ void set_value(ToolCall& call) {
     Fields& in = call.arguments;
     WriteStep step = WriteStep::set(in.required("key"), in.required_value("value"));
     if (in.has("if_version")) step.if_version = in.text("if_version");
+    if (in.has("ttl_seconds")) step.ttl = call.seconds("ttl_seconds");
     const WriteOptions options = signed_by(call);
     if (const auto error = in.error()) return call.answer.refuse(*error);
     if (!begins_as_object(step.value) && !json_in_string(step.value)) {
@@ -169,6 +171,7 @@ void patch_value(ToolCall& call) {
     Fields& in = call.arguments;
     WriteStep step = WriteStep::patch(in.required("key"), in.required_value("changes"));
     if (in.has("if")) step.condition = in.text("if");
+    if (in.has("ttl_seconds")) step.ttl = call.seconds("ttl_seconds");
     const WriteOptions options = signed_by(call);
     if (const auto error = in.error()) return call.answer.refuse(*error);
     call.node.get(step.key).then(
@@ -224,13 +227,16 @@ void add_value(ToolCall& call) {
 void list_values(ToolCall& call) {
     const std::string prefix = call.arguments.text("prefix");
     const std::string after = call.arguments.text("after");
-    const std::uint64_t max = call.arguments.number("max", entries_listed, {1, entries_listed_max});
+    const std::uint32_t max = call.number("max");
+    const ListOptions options{.reverse = call.arguments.flag("reverse"),
+                              .keys_only = call.arguments.flag("keys_only")};
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
-    call.answer.give(call.node.list(prefix, after, static_cast<std::uint32_t>(max)),
-                     [](const EntryPage& page) {
+    call.answer.give(call.node.ask(calls::list(prefix, after, max, options)),
+                     [options](const EntryPage& page) {
                          Value::List items;
                          for (const Entry& entry : page.entries) {
-                             items.emplace_back(listed_entry(entry));
+                             items.emplace_back(options.keys_only ? Value::Map{{"key", entry.key}}
+                                                                  : listed_entry(entry));
                          }
                          Value::Map shown{{"items", std::move(items)}};
                          if (page.more) shown["more_after"] = page.last;
@@ -241,55 +247,109 @@ void list_values(ToolCall& call) {
 void tell_history(ToolCall& call) {
     const std::string key = call.arguments.required("key");
     const std::string after = call.arguments.text("after");
-    const std::uint64_t max =
-        call.arguments.number("max", told_changes_unless_told, {1, told_changes_max});
+    const std::uint32_t max = call.number("max");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
-    call.answer.give(call.node.history(key, after, static_cast<std::uint32_t>(max)),
-                     [key](const HistoryPage& page) {
-                         Value::List items;
-                         for (const PastChange& change : page.changes) {
-                             items.emplace_back(past_change(change));
-                         }
-                         Value::Map shown{{"key", key}, {"items", std::move(items)}};
-                         if (page.more) shown["more_after"] = page.last;
-                         return shown;
-                     });
+    call.answer.give(call.node.history(key, after, max), [key](const HistoryPage& page) {
+        Value::List items;
+        for (const PastChange& change : page.changes) {
+            items.emplace_back(past_change(change));
+        }
+        Value::Map shown{{"key", key}, {"items", std::move(items)}};
+        if (page.more) shown["more_after"] = page.last;
+        return shown;
+    });
 }
 
-constexpr Field reason_field{"reason", "your reason, shown to people and other agents"};
-constexpr Field more_field{"after", "cursor: more_after of the previous page"};
+void give_similar(Node& node, const ToolAnswer& answer, const std::string& prefix,
+                  const Value& vector, const SearchOptions& options) {
+    answer.give_while_connected(
+        node, calls::search(prefix, vector, options), [](const SearchHits& hits) {
+            Value::List items;
+            for (const SearchHit& hit : hits.items) {
+                Value::Map item = listed_entry(hit.entry);
+                item["score"] = hit.score;
+                items.emplace_back(std::move(item));
+            }
+            return Value::Map{{"items", std::move(items)}, {"exact", hits.exact}};
+        });
+}
+
+// A model cannot compute an embedding, so it may name a key that has one.
+void search_similar(ToolCall& call) {
+    Fields& in = call.arguments;
+    const std::string prefix = in.required("prefix");
+    const Value vector = in.value("vector");
+    const std::string like = in.text("like");
+    const std::string field = in.text("field");
+    if (vector.is_null() == like.empty()) in.fault("give either vector or like");
+    const SearchOptions options{.k = call.number("k"), .where = in.text("where")};
+    if (const auto error = in.error()) return call.answer.refuse(*error);
+    if (like.empty()) return give_similar(call.node, call.answer, prefix, vector, options);
+    call.node.get(like).then([&node = call.node, answer = call.answer, prefix, like, field,
+                              options](const Result<EntryPage>& page) {
+        if (!page) return answer.refuse(page.error());
+        const Value value = page->entries.empty() ? Value() : page->entries.front().value();
+        if (!at(value, field).is_null()) {
+            return give_similar(node, answer, prefix, at(value, field), options);
+        }
+        answer.refuse({ErrorCode::invalid, "invalid",
+                       fmt::format("there is no value with the field {} under {}", printable(field),
+                                   printable(like)),
+                       "pass a key that holds a vector as like, and its field as field",
+                       Changed::no});
+    });
+}
+
+const std::string origin_members = "agent? reason? age?";
+const std::string cut_members = "value?:any bytes?:int ";
+const std::string optional_entry_members =
+    "value?:any version? type? siblings?:[any] conflicted?:bool expires_at? " + origin_members;
+const std::string entry_members = "key " + optional_entry_members;
+
+const ToolField ttl_argument =
+    ranged("ttl_seconds", "the value expires after this time", {1, ttl_seconds_max});
+const ToolField reason_field{"reason", "your reason, shown to people and other agents"};
+const ToolField more_field{"after", "cursor: more_after of the previous page"};
 
 const std::vector<Tool> state_tool_table{
     {"state_get",
      "Reads a value, with its author, reason and age. All agents share these values.",
      Tool::reads,
      get_value,
+     "key items?:[(" + entry_members + ")] " + optional_entry_members,
      {{"key", "a path such as price/sku-1", Field::text, Field::required}}},
     {"state_list",
      "Lists shared values by key prefix. Long values are truncated; state_get reads them in full.",
      Tool::reads,
      list_values,
+     "items:[(key type? expires_at? " + cut_members + origin_members + ")] more_after?",
      {{"prefix", "key prefix, such as price/; omit for all keys"},
-      {"max", "page size, 1 to 200; default 50", Field::number},
+      ranged("max", "page size", {1, 200}, 50),
+      {"reverse", "list the last key first", Field::flag},
+      {"keys_only", "omit the values", Field::flag},
       more_field}},
     {"state_set",
      "Sets a value that all agents can read. The last write wins: when changing a value that you "
      "read, pass its version to avoid overwriting another agent's change.",
      Tool::changes,
      set_value,
+     "key version",
      {{"key", "a path of 1 to 256 bytes such as price/sku-1", Field::text, Field::required},
       {"value", "any JSON up to 1 MiB; pass an object, not a JSON string", Field::value,
        Field::required},
       {"if_version", "write only if the key still has this version from state_get"},
+      ttl_argument,
       reason_field},
      "key"},
     {"state_patch",
      "Changes some fields of a shared object and keeps the others.",
      Tool::changes,
      patch_value,
+     "key version",
      {{"key", "the key", Field::text, Field::required},
       {"changes", "the new fields; null removes a field", Field::value, Field::required},
       {"if", "write only if the value meets this condition, such as .left > 3"},
+      ttl_argument,
       reason_field},
      "key",
      "changes"},
@@ -298,6 +358,7 @@ const std::vector<Tool> state_tool_table{
      "Concurrent additions are never lost.",
      Tool::changes,
      add_value,
+     "key " + optional_entry_members,
      {{"key", "the name of the counter or set", Field::text, Field::required},
       {"amount", "for a counter: a whole number, negative to subtract", Field::number},
       {"element", "for a set: any JSON", Field::value},
@@ -307,6 +368,7 @@ const std::vector<Tool> state_tool_table{
      "Deletes a shared value, or one element of a shared set.",
      Tool::changes,
      delete_value,
+     "key version",
      {{"key", "the key", Field::text, Field::required},
       {"element", "the set element to remove; omit to delete the whole value", Field::value},
       reason_field},
@@ -315,12 +377,33 @@ const std::vector<Tool> state_tool_table{
      "Lists who changed a shared value, how, when and why, newest first.",
      Tool::reads,
      tell_history,
+     "key items:[(action amount?:int value_gone?:bool expired?:bool " + cut_members +
+         origin_members + ")] more_after?",
      {{"key", "the key", Field::text, Field::required},
-      {"max", "number of changes, 1 to 32; default 10", Field::number},
+      ranged("max", "number of changes", {1, 32}, 10),
       more_field}},
 };
 
+const std::vector<Tool> search_tool_table{
+    {"search",
+     "Finds the shared values whose vectors are most similar to a vector, or to that of a key, "
+     "best first. The policy must define a vector field for the prefix.",
+     Tool::reads,
+     search_similar,
+     "items:[(key score:number type? expires_at? " + cut_members + origin_members + ")] exact:bool",
+     {{"prefix", "key prefix, such as memory/", Field::text, Field::required},
+      {.name = "vector", .help = "an embedding", .kind = Field::maps, .type = "[number]"},
+      {"like", "instead of vector: a key whose vector is used"},
+      {.name = "field", .help = "the field of like that holds its vector", .preset = "embedding"},
+      ranged("k", "number of results", {1, 100}, 10),
+      {"where", "only values that meet this condition, such as .year >= 2020"}}},
+};
+
 }  // namespace
+
+std::span<const Tool> search_tools() {
+    return search_tool_table;
+}
 
 std::span<const Tool> state_tools() {
     return state_tool_table;

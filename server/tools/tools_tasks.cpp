@@ -18,14 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::uint64_t offer_wait_seconds = 10;  // unless told
-constexpr std::uint64_t take_wait_seconds = 20;
-constexpr std::uint64_t bid_seconds_max = 30;
-constexpr std::uint64_t hold_seconds = 600;
-constexpr std::uint64_t hold_seconds_max = 86'400;
 constexpr std::uint64_t deadline_seconds_max = 30ULL * 86'400;
-constexpr std::uint64_t listed_tasks_max = 100;
-constexpr std::uint64_t listed_tasks = 20;
 constexpr std::size_t shown_steps_max = 20;  // the latest ones
 constexpr std::chrono::minutes decline_lasts{1};
 constexpr const char* declined_before = "it has declined this task before";
@@ -126,7 +119,7 @@ TaskOffer auction_arguments(ToolCall& call) {
     task.require = in.text("require");
     const std::string prefer = in.text("prefer");
     if (!prefer.empty()) task.prefer = json_in_string(prefer).value_or(prefer);
-    task.bid_within = std::chrono::seconds(in.number("bid_seconds", 0, {0, bid_seconds_max}));
+    task.bid_within = call.seconds("bid_seconds");
     task.agent = call.agent;
     task.trace = call.trace;
     return task;
@@ -150,9 +143,8 @@ void offer_work(ToolCall& call) {
     task.after = in.texts("after");
     task.when = named_in<TaskWhen>(in, "when").value_or(task.when);
     task.check = in.text("check");
-    task.deadline = std::chrono::seconds(in.number("within_seconds", 0, {0, deadline_seconds_max}));
-    const std::chrono::seconds wait(
-        in.number("wait_seconds", offer_wait_seconds, {0, tool_wait_seconds_max}));
+    task.deadline = call.seconds("within_seconds");
+    const auto wait = call.seconds("wait_seconds");
     if (const auto error = in.error()) return call.answer.refuse(*error);
     if (wait == 0s) return call.answer.give(call.node.offer(task), still_under_way);
     const auto id = std::make_shared<std::string>();
@@ -170,8 +162,7 @@ void offer_work(ToolCall& call) {
 
 void show_work(ToolCall& call) {
     const std::string id = call.arguments.required("task");
-    const std::chrono::seconds wait(
-        call.arguments.number("wait_seconds", 0, {0, tool_wait_seconds_max}));
+    const auto wait = call.seconds("wait_seconds");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
     if (wait == 0s) return call.answer.give(call.node.task(id), shown_attempts);
     call.node.ask(calls::task_result(id, wait))
@@ -188,8 +179,7 @@ void list_work(ToolCall& call) {
     query.stuck = call.arguments.flag("stuck");
     query.follows = call.arguments.text("follows");
     query.after = call.arguments.text("after");
-    query.max = static_cast<std::uint32_t>(
-        call.arguments.number("max", listed_tasks, {1, listed_tasks_max}));
+    query.max = call.number("max");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
     call.answer.give(call.node.tasks(query), [](const TaskPage& page) {
         Value::List items;
@@ -292,9 +282,8 @@ void end_when_left(const std::shared_ptr<TakenTasks>& taken, const Taker& taker,
 void take_work(ToolCall& call) {
     Fields& in = call.arguments;
     const std::string skill = in.required("skill");
-    const std::chrono::seconds wait(
-        in.number("wait_seconds", take_wait_seconds, {1, tool_wait_seconds_max}));
-    const std::chrono::seconds hold(in.number("hold_seconds", hold_seconds, {1, hold_seconds_max}));
+    const auto wait = call.seconds("wait_seconds");
+    const auto hold = call.seconds("hold_seconds");
     ServeOptions options{.skills = {skill}, .agent = call.agent, .session = call.session};
     read_worker_fields(in, options);
     if (const auto error = in.error()) return call.answer.refuse(*error);
@@ -351,7 +340,7 @@ void finish_work(ToolCall& call) {
 void fail_work(ToolCall& call) {
     const Award award = award_of(call.arguments.required("handle"));
     const std::string reason = call.arguments.required("reason");
-    const bool retry = call.arguments.flag("retry", true);
+    const bool retry = call.arguments.flag("retry");
     const bool decline = call.arguments.flag("decline");
     if (decline && !retry) call.arguments.fault("decline contradicts retry: false");
     if (const auto error = call.arguments.error()) return call.answer.refuse(*error);
@@ -360,11 +349,17 @@ void fail_work(ToolCall& call) {
                           : call.node.fail(award, reason, retry));
 }
 
-constexpr Field task_field{"task", "task id or key", Field::text, Field::required};
-constexpr Field require_argument{"require", "condition such as .gpu >= 16 and .bid.cost <= 5"};
-constexpr Field prefer_argument{"prefer", "cheapest, fastest, confident or reliable"};
-constexpr Field bid_seconds_argument{"bid_seconds", "wait for bids; default 1", Field::number};
-constexpr Field handle_field{"handle", "from task_take", Field::text, Field::required};
+const std::string task_members =
+    "task state skill? key? why? offered_by? worker? progress? stuck?:bool parent? result?:any";
+const std::string bid_list =
+    "[(agent? node outcome reason? cost?:number seconds?:number confidence?:number "
+    "reliability?:number score?:number)]";
+
+const ToolField task_field{"task", "task id or key", Field::text, Field::required};
+const ToolField require_argument{"require", "condition such as .gpu >= 16 and .bid.cost <= 5"};
+const ToolField prefer_argument{"prefer", "cheapest, fastest, confident or reliable"};
+const ToolField bid_seconds_argument = ranged("bid_seconds", "wait for bids; default 1", {0, 30});
+const ToolField handle_field{"handle", "from task_take", Field::text, Field::required};
 
 const std::vector<Tool> task_tool_table{
     {"task_offer",
@@ -372,6 +367,7 @@ const std::vector<Tool> task_tool_table{
      "survives crashes and completes once.",
      Tool::changes,
      offer_work,
+     task_members + " next?",
      {{"skill", "the skill that a worker needs, such as resize", Field::text, Field::required},
       {"data", "any JSON: the worker's input", Field::value},
       {"key", "idempotency key: the same key refers to the same task"},
@@ -381,14 +377,16 @@ const std::vector<Tool> task_tool_table{
       {"at", "start no earlier: an RFC 3339 time, or a delay such as 5m; needs key", Field::moment},
       {"after", "keys or ids of tasks that must end first; their results are its inputs; needs key",
        Field::texts},
-      {"when", "how the tasks in after must end: done (default), failed or ended"},
+      one_of("when", "how the tasks in after must end; default done", "{done,failed,ended}"),
       {"check", "skill of another agent that must accept the result; needs key"},
-      {"wait_seconds", "how long to wait for the result, 0 to 50; default 10", Field::number},
-      {"within_seconds", "dead-letter the task after this time; default never", Field::number}}},
+      wait_argument("how long to wait for the result", tool_brief_wait_seconds),
+      ranged("within_seconds", "dead-letter the task after this time; default never",
+             {0, deadline_seconds_max})}},
     {"task_bids",
      "Lists the workers' bids for a task, best first, without submitting it.",
      Tool::reads,
      quote_work,
+     "items:" + bid_list + " omitted?:int",
      {{"skill", "as in task_offer", Field::text, Field::required},
       {"data", "as in task_offer", Field::value},
       require_argument,
@@ -398,29 +396,40 @@ const std::vector<Tool> task_tool_table{
      "Returns a task's state, result, steps, waits and bids, and the error of each attempt.",
      Tool::reads,
      show_work,
-     {task_field, {"wait_seconds", "wait for its end, 0 to 50; default 0", Field::number}}},
+     task_members + " bids?:" + bid_list +
+         " bids_omitted?:int attempts?:[(outcome worker? reason?)] after?:[string] "
+         "waits?:[object] steps?:[object] steps_omitted?:int",
+     {task_field, wait_argument("wait for its end", 0)}},
     {"task_list",
      "Lists the tasks of the mesh with their states.",
      Tool::reads,
      list_work,
-     {{"state", "filter: waiting, open, awarded, running, done, dead (dead-lettered) or cancelled"},
+     "items:[(" + task_members + ")] more_after? partial?:bool",
+     {one_of("state", "filter; dead means dead-lettered",
+             "{waiting,open,awarded,running,done,dead,cancelled}"),
       {"stuck", "only running tasks that make no progress", Field::flag},
       {"follows", "only subtasks and dependents of this task"},
-      {"max", "page size, 1 to 100; default 20", Field::number},
+      ranged("max", "page size", {1, 100}, 20),
       {"after", "cursor: more_after of the previous page"}}},
     {"task_cancel",
      "Cancels a task that is no longer needed.",
      Tool::changes,
      cancel_work,
+     task_members,
      {task_field, {"reason", "shown to people and to the worker"}}},
+};
+
+const std::vector<Tool> work_tool_table{
     {"task_take",
      "Waits for one task with a skill, assigns it to you and returns its data. Do the work, then "
      "call task_finish or task_fail. If you do neither in time, the task is reassigned.",
      Tool::changes,
      take_work,
+     "handle? skill? data?:any yours_for? key? offered_by? attempt?:int inputs?:object "
+     "rejected_because?:[string] task?:null why? next",
      {{"skill", "the skill that you serve", Field::text, Field::required},
-      {"wait_seconds", "how long to wait for a task, 1 to 50; default 20", Field::number},
-      {"hold_seconds", "time allowed for the work, up to a day; default 600", Field::number},
+      ranged("wait_seconds", "how long to wait for a task", {1, tool_wait_seconds_max}, 20),
+      ranged("hold_seconds", "time allowed for the work", {1, 86'400}, 600),
       {"description", "what you do, for agent_list"},
       {"labels", "object that a task's require is matched against", Field::value},
       {"bid", "object with cost, seconds or confidence", Field::value}}},
@@ -428,14 +437,16 @@ const std::vector<Tool> task_tool_table{
      "Completes a task that you took, with its result.",
      Tool::changes,
      finish_work,
+     "accepted:bool why?",
      {handle_field, {"result", "any JSON: returned to the submitter", Field::value}}},
     {"task_fail",
      "Fails a task that you took.",
      Tool::changes,
      fail_work,
+     "accepted:bool why?",
      {handle_field,
       {"reason", "what went wrong", Field::text, Field::required},
-      {"retry", "true (default): others may retry it; false: it fails permanently", Field::flag},
+      {.name = "retry", .help = "false: it fails permanently", .kind = Field::flag, .preset = true},
       {"decline", "true: it does not suit you; uses no attempt", Field::flag}}},
 };
 
@@ -443,6 +454,10 @@ const std::vector<Tool> task_tool_table{
 
 std::span<const Tool> task_tools() {
     return task_tool_table;
+}
+
+std::span<const Tool> work_tools() {
+    return work_tool_table;
 }
 
 }  // namespace starling::cli

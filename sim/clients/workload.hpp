@@ -48,6 +48,9 @@ public:
     // What a program on that host reads from its boot-time clock.
     [[nodiscard]] virtual BootTime clock_of(std::uint32_t host) const = 0;
 
+    // The same of its wall clock.
+    [[nodiscard]] virtual WallTime wall_of(std::uint32_t /*host*/) const { return {}; }
+
     // When the electorate changed last; zero if it never did.
     [[nodiscard]] virtual Duration voters_changed_at() const { return {}; }
 };

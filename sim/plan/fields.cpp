@@ -155,6 +155,8 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::features>({"load", "features"}),
     rate<load, &Load::tokens>({"load", "tokens"}),
     rate<load, &Load::steps>({"load", "steps"}),
+    rate<load, &Load::marks>({"load", "marks"}),
+    rate<load, &Load::expiries>({"load", "expiries"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

@@ -54,6 +54,8 @@ struct Load {
     std::uint32_t features = 0;      // pairs of requests for the value of a feature
     std::uint32_t tokens = 0;        // access tokens, each with its uses and perhaps a revocation
     std::uint32_t steps = 0;         // durable tasks, each with its steps, waits and subtasks
+    std::uint32_t marks = 0;         // amounts that fade, some of them repeated
+    std::uint32_t expiries = 0;      // keys with a ttl, half of which are overwritten
 };
 
 // A kind of operation as people name it.

@@ -2,6 +2,7 @@
 
 #include "sim/plan/swarm_author.hpp"
 #include "sim/plan/swarm_events.hpp"
+#include "sim/plan/swarm_fading.hpp"
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_newcomers.hpp"
 #include "sim/plan/swarm_outages.hpp"
@@ -53,6 +54,7 @@ enum class SwarmDraw : std::uint64_t {
     voters = 340,
     tokens = 377,
     steps = 480,
+    fading = 500,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -447,6 +449,7 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     choose_votes(plan);
     add_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
     leave_out_clients(plan);
+    add_marks_and_expiries(plan, rng_of(plan.seed, SwarmDraw::fading));
     if (options.steps_only) focus_on_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {

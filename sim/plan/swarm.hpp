@@ -9,6 +9,7 @@
 //           ──> in one of five, but those: the voters change (swarm_voters.hpp)
 //           ──> events: room, shared subjects and time to catch up (swarm_events.hpp)
 //           ──> in one of four: durable tasks (swarm_steps.hpp)
+//           ──> in one of five each: marks, and keys that expire (swarm_fading.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|

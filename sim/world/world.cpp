@@ -161,6 +161,10 @@ BootTime World::clock_of(std::uint32_t host) const {
     return hosts_.at(host)->moment(now_).boot_time;
 }
 
+WallTime World::wall_of(std::uint32_t host) const {
+    return hosts_.at(host)->moment(now_).wall;
+}
+
 void World::make_hosts() {
     const ProcessModel& process = plan_.process;
     const CoreModel cores{process.cores, process.wake, process.doze, process.rouse};

@@ -101,6 +101,7 @@ private:
     [[nodiscard]] ProcessState state_of(std::uint32_t host) const override;
     [[nodiscard]] std::uint32_t hosts() const override;
     [[nodiscard]] BootTime clock_of(std::uint32_t host) const override;
+    [[nodiscard]] WallTime wall_of(std::uint32_t host) const override;
 
     [[nodiscard]] Duration voters_changed_at() const override { return electorates_.changed_at(); }
 

@@ -195,6 +195,8 @@ def state(ask):
     assert ask("GET /v1/find", q=key)["items"][0]["id"] == key
     assert ask("GET /v1/tasks", newest="true", counts="true", skill=TEXT)["counts"]["total"] == 0
     assert len(ask("GET /v1/history/{key}", key)["items"]) == 2
+    assert ask("POST /v1/marks/{key}", key, amount=0.5)["strength"] == 0.5
+    assert ask("GET /v1/marks", prefix=key)["items"][0]["key"] == key
     records = ask("POST /v1/export", prefix=key)["items"]
     assert ask("POST /v1/import", items=records)["unchanged"] == 2
     assert ask("POST /v1/import", items=[{"key": key, "value": 1}])["refusal"]["name"] == "conflict"
@@ -205,6 +207,10 @@ def state(ask):
     ask("DELETE /v1/state/{key}", key)
     ask("GET /v1/state/{key}", key, status=404)
     assert ask("POST /v1/policy/check", policy={})["warnings"] == []
+    indexed = {"records": {"vector/": {"vector": {"dimensions": 2}}}}
+    ask("PUT /v1/state/{key}", "starling/policy", value=indexed)
+    ask("PUT /v1/state/{key}", "vector/a", value={"embedding": [1, 0], "text": TEXT})
+    assert ask("POST /v1/search", prefix="vector/", vector=[1, 0])["items"][0]["score"] == 1
     ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})
     assert not ask("POST /v1/contracts/{contract}", "count", schema={"type": "integer"})["new"]
     assert len(ask("GET /v1/contracts")["items"]) == 1
@@ -324,6 +330,8 @@ def tasks(ask):
         until(lambda: ask("GET /v1/dead-letters")["items"])
 
     assert ask("POST /v1/pauses/{skill}", TEXT, duration_ms=3_600_000)["until_at"]
+    assert ask("POST /v1/sql", query="select ?", parameters=[TEXT])["rows"] == [[TEXT]]
+    assert ask("GET /v1/sql/schema")["items"][0]["name"] == "state"
     assert ask("GET /v1/pauses")["items"][0]["skill"] == TEXT
     assert ask("DELETE /v1/pauses/{skill}", TEXT)["was_paused"]
     done = ask("POST /v1/tasks", skill="echo", payload=TEXT)["id"]

@@ -34,9 +34,11 @@ add_executable(consumer
   calls/listings.cpp
   calls/locks.cpp
   calls/mail.cpp
+  calls/marks.cpp
   calls/pauses.cpp
   calls/questions.cpp
   calls/removals.cpp
+  calls/search.cpp
   calls/schedules.cpp
   calls/steps.cpp
   calls/tokens.cpp

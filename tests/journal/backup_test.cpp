@@ -155,7 +155,7 @@ TEST_CASE("bulk records are read, trimmed and copied like the others", "[journal
 }
 
 TEST_CASE("a journal without the bulk table gains it", "[journal][backup]") {
-    const int format = GENERATE(2, 5, 6, 7);
+    const int format = GENERATE(2, 5, 6, 7, 8);
     const Scratch scratch;
     const std::string path = scratch.file("journal.db");
     REQUIRE(commit(*opened(path), 1));

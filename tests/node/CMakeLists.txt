@@ -19,6 +19,8 @@ starling_test(node_test
     event_keeper_test.cpp
     event_rules_test.cpp
     events_test.cpp
+    expiry_test.cpp
+    fading_marks_test.cpp
     features_test.cpp
     founding_test.cpp
     group_outputs_test.cpp
@@ -40,6 +42,7 @@ starling_test(node_test
     questions_test.cpp
     reach_test.cpp
     schedules_test.cpp
+    search_test.cpp
     service_calls_test.cpp
     removals_test.cpp
     voters_test.cpp

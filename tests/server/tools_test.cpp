@@ -24,8 +24,10 @@ struct Told {
 Result<Value> post_tool(const ServedAlone& served, const std::string& tool,
                         const Value& arguments) {
     return HttpClient(served.socket(), 30s)
-        .post("/v1/tools/" + tool,
-              Value::Map{{"arguments", arguments}, {"agent", "sales"}, {"trace", "t-1"}});
+        .post(
+            "/v1/tools/" + tool,
+            Value::Map{
+                {"arguments", arguments}, {"agent", "sales"}, {"trace", "t-1"}, {"groups", "all"}});
 }
 
 Told told_by(const Result<Value>& answer) {
@@ -61,6 +63,19 @@ bool has(const Value& document, std::string_view field, std::string_view part) {
     return text_at(document, field).find(part) != std::string::npos;
 }
 
+Value::Map required_arguments(const Tool& tool) {
+    Value::Map arguments;
+    for (const ToolField& field : tool.fields) {
+        if (field.need == Field::optional) continue;
+        arguments.emplace(field.name, field.kind == Field::text ? Value("x") : Value(1));
+        if (field.kind == Field::texts) arguments[std::string(field.name)] = Value::List{"x"};
+        if (field.name == tool.object_field) arguments[std::string(field.name)] = Value::Map{};
+    }
+    if (tool.name == "state_add") arguments.emplace("amount", 1);
+    if (tool.name == "search") arguments.emplace("like", "x");
+    return arguments;
+}
+
 TEST_CASE("every tool and each of its fields is described", "[cli][tools]") {
     static const std::regex plain("[a-zA-Z0-9_-]{1,64}");
     std::set<std::string_view> names;
@@ -69,8 +84,9 @@ TEST_CASE("every tool and each of its fields is described", "[cli][tools]") {
         CHECK(std::regex_match(std::string(tool.name), plain));
         CHECK(names.insert(tool.name).second);
         CHECK(tool.description.size() > 20);
+        CHECK_FALSE(tool.output.empty());
         std::set<std::string_view> fields;
-        for (const Field& field : tool.fields) {
+        for (const ToolField& field : tool.fields) {
             INFO(field.name);
             CHECK_FALSE(field.help.empty());
             CHECK(fields.insert(field.name).second);
@@ -78,8 +94,16 @@ TEST_CASE("every tool and each of its fields is described", "[cli][tools]") {
     }
 }
 
-TEST_CASE("all descriptions and schemas fit into 20 KiB", "[cli][tools]") {
-    CHECK(json_text(tools_document()).size() <= tool_rows_bytes);
+TEST_CASE("what a model reads about the default tools fits into 20 KiB", "[cli][tools]") {
+    const Value document = tools_document();
+    Value::List items;
+    for (const Value& tool : list_at(document, "items")) {
+        Value::Map item = *tool.as<Value::Map>();
+        item.erase("output_schema");  // these two are for the model's host
+        item.erase("group");
+        items.emplace_back(std::move(item));
+    }
+    CHECK(json_text(Value::Map{{"items", items}}).size() <= tool_rows_bytes);
 }
 
 TEST_CASE("a schema is JSON Schema and requires what the tool cannot do without", "[cli][tools]") {
@@ -100,25 +124,33 @@ TEST_CASE("a tool takes the fields of its row and no others", "[cli][tools]") {
     const ServedAlone served;
     std::set<std::string> words{"colour"};
     for (const Tool& tool : tools()) {
-        for (const Field& field : tool.fields) words.emplace(field.name);
+        for (const ToolField& field : tool.fields) words.emplace(field.name);
     }
     for (const Tool& tool : tools()) {
-        Value::Map arguments{{"~", 1}};  // behind all others, and known to none: nothing happens
-        for (const Field& field : tool.fields) {
-            if (field.need == Field::optional) continue;
-            arguments.emplace(field.name, field.kind == Field::text ? Value("x") : Value(1));
-            if (field.kind == Field::texts) arguments[std::string(field.name)] = Value::List{"x"};
-            if (field.name == tool.object_field) arguments[std::string(field.name)] = Value::Map{};
-        }
-        if (tool.name == "state_add") arguments.emplace("amount", 1);
+        Value::Map arguments = required_arguments(tool);
+        arguments.emplace("~", 1);  // behind all others, and known to none: nothing happens
         for (const std::string& word : words) {
             const bool listed =
-                std::ranges::find(tool.fields, word, &Field::name) != tool.fields.end();
+                std::ranges::find(tool.fields, word, &ToolField::name) != tool.fields.end();
             Value::Map more = arguments;
             more.try_emplace(word);
             INFO(tool.name << ' ' << word);
             CHECK(has(refused(served, std::string(tool.name), more), "message",
                       "unknown field " + (listed ? "~" : word)));
+        }
+    }
+}
+
+TEST_CASE("a number beyond the range in its schema is refused", "[cli][tools]") {
+    const ServedAlone served;
+    for (const Tool& tool : tools()) {
+        for (const ToolField& field : tool.fields) {
+            if (!field.range) continue;
+            Value::Map arguments = required_arguments(tool);
+            arguments[std::string(field.name)] = number_value(field.range->max + 1);
+            INFO(tool.name << ' ' << field.name);
+            CHECK(has(refused(served, std::string(tool.name), arguments), "message",
+                      std::string(field.name) + " must be from"));
         }
     }
 }

@@ -8,6 +8,7 @@ starling_test(sim_parts LABELS unit COMPONENTS sim SOURCES
   edit_clients_test.cpp
   event_queue_test.cpp
   fact_clients_test.cpp
+  fading_clients_test.cpp
   fifo_test.cpp
   file_bytes_test.cpp
   host_clock_test.cpp

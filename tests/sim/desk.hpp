@@ -51,9 +51,12 @@ public:
 
     [[nodiscard]] BootTime clock_of(std::uint32_t) const override { return clock; }
 
+    [[nodiscard]] WallTime wall_of(std::uint32_t) const override { return wall; }
+
     std::vector<Asked> asked;
     std::vector<std::uint32_t> killed;
     BootTime clock{};  // what both show
+    WallTime wall{};
 };
 
 template <class Answer>

@@ -159,6 +159,17 @@ TEST_CASE("about a quarter of the swarm's plans have durable tasks", "[sim][swar
     CHECK(plans <= 230);
 }
 
+TEST_CASE("some of the swarm's plans have marks, and some have expiring keys", "[sim][swarm]") {
+    for (const auto rate : {&Load::marks, &Load::expiries}) {
+        std::size_t plans = 0;
+        for (std::uint64_t seed = 0; seed < 800; ++seed) {
+            if (swarm_plan(options_of(seed))->load.*rate > 0) ++plans;
+        }
+        CHECK(plans >= 80);
+        CHECK(plans <= 180);
+    }
+}
+
 TEST_CASE("plans of durable tasks are small, and most have the time to judge them",
           "[sim][swarm]") {
     std::set<std::uint32_t> sizes;

@@ -54,7 +54,12 @@ export async function authorizedFetch(path: string, init: RequestInit): Promise<
   return response;
 }
 
-export async function request<T>(method: string, path: string, body?: object): Promise<T> {
+export async function request<T>(
+  method: string,
+  path: string,
+  body?: object,
+  stop?: AbortSignal,
+): Promise<T> {
   // A browser resolves these segments, even if they are encoded, and would call another route.
   if (/^[^?]*\/\.\.?(?:[/?]|$)/.test(path)) throw DOT_NAME;
   let failure: Failure = {
@@ -64,7 +69,8 @@ export async function request<T>(method: string, path: string, body?: object): P
     changed: method === "GET" ? "no" : "unknown",
   };
   try {
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const timeout = AbortSignal.timeout(TIMEOUT_MS);
+    const signal = stop ? AbortSignal.any([timeout, stop]) : timeout;
     const response = await authorizedFetch(path, { method, signal, body: body && printJson(body) });
     const answer = parseJson(await response.text());
     if (response.ok) return answer as T;

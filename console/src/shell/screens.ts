@@ -9,6 +9,7 @@ import { Limits } from "../screens/limits/Limits";
 import { Nodes } from "../screens/nodes/Nodes";
 import { Overview } from "../screens/overview/Overview";
 import { WindowChoice } from "../screens/overview/WindowChoice";
+import { Query } from "../screens/query/Query";
 import { Records } from "../screens/records/Records";
 import { Schedules } from "../screens/schedules/Schedules";
 import { Simulations } from "../screens/simulations/Simulations";
@@ -69,6 +70,7 @@ export const SCREENS: Screen[] = [
     view: Records,
     badge: { of: "conflicts", tone: "warn", meaning: "in conflict" },
   },
+  { path: "query", title: "Query", icon: "query", group: WORK, view: Query },
   { path: "limits", title: "Limits", icon: "limits", group: WORK, view: Limits },
   { path: "agents", title: "Agents", icon: "agents", group: "Mesh", view: Agents },
   {

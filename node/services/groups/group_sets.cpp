@@ -1,8 +1,8 @@
 #include "node/services/groups/group_sets.hpp"
 
 #include "base/mutant.hpp"
+#include "crdt/ancestry.hpp"
 #include "node/kit/public_values.hpp"
-#include "node/policy/ancestry.hpp"
 #include "node/services/groups/agreed_records.hpp"
 
 #include <algorithm>
@@ -66,9 +66,9 @@ std::optional<std::vector<crdt::Operation>> sets_with(AgreedCopy& copy, crdt::St
         const bool is_reset = group && group->reset > record->reset;
         if (!is_reset && !copy.is_recovered) return std::nullopt;
     }
-    const Ancestry ancestry{.slot = short_hash(view_of(copy.key), 0) | 1U,
-                            .commit = sets.commit,
-                            .time_ms = sets.time_ms};
+    const crdt::Ancestry ancestry{.slot = short_hash(view_of(copy.key), 0) | 1U,
+                                  .commit = sets.commit,
+                                  .time_ms = sets.time_ms};
     for (const auto& [key, value] : sets.values) {
         if (!takes_a_value(key, store, out)) continue;  // it became a counter or a set meanwhile
         operations.push_back(

@@ -3,8 +3,8 @@
 #include "auction/task.hpp"
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "crdt/ancestry.hpp"
 #include "node/kit/carried_causes.hpp"
-#include "node/policy/ancestry.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
@@ -186,7 +186,7 @@ Bytes resolution_row(const LadderRecord& record, const LocalConflict& conflict,
                      const Value& value) {
     const std::uint64_t slot =
         Hasher("starling/v1/resolution").add(std::string_view(record.shown.id)).finish64();
-    return Ancestry{.slot = slot | 1U, .time_ms = conflict.newest_ms}.behind(value);
+    return crdt::Ancestry{.slot = slot | 1U, .time_ms = conflict.newest_ms}.behind(value);
 }
 
 }  // namespace starling::node

@@ -213,9 +213,10 @@ std::optional<std::string> LadderService::write_resolution(const LadderRecord& r
     const Cause resolved =
         cause_after(cause, step_id(StepKind::resolve, std::string_view(shown.id)));
     info.trace = carried_trace(caller.step == 0 ? std::string() : caller.trace.hex(), resolved);
+    auto resolution = crdt::Operation::assign(shown.key, resolution_row(record, local, value));
+    resolution.expires_ms = store_.values().last_deadline({shown.key, crdt::Type::lww, {}});
     const auto written =
-        store_.write({crdt::Operation::assign(shown.key, resolution_row(record, local, value))},
-                     info, turn.neighbours, turn.now, turn.out);
+        store_.write({std::move(resolution)}, info, turn.neighbours, turn.now, turn.out);
     if (!written) return std::nullopt;
     const std::string_view id = shown.id;
     std::vector<Cause> also;

@@ -39,8 +39,9 @@ std::vector<std::string> key_roots(KeyWalk& walk) {
 }
 
 // A key that has the text at its start or after its first slash is found among any number of keys.
-void find_keys(MatchCollector& found, const crdt::Values& values, const Policy& policy) {
-    KeyWalk walk{values, policy, {}, find_scan_budget};
+void find_keys(MatchCollector& found, const crdt::Values& values, const Policy& policy,
+               WallTime now) {
+    KeyWalk walk{values, policy, {}, find_scan_budget, wall_ms(now)};
     bool has_room = true;
     const auto add = [&](std::string_view key) {
         if (key.starts_with(reserved_prefix) || !found.is_in(key)) return true;
@@ -186,7 +187,7 @@ void FindService::on(CallId call, const FindAsk& ask, const Turn& turn) {
     Find& find = finds_[call] = {{ask.text, ask.max}, turn.now.boot_time + answer_within};
     rules_.refresh(store_, turn.out);
     find.found.list.partial = store_.is_joining();
-    find_keys(find.found, store_.values(), rules_.policy());
+    find_keys(find.found, store_.values(), rules_.policy(), turn.now.wall);
     find_limits(find.found, store_.values(), rules_.policy());
     take_found_groups(find.found, groups_without_lags(store_, gossip_, turn.out));
     consult(call, MembersAsk{}, take_found_nodes);

@@ -61,6 +61,8 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
     change.type = key_type_of(operation.type);
     if (!operation.value.empty()) change.value = detail::unpacked(operation.value);
     change.amount = operation.amount;
+    change.expires_ms = operation.expires_ms;
+    change.expired = operation.is_expiry;
     change.version = version_text(place.dot);
     change.written_ms = batch.time.ms();
     if (operation.type == crdt::Type::agreed) {
@@ -71,7 +73,7 @@ PastChange change_of(const crdt::Batch& batch, const crdt::Section& section,
             }
         }
         const bool removes = operation.value.empty() && !operation.piece;
-        if (removes) change.action = WriteAction::erase;
+        if (removes || operation.is_expiry) change.action = WriteAction::erase;
         change.version = std::to_string(std::exchange(change.amount, 0));
     }
     change.node = batch.origin.node.hex();

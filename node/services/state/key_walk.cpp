@@ -44,7 +44,7 @@ bool KeyWalk::each(std::string_view prefix, std::string from,
         return visit(key);
     };
     do {
-        values.each_name_from(std::max(from, std::string(prefix)), step);
+        values.each_name_from(std::max(from, std::string(prefix)), step, now_ms);
     } while (std::exchange(resumes, false));
     return !ran_out;
 }

@@ -9,6 +9,7 @@
 #include "node/policy/policy.hpp"
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -20,6 +21,7 @@ struct KeyWalk {
     const Policy& policy;
     std::string_view listed{};  // the prefix of the listing, which decides what is hidden
     std::size_t budget = 0;
+    std::uint64_t now_ms = 0;  // keys that have expired by then are not visited
 
     // Visits the keys with this prefix from `from` on, until `visit` returns false. Returns false
     // if the budget ran out first.

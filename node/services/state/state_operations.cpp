@@ -54,12 +54,13 @@ std::string stamped_id(const std::string& id, std::span<const WriteStep> steps) 
             .add(static_cast<std::uint64_t>(step.derived || step.replace ? 1 : step.amount))
             .add(std::string_view(step.act))
             .add(value_bytes(step.derived ? Value() : step.value));
+        if (step.ttl) request.add(static_cast<std::uint64_t>(step.ttl->count()));
     }
     return crdt::stamped(id, request.finish());
 }
 
 bool reads_its_key(const WriteStep& step) {
-    return step.condition || changes_fields(step);
+    return step.condition || step.derived || changes_fields(step);
 }
 
 Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<crdt::View>& views,
@@ -74,6 +75,7 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
         if (each.verb == crdt::Verb::clear) view = nullptr;
         if (each.verb != crdt::Verb::assign) continue;
         made.value = each.value;
+        made.expires_ms = each.expires_ms;
         view = &made;
     }
     const Value here = view == nullptr ? Value() : detail::unpacked(view->value);
@@ -91,10 +93,15 @@ Result<crdt::Operation> operation_on(const WriteStep& step, const std::vector<cr
         if (!condition) return tl::unexpected(condition.error());
         if (!condition->holds(here)) return tl::unexpected(condition_false(step.key, views, now));
     }
-    if (!changes_fields(step)) return operation_of(step);
+    const bool keeps_deadline = step.action == WriteAction::patch || step.derived;
+    const auto with_deadline = [&](crdt::Operation operation) {
+        if (keeps_deadline && view != nullptr) operation.expires_ms = view->expires_ms;
+        return operation;
+    };
+    if (!changes_fields(step)) return with_deadline(operation_of(step));
     const Value next = step.action == WriteAction::patch ? merged(here, step.value) : step.value;
     if (const auto fault = detail::fault_in(next)) return tl::unexpected(*fault);
-    return crdt::Operation::assign(step.key, changed_fields(view, next, dot));
+    return with_deadline(crdt::Operation::assign(step.key, changed_fields(view, next, dot)));
 }
 
 }  // namespace starling::node

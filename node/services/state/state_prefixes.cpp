@@ -1,4 +1,5 @@
-// State service: one level of keys with counts, and the rule of a key.
+// State service: listings, one level of keys with counts, and the rule of a key.
+#include "base/value_codec.hpp"
 #include "node/services/state/key_walk.hpp"
 #include "node/services/state/state_service.hpp"
 #include "node/services/state/state_values.hpp"
@@ -22,6 +23,22 @@ std::string common_prefix_of(const std::string& key, const PrefixQuery& query) {
 // A position after this key, and after all others in the same range.
 std::string after_key_range(const std::string& key, std::string_view range) {
     return range.empty() ? key : std::max(key, std::string(range) + '\xff');
+}
+
+// Where a listing continues once it has read `key`: a hidden range is skipped in one step.
+std::string listing_resumes_at(const std::string& key, const ListAsk& ask) {
+    const std::string_view range = hidden_range(key, ask.prefix);
+    if (!ask.reverse) return after_key_range(key, range);
+    return range.empty() ? key : std::string(range);
+}
+
+// The record of a strict key keeps its notes, which hold the version and the acts.
+void drop_values(crdt::View& view) {
+    const bool is_agreed = view.type == crdt::Type::agreed;
+    const auto notes = is_agreed ? quorum::Record::without_value(view.value) : std::nullopt;
+    view.value = notes ? notes->bytes() : value_bytes(Value());
+    view.siblings.clear();
+    view.elements.clear();
 }
 
 // Each prefix gets an equal share of the budget that those before it left.
@@ -50,7 +67,7 @@ Failed bad_listing_text(const std::string& name, const std::string& text) {
 std::vector<crdt::View> StateService::next_listed(const std::string& prefix, std::string after,
                                                   const Turn& turn) {
     while (true) {
-        const auto next = store_.list(prefix, after, 1, turn.out);
+        const auto next = store_.list(prefix, after, 1, turn.out, wall_ms(turn.now.wall));
         if (next.empty()) return {};
         const std::string& key = next.front().key;
         const std::string_view hidden = hidden_range(key, prefix);
@@ -59,6 +76,37 @@ std::vector<crdt::View> StateService::next_listed(const std::string& prefix, std
         if (!views.empty()) return views;
         after = after_key_range(key, hidden);
     }
+}
+
+void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
+    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, limits::page_items - 4);
+    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    EntryPage page;
+    page.as_of = as_of(turn.now.boot_time);
+    page.last = ask.after;
+    std::size_t bytes = 0;
+    const Policy& rules = policy(turn);
+    // Scan until the page is full or the keys end. Older clients continue from the last entry, so
+    // only the final page may be empty.
+    for (std::string after = ask.after; !page.more;) {
+        auto views = ask.reverse ? store_.list_back(ask.prefix, after, max + 1, turn.out, now_ms)
+                                 : store_.list(ask.prefix, after, max + 1, turn.out, now_ms);
+        const bool is_last = views.size() <= max;
+        if (!is_last) after = listing_resumes_at(views.back().key, ask);
+        for (crdt::View& view : shown_views(std::move(views), rules)) {
+            if (!hidden_range(view.key, ask.prefix).empty()) continue;
+            const bool new_key = !page.entries.empty() && page.last != view.key;
+            if (ask.keys_only) drop_values(view);
+            bytes += listed_size_of(view);
+            page.more = new_key && (page.entries.size() >= max || bytes > limits::page_bytes);
+            if (page.more) break;
+            page.entries.push_back(entry(view, turn));
+            if (ask.keys_only) page.entries.back().values.clear();
+            page.last = view.key;
+        }
+        if (is_last) break;
+    }
+    turn.out.answer(call, Ok{std::move(page)});
 }
 
 void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
@@ -89,7 +137,8 @@ void StateService::on(CallId call, const PrefixesAsk& ask, const Turn& turn) {
         for (const crdt::View& view : views) page.entries.push_back(entry(view, turn));
     }
     const Policy& rules = policy(turn);
-    count_prefixes(page.prefixes, {store_.values(), rules, query.prefix}, !store_.is_joining());
+    const KeyWalk walk{store_.values(), rules, query.prefix, 0, wall_ms(turn.now.wall)};
+    count_prefixes(page.prefixes, walk, !store_.is_joining());
     turn.out.answer(call, Ok{std::move(page)});
 }
 
@@ -116,7 +165,9 @@ void StateService::on(CallId call, const KeyRuleAsk& ask, const Turn& turn) {
                  .negotiate = conflicts.negotiate,
                  .arbiter = conflicts.arbiter,
                  .escalate = conflicts.escalate,
-                 .defers_to = rules.deferred_to(key)};
+                 .defers_to = rules.deferred_to(key),
+                 .ttl = rules.ttl_of(key).value_or(Duration{0})};
+    if (const VectorRule* vector = rules.vector_of(key)) rule.vector = vector->value();
     if (conflicts.merge == Merge::owner) rule.preferred = {conflicts.winner};
     turn.out.answer(call, Ok{std::move(rule)});
 }

@@ -100,6 +100,7 @@ std::optional<Error> StateService::refusal_of(const WriteAsk& ask, const Turn& t
     if (auto fault = rules_.foreign_agent(agent, gossip_.id())) return fault;
     for (const WriteStep& step : ask.steps) {
         if (auto fault = option_without_effect(step, ask.options, rules)) return fault;
+        if (auto fault = fault_in_ttl(step, rules)) return fault;
         if (step.action == WriteAction::publish) {
             if (auto fault = fault_in_event(hooks_, step, agent)) return fault;
             continue;

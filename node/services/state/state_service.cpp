@@ -23,12 +23,6 @@ bool publishes(const WriteStep& step) {
     return step.action == WriteAction::publish;
 }
 
-// Under a strict prefix only agreed values count, elsewhere all others.
-template <class Shown>
-bool is_shown(const Policy& policy, const Shown& shown) {
-    return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
-}
-
 bool is_hidden(std::string_view key, std::string_view prefix) {
     return !hidden_range(key, prefix).empty();
 }
@@ -40,10 +34,18 @@ std::string resume_after(const std::string& key, std::string_view prefix) {
 }
 
 std::vector<crdt::View> settled(std::vector<crdt::View> views, const Policy& policy) {
-    for (crdt::View& view : views) {
-        if (view.conflicted) settle_conflict(view, policy.conflict_rule(view.key));
-    }
+    for (crdt::View& view : views) settle_view(view, policy);
     return views;
+}
+
+// The acts on a strict key outlive its value. False: the key has none.
+bool keep_only_acts(crdt::View& view) {
+    auto record = quorum::Record::without_value(view.value);
+    if (!record || record->acts.empty()) return false;
+    record->expire();
+    view.value = record->bytes();
+    view.expires_ms = 0;
+    return true;
 }
 
 Error version_needs_strict(const WriteStep& step) {
@@ -69,8 +71,11 @@ Failed not_enough_copies(std::uint64_t counter, std::uint64_t wanted) {
 
 std::vector<crdt::View> StateService::read(const std::string& key, const Turn& turn) {
     const Policy& rules = policy(turn);
-    std::vector<crdt::View> views = settled(store_.read(key, turn.out), rules);
+    const std::uint64_t now_ms = wall_ms(turn.now.wall);
+    auto views = settled(store_.read(key, turn.out, rules.is_strict(key) ? 0 : now_ms), rules);
     std::erase_if(views, [&](const crdt::View& view) { return !is_shown(rules, view); });
+    const bool is_over = !views.empty() && crdt::has_expired(views.front().expires_ms, now_ms);
+    if (is_over && !keep_only_acts(views.front())) views.clear();
     return views;
 }
 
@@ -83,6 +88,9 @@ Entry StateService::entry(const crdt::View& view, const Turn& turn) {
 void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     if (const auto refused = refusal_of(ask, turn)) return turn.out.answer(call, Failed{*refused});
+    auto rounded = with_rounded_vectors(rules, ask.steps);
+    if (!rounded) return turn.out.answer(call, Failed{rounded.error()});
+    if (!rounded->empty()) return on(call, WriteAsk{std::move(*rounded), ask.options}, turn);
     const auto is_strict = [&](const WriteStep& step) {
         return !publishes(step) && rules.is_strict(step.key);
     };
@@ -102,6 +110,10 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
         }
         return strict_.write(call, strict, turn);
     }
+    write_shared(call, ask, turn);
+}
+
+void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& turn) {
     WriteOptions options = ask.options;
     std::vector<crdt::Operation> plain;
     for (const WriteStep& step : ask.steps) {
@@ -130,11 +142,17 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
                                                             store_.next_dot(), turn.now.wall)
                                              : operation_of(step);
         if (!operation) return turn.out.answer(call, Failed{operation.error()});
+        const std::uint64_t deadline =
+            deadline_of(step, rules_.policy(), turn.now.wall, operation->expires_ms);
+        if (deadline != 0) operation->expires_ms = deadline;
         operations.push_back(std::move(*operation));
     }
     auto fault = changed_meanwhile(ask.steps, turn);
     if (!fault) fault = broken_contract(ask.steps, operations);
     if (fault) return turn.out.answer(call, Failed{*fault});
+    for (const WriteStep& step : ask.steps) {
+        if (!publishes(step)) reclaimer_.make_way(step.key, turn);
+    }
     const crdt::Dot first = store_.next_dot();
     write(call, std::move(operations), options, {}, turn);
     steps_.on_written(ask, first, turn);
@@ -153,6 +171,7 @@ void StateService::write(std::optional<CallId> call, std::vector<crdt::Operation
                                .idempotency_key = options.id,
                                .copies = std::max<std::uint64_t>(1, options.copies)};
     auto seen = notice_of(operations);
+    pack_vectors(rules_.policy(), operations);
     const auto written =
         store_.write(std::move(operations), info, turn.neighbours, turn.now, turn.out);
     if (!call) return;
@@ -211,7 +230,15 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
         if (copy.program) turn.out.answer(*copy.program, not_enough_copies(copy.version, 2));
         return;
     }
+    for (crdt::Operation& each : *operations) {  // the values that a handler has committed
+        if (each.verb != crdt::Verb::assign || !crdt::is_register(each.type)) continue;
+        each.expires_ms = deadline_of(WriteStep::set(each.key, {}), rules_.policy(), turn.now.wall);
+    }
+    const auto record =
+        copy.record.empty() ? std::nullopt : quorum::Record::without_value(copy.record);
     operations->push_back(crdt::Operation::agree(copy.key, copy.version, std::move(copy.record)));
+    operations->back().expires_ms = record ? record->expires_ms : 0;
+    operations->back().is_expiry = copy.is_expiry && (!record || record->is_hidden());
     write(copy.program, std::move(*operations), copy.options, std::to_string(copy.made), turn);
 }
 
@@ -261,33 +288,6 @@ void StateService::on(CallId call, const LatestAsk& ask, const Turn& turn) {
                                      "' is a shared key, but reading the latest value from a "
                                      "quorum requires a strict key",
                                  "make its prefix strict: starling help apply", Changed::no}});
-}
-
-void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
-    const std::size_t max = std::clamp<std::size_t>(ask.max, 1, limits::page_items - 4);
-    EntryPage page;
-    page.as_of = as_of(turn.now.boot_time);
-    page.last = ask.after;
-    std::size_t bytes = 0;
-    const Policy& rules = policy(turn);
-    // Scan until the page is full or the keys end. Older clients continue from the last entry, so
-    // only the final page may be empty.
-    for (std::string after = ask.after; !page.more;) {
-        const auto views = settled(store_.list(ask.prefix, after, max + 1, turn.out), rules);
-        for (const crdt::View& view : views) {
-            if (!is_shown(rules, view) || is_hidden(view.key, ask.prefix)) continue;
-            if (has_only_acts(view)) continue;
-            const bool new_key = !page.entries.empty() && page.last != view.key;
-            bytes += listed_size_of(view);
-            page.more = new_key && (page.entries.size() >= max || bytes > limits::page_bytes);
-            if (page.more) break;
-            page.entries.push_back(entry(view, turn));
-            page.last = view.key;
-        }
-        if (views.size() <= max) break;
-        after = resume_after(views.back().key, ask.prefix);
-    }
-    turn.out.answer(call, Ok{std::move(page)});
 }
 
 void StateService::on(CallId call, const WatchAsk& ask, const Turn& /*turn*/) {
@@ -353,6 +353,8 @@ void StateService::on_tick(const Turn& turn) {
         write_agreed(std::move(copy), turn);
     }
     for (const auto& [call, key] : strict_.take_readers()) on(call, GetAsk{key, {}}, turn);
+    tell_changes(turn);  // a changed copy makes room for the next strict removal
+    reclaimer_.on_tick(turn);
     tell_changes(turn);
     tell_current(turn);
     tell_copies(turn);
@@ -360,7 +362,7 @@ void StateService::on_tick(const Turn& turn) {
 }
 
 std::optional<BootTime> StateService::next_deadline() const {
-    std::optional<BootTime> next = strict_.next_deadline();
+    std::optional<BootTime> next = earlier(strict_.next_deadline(), reclaimer_.next_deadline());
     for (const auto& [call, watcher] : watchers_) {
         const bool waits = watcher.at_end && !store_.has_caught_up();
         const bool has_more = !watcher.caught_up && !waits;
@@ -389,7 +391,7 @@ std::optional<crdt::View> StateService::count_change(const crdt::Change& change,
     if (!change.contest) return std::nullopt;
     crdt::View view = *change.contest;
     const ConflictRule rule = policy(turn).conflict_rule(view.key);
-    const bool differs = settle_conflict(view, rule);
+    const bool differs = settle_view(view, rules_.policy());
     ++(view.conflicted && rule.merge != Merge::latest ? conflicts_listed_ : conflicts_settled_);
     return differs ? std::optional(std::move(view)) : std::nullopt;
 }
@@ -422,8 +424,9 @@ void StateService::tell_current(const Turn& turn) {
     const Policy& rules = policy(turn);
     for (auto& [call, watcher] : watchers_) {
         if (watcher.caught_up) continue;
-        const auto views =
-            settled(store_.list(watcher.prefix, watcher.passed, current_per_turn, turn.out), rules);
+        const auto views = settled(store_.list(watcher.prefix, watcher.passed, current_per_turn,
+                                               turn.out, wall_ms(turn.now.wall)),
+                                   rules);
         for (const crdt::View& view : views) {
             if (!is_shown(rules, view) || is_hidden(view.key, watcher.prefix)) continue;
             if (has_only_acts(view)) continue;

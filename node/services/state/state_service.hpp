@@ -26,6 +26,7 @@
 #include "node/kit/turn.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/state/expiry.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
 
@@ -52,12 +53,13 @@ public:
           calls_(cores.calls),
           decisions_(cores.decisions),
           steps_(cores),
-          strict_(cores.quorum, cores.calls, cores.store, rules_, cores.causes) {}
+          strict_(cores.quorum, cores.calls, cores.store, rules_, cores.causes),
+          reclaimer_(cores.store, cores.gossip, strict_) {}
 
     void on(CallId call, const WriteAsk& ask, const Turn& turn);
     void on(CallId call, const GetAsk& ask, const Turn& turn);
     void on(CallId call, const LatestAsk& ask, const Turn& turn);
-    void on(CallId call, const ListAsk& ask, const Turn& turn);
+    void on(CallId call, const ListAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const WatchAsk& ask, const Turn& turn);
     void on(CallId call, const ContestsAsk& ask, const Turn& turn);
     void on(CallId call, const PolicyCheckAsk& ask, const Turn& turn);
@@ -122,6 +124,7 @@ private:
     // The first key that shows no value of the version that its step expects.
     [[nodiscard]] std::optional<Error> changed_meanwhile(const std::vector<WriteStep>& steps,
                                                          const Turn& turn);
+    void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
                const WriteOptions& options, const std::string& version, const Turn& turn);
@@ -151,6 +154,7 @@ private:
     DecisionMetrics& decisions_;
     StateSteps steps_;
     StrictKeys strict_;
+    Reclaimer reclaimer_;
     std::map<CallId, Watcher> watchers_;
     std::multimap<std::uint64_t, Waiting>
         waiting_;                         // by counter of the write, which may be repeated

@@ -1,11 +1,11 @@
 #include "node/services/state/state_steps.hpp"
 
 #include "base/value_codec.hpp"
+#include "crdt/ancestry.hpp"
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
-#include "node/policy/ancestry.hpp"
 #include "node/services/state/state_values.hpp"
 #include "quorum/record.hpp"
 #include <starling/mail.hpp>
@@ -97,7 +97,7 @@ void StateSteps::record_event(const WriteStep& step, const WriteOptions& options
 }
 
 void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
-    if (!causes_.is_on()) return;
+    if (!causes_.is_on() || change.expired) return;
     const Cause handler = handler_of(change);
     const bool is_own = change.cause == crdt::Cause::write;
     if (is_own || handler.step != 0) record_write(change, handler, turn);
@@ -108,7 +108,7 @@ void StateSteps::on_change(const crdt::Change& change, const Turn& turn) {
 Cause StateSteps::handler_of(const crdt::Change& change) const {
     if (hooks_.set_causes.empty() || change.type != crdt::Type::lww || !change.after) return {};
     if (!change.author.trace.empty() || !change.author.reason.starts_with("group ")) return {};
-    const Ancestry ancestry = Ancestry::in(*change.after);
+    const crdt::Ancestry ancestry = crdt::Ancestry::in(*change.after);
     const Bytes value = value_bytes(detail::unpacked(*change.after));
     const auto noted = hooks_.set_causes.find(
         CommittedSet::of(ancestry.time_ms, ancestry.commit, change.key, value));

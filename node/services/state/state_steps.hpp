@@ -4,7 +4,7 @@
 //   I1  Each operation is one step, which the node that wrote it records. Any node can derive its
 //       id from the version of the value or the event. If another node writes a key that a handler
 //       has committed, and does not know that handler, the handler's node records the step too.
-//   I2  The records of services, receipts and other reserved events have no steps.
+//   I2  The records of services, receipts and other reserved events and expiries have no steps.
 //   I3  StrictKeys records the deletion of a strict key, because its copy may lack the author.
 //
 // Not thread safe.

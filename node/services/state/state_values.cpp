@@ -33,6 +33,7 @@ Entry written_by(const Shown& shown, WallTime now) {
         entry.cause = step_hex(cause);
     entry.trace = std::move(original.trace);
     entry.written_ms = original.written_ms;
+    entry.expires_ms = shown.expires_ms;
     entry.age = age_of(HybridTime::of(original.written_ms, 0), now);
     return entry;
 }
@@ -76,6 +77,27 @@ bool has_only_acts(const crdt::Change& change) {
     if (change.type != crdt::Type::agreed || (!change.before && !change.after)) return false;
     return (!change.before || notes_in(*change.before).is_hidden()) &&
            (!change.after || notes_in(*change.after).is_hidden());
+}
+
+bool settle_view(crdt::View& view, const Policy& policy) {
+    if (!view.conflicted) return false;
+    std::vector<std::pair<crdt::Dot, std::uint64_t>> deadlines;
+    for (const crdt::Sibling& each : view.siblings) {
+        deadlines.emplace_back(each.version, each.expires_ms);
+    }
+    if (!settle_conflict(view, policy.conflict_rule(view.key))) return false;
+    for (const auto& [version, expires_ms] : deadlines) {
+        if (version == view.version) view.expires_ms = expires_ms;
+    }
+    return true;
+}
+
+std::vector<crdt::View> shown_views(std::vector<crdt::View> views, const Policy& policy) {
+    std::erase_if(views, [&](const crdt::View& view) {
+        return !is_shown(policy, view) || has_only_acts(view);
+    });
+    for (crdt::View& view : views) settle_view(view, policy);
+    return views;
 }
 
 KeyType key_type_of(crdt::Type type) {
@@ -190,6 +212,10 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
         show_value_version(told.entry, record);
         told.removed = record.is_hidden();
     }
+    // A snapshot removes a value without an operation that could name the reason.
+    const bool is_overdue =
+        change.version == crdt::Dot{} && crdt::has_expired(change.expires_ms, wall_ms(now));
+    told.expired = told.removed && (change.expired || is_overdue);
     const auto& value = told.removed ? change.before : change.after;
     if (change.type == crdt::Type::counter) {
         told.entry.sum = change.after ? sum_in(*change.after) : 0;

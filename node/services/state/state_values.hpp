@@ -7,10 +7,12 @@
 #include "base/moment.hpp"
 #include "crdt/dot.hpp"
 #include "crdt/values.hpp"
+#include "node/policy/policy.hpp"
 #include <starling/state.hpp>
 
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace starling::node {
 
@@ -36,6 +38,19 @@ template <class Shown>
 [[nodiscard]] bool has_only_acts(const crdt::View& view);
 // Whether the key is absent for readers both before and after the change.
 [[nodiscard]] bool has_only_acts(const crdt::Change& change);
+
+// Under a strict prefix only agreed values count, elsewhere all others. Of a view or a change.
+template <class Shown>
+[[nodiscard]] bool is_shown(const Policy& policy, const Shown& shown) {
+    return policy.is_strict(shown.key) == (shown.type == crdt::Type::agreed);
+}
+
+// Applies the conflict rule of the key. False: the view stays as it is.
+bool settle_view(crdt::View& view, const Policy& policy);
+
+// The views that readers see, with their conflicts settled.
+[[nodiscard]] std::vector<crdt::View> shown_views(std::vector<crdt::View> views,
+                                                  const Policy& policy);
 
 [[nodiscard]] Entry entry_of(const crdt::View& view, WallTime now);
 [[nodiscard]] Contest contest_of(const crdt::View& view);

@@ -10,6 +10,7 @@
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/agreement/agreement_service.hpp"
+#include "node/services/state/expiry.hpp"
 #include "node/services/state/state_operations.hpp"
 
 #include <algorithm>
@@ -158,8 +159,10 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
                       .node = store_.origin().node,
                       .rules = &rules_};
     if (step.if_version) edit.expected = version_in(*step.if_version);
-    if (!removes)
+    if (!removes) {
         edit.next = {step.value, options.agent, options.reason, options.trace, options.id};
+        edit.next->expires_ms = deadline_for(step, turn);
+    }
     const crdt::WriteInfo info{options.agent, options.reason, options.trace, options.id, 1};
     const auto copy = crdt::Operation::agree(step.key, 0, edit.next ? edit.next->bytes() : Bytes());
     const auto first = merges || step.derived ? unstamped : std::nullopt;
@@ -175,6 +178,37 @@ void StrictKeys::write(CallId program, const WriteAsk& ask, const Turn& turn) {
     if (edit.next) edit.next->position = STARLING_MUTANT(221, position_.here(turn), Bytes());
     const quorum::Caller from = caller(std::move(asked), options.within, turn.now.boot_time);
     quorum_.edit(from, {std::move(edit), receipt, false}, turn.now, turn.out);
+}
+
+// The voters keep the deadline for a patch or an act, but they cannot tell that a put is derived.
+std::uint64_t StrictKeys::deadline_for(const WriteStep& step, const Turn& turn) {
+    const std::uint64_t deadline = deadline_of(step, rules_.policy(), turn.now.wall);
+    const bool replaces = step.action == WriteAction::put && !step.derived;
+    if (step.ttl || replaces || (deadline == 0 && !step.derived)) return deadline;
+    const auto views = store_.read(step.key, turn.out, wall_ms(turn.now.wall));
+    return std::max(deadline, views.empty() ? 0 : views.back().expires_ms);
+}
+
+bool StrictKeys::can_reclaim(BootTime now) {
+    while (reclaims_.due(now)) continue;
+    return reclaims_.size() < reclaims_max;
+}
+
+bool StrictKeys::reclaim(const std::string& key, std::uint64_t version, const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    if (!can_reclaim(now) || reclaims_.has(key)) return false;
+    reclaims_.set(key, now + look_within + look_again);
+    quorum::Edit edit{.expected = version,
+                      .began_ms = wall_ms(turn.now.wall),
+                      .key = key,
+                      .node = store_.origin().node,
+                      .rules = &rules_,
+                      .reclaims = true};
+    Asked asked{key, std::nullopt, {}, version};
+    asked.reclaims = true;
+    quorum_.edit(caller(std::move(asked), look_within, now), {std::move(edit), std::nullopt, false},
+                 turn.now, turn.out);
+    return true;
 }
 
 void StrictKeys::read(CallId program, const LatestAsk& ask, const Turn& turn) {
@@ -311,10 +345,10 @@ void StrictKeys::spread_for_others(const Turn& turn) {
     for (quorum::AgreedHere& agreed : quorum_.take_agreed()) {
         const Bytes* bytes = record_in(agreed.snapshot);
         auto record = bytes == nullptr ? std::nullopt : quorum::Record::without_value(*bytes);
-        held_.push_back({std::move(agreed.snapshot),
-                         {std::move(agreed.name), std::nullopt, {}},
-                         record ? std::move(record->position) : Bytes(),
-                         agreed.asker,
+        Asked asked{std::move(agreed.name), std::nullopt, {}};
+        asked.reclaims = agreed.reclaims;
+        held_.push_back({std::move(agreed.snapshot), std::move(asked),
+                         record ? std::move(record->position) : Bytes(), agreed.asker,
                          turn.now.boot_time});
     }
 }
@@ -344,9 +378,11 @@ void StrictKeys::spread(const quorum::Snapshot& snapshot, Asked asked, const Tur
                     asked.program, std::move(asked.options), asked.made};
     const std::uint64_t floor = quorum_.registers().electorate().recovery().floor;
     copy.is_recovered = floor != 0 && snapshot.version == quorum::version_after(floor);
+    copy.is_expiry = asked.reclaims;
     // I5: a repeated edit is answered with the register's newest record, which may be another's.
     const bool is_own = asked.made == snapshot.version;
     if (!is_own) copy.options = {.copies = copy.options.copies, .within = copy.options.within};
+    if (copy.is_expiry) copy.options.reason = ttl_ended_reason;
     if (record != nullptr) {
         copy.record = *record;
         if (const auto author = quorum::Record::without_value(*record)) {
@@ -394,6 +430,7 @@ void StrictKeys::tell(const Turn& turn) {
 }
 
 void StrictKeys::on_copy(const std::string& key, BootTime now) {
+    reclaims_.set(key, std::nullopt);
     const bool is_voter = quorum_.registers().acceptor() != nullptr;
     if (is_voter && !accepted_.has(key)) accepted_.set(key, now + copy_missed);
 }

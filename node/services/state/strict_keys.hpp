@@ -51,6 +51,7 @@ struct AgreedCopy {
     WriteOptions options;           // of the copy
     std::uint64_t made = 0;     // the version that the program's write made: this or an older one
     bool is_recovered = false;  // a forced recovery made it, so earlier copies may never come
+    bool is_expiry = false;     // this version removed an expired value
 };
 
 class StrictKeys {
@@ -59,7 +60,15 @@ public:
     StrictKeys(quorum::Quorum& quorum, ServiceCalls& calls, crdt::Store& store,
                const StandingRules& rules, CauseLog& causes);
 
+    static constexpr std::size_t reclaims_max = 64;  // in flight
+
     void write(CallId program, const WriteAsk& ask, const Turn& turn);
+
+    // Asks the voters to remove the expired value if the key still has this version. False: that
+    // request is in flight, or too many others are.
+    bool reclaim(const std::string& key, std::uint64_t version, const Turn& turn);
+    [[nodiscard]] bool can_reclaim(BootTime now);
+
     void on_call_ended(CallId program);
 
     // Asks a majority.  The program comes to take_readers() once the store has their version.
@@ -88,6 +97,7 @@ private:
         bool removes = false;
         std::optional<quorum::Edit> edit{};  // of a program
         std::uint64_t made = 0;              // the version that the write made, once it is agreed
+        bool reclaims = false;
     };
 
     // Who is told how it ended once the store has this version.
@@ -123,6 +133,7 @@ private:
     void release_held(const Turn& turn);
     void spread(const quorum::Snapshot& snapshot, Asked asked, const Turn& turn);
     void drop_spent_id(AgreedCopy& copy, const Turn& turn);
+    [[nodiscard]] std::uint64_t deadline_for(const WriteStep& step, const Turn& turn);
     [[nodiscard]] bool is_live(const std::string& key, Effects& out);
     [[nodiscard]] Error error_of(const Told& told, const Turn& turn);
     [[nodiscard]] Error refusal_by_rules(const Told& told) const;
@@ -141,6 +152,7 @@ private:
     std::vector<AgreedCopy> copies_;
     quorum::Timers<std::string> accepted_;  // names whose copies a voter looks at
     quorum::Timers<std::string> removed_;   // empty copies that may go
+    quorum::Timers<std::string> reclaims_;  // until the copy changes, or the request is repeated
 };
 
 // Shows whoever expected something else the value that stands under a key.

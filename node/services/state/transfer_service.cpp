@@ -97,8 +97,16 @@ std::vector<WriteStep> imported_steps(const KeyRecord& record, crdt::Type type,
     return steps;
 }
 
-Error imported_key_exists(const std::string& key) {
-    return {ErrorCode::conflict, "conflict", "'" + key + "' already has a different value",
+// An import writes a ttl, so the deadline that it leaves may be slightly later than the record's.
+bool has_imported_expiry(const crdt::View& stored, const KeyRecord& record, const Policy& policy) {
+    constexpr std::uint64_t slack_ms = 1000;
+    if (record.expires_ms == 0) return stored.expires_ms == 0 || policy.ttl_of(record.key);
+    return stored.expires_ms >= record.expires_ms &&
+           stored.expires_ms - record.expires_ms < slack_ms;
+}
+
+Error imported_key_exists(const std::string& key, const std::string& what) {
+    return {ErrorCode::conflict, "conflict", "'" + key + "' already has a different " + what,
             "import with --existing keep or --existing overwrite", Changed::no};
 }
 
@@ -125,19 +133,11 @@ std::optional<crdt::SlotKey> TransferService::slot_from(const crdt::SlotKey& fro
     return found;
 }
 
-std::vector<crdt::View> TransferService::views_of(const std::string& key) const {
-    const Policy& policy = rules_.policy();
-    std::vector<crdt::View> views = store_.values().read(key);
-    std::erase_if(views, [&](const crdt::View& view) {
-        return policy.is_strict(key) != (view.type == crdt::Type::agreed) || has_only_acts(view);
-    });
-    for (crdt::View& view : views) {
-        if (view.conflicted) settle_conflict(view, policy.conflict_rule(key));
-    }
-    return views;
+std::vector<crdt::View> TransferService::views_of(const std::string& key, WallTime now) const {
+    return shown_views(store_.values().read(key, wall_ms(now)), rules_.policy());
 }
 
-std::vector<KeyRecord> TransferService::records_in(const crdt::SlotKey& slot) const {
+std::vector<KeyRecord> TransferService::records_in(const crdt::SlotKey& slot, WallTime now) const {
     std::vector<KeyRecord> records;
     const bool is_strict = rules_.policy().is_strict(slot.key);
     if (is_strict != (slot.type == crdt::Type::agreed)) return records;
@@ -147,20 +147,26 @@ std::vector<KeyRecord> TransferService::records_in(const crdt::SlotKey& slot) co
         records.push_back(exported_record(slot, slot.element, newest.author, newest.time));
     }
     for (const crdt::View& view :
-         records.empty() ? views_of(slot.key) : std::vector<crdt::View>()) {
+         records.empty() ? views_of(slot.key, now) : std::vector<crdt::View>()) {
         if (view.type != slot.type) continue;
         records.push_back(exported_record(slot, view.value, view.author, view.time));
+        records.back().expires_ms = view.expires_ms;
         const bool is_settled = view.type == crdt::Type::lww &&
                                 rules_.policy().conflict_rule(slot.key).merge == Merge::latest;
         for (const crdt::Sibling& each : view.siblings) {
             if (is_settled || each.version == view.version) continue;
             records.push_back(exported_record(slot, each.value, each.author, each.time));
             records.back().concurrent = true;
+            records.back().expires_ms = each.expires_ms;
         }
     }
     // A key has a second type only if two nodes created it concurrently.
     const auto first = slot_from({slot.key, crdt::Type::any, {}});
-    if (!is_strict && first && first->type != slot.type) {
+    const auto is_live = [&](const crdt::Row& row) {
+        return !crdt::has_expired(row.expires_ms, wall_ms(now));
+    };
+    if (!is_strict && first && first->type != slot.type &&
+        std::ranges::any_of(store_.values().slot(*first), is_live)) {
         for (KeyRecord& each : records) each.concurrent = true;
     }
     return records;
@@ -190,7 +196,7 @@ void TransferService::on(CallId call, const ExportAsk& ask, const Turn& turn) {
     for (std::size_t slots = 0; !page.more; ++slots) {
         const auto slot = slot_from(from);
         if (!slot || !slot->key.starts_with(ask.prefix)) break;
-        std::vector<KeyRecord> records = records_in(*slot);
+        std::vector<KeyRecord> records = records_in(*slot, turn.now.wall);
         bytes += exported_size(records);
         page.more = std::max(slots, page.records.size()) >= export_page_slots ||
                     (bytes > export_page_bytes && !page.records.empty());
@@ -218,9 +224,15 @@ void TransferService::advance(CallId call, Import& import, const Turn& turn) {
     const ImportProgress& progress = import.progress;
     const bool is_late = turn.now.boot_time >= import.until && progress.handled() > 0;
     while (!is_late && !progress.refusal && progress.handled() < import.ask.records.size()) {
-        const KeyRecord& record = import.ask.records[progress.handled()];
-        std::vector<WriteStep> steps = steps_for(record, import);
+        KeyRecord& record = import.ask.records[progress.handled()];
+        import.progress.refusal = round_vector(rules_.policy(), record.key, record.value);
+        if (progress.refusal) break;
+        std::vector<WriteStep> steps = steps_for(record, import, turn.now.wall);
         if (steps.empty()) continue;
+        if (record.expires_ms != 0) {
+            steps.back().ttl =
+                std::chrono::milliseconds(record.expires_ms - wall_ms(turn.now.wall));
+        }
         calls_.ask(WriteAsk{std::move(steps), {record.agent, record.reason, stamped_trace(record)}},
                    [this, call](const Result<Written>& written, const Turn& later) {
                        on_written(call, written, later);
@@ -231,13 +243,15 @@ void TransferService::advance(CallId call, Import& import, const Turn& turn) {
     imports_.erase(call);
 }
 
-std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Import& import) const {
+std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Import& import,
+                                                  WallTime now) const {
     ImportProgress& progress = import.progress;
     const auto counted = [](std::uint32_t& count) {
         ++count;
         return std::vector<WriteStep>();
     };
     if (record.concurrent) return counted(progress.concurrent);
+    if (crdt::has_expired(record.expires_ms, wall_ms(now))) return counted(progress.expired);
     const bool is_strict = rules_.policy().is_strict(record.key);
     if (record.type == KeyType::strict && !is_strict) {
         progress.refusal = imported_key_not_strict(record.key);
@@ -254,15 +268,17 @@ std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Impor
         const bool is_set = first && first->key == record.key && first->type == type;
         if (is_set) return imported_steps(record, type, nullptr);
     }
-    const std::vector<crdt::View> views = views_of(record.key);
+    const std::vector<crdt::View> views = views_of(record.key, now);
     const auto found = std::ranges::find(views, type, &crdt::View::type);
     const crdt::View* stored = found == views.end() ? nullptr : &*found;
-    if (stored != nullptr && value_bytes(detail::unpacked(stored->value)) == value) {
+    const bool is_equal =
+        stored != nullptr && value_bytes(detail::unpacked(stored->value)) == value;
+    if (is_equal && has_imported_expiry(*stored, record, rules_.policy())) {
         return counted(progress.unchanged);  // I2
     }
     if (!views.empty() && import.ask.existing == ExistingKeys::keep) return counted(progress.kept);
     if (!views.empty() && import.ask.existing == ExistingKeys::fail) {
-        progress.refusal = imported_key_exists(record.key);
+        progress.refusal = imported_key_exists(record.key, is_equal ? "expiry time" : "value");
         return {};
     }
     std::vector<WriteStep> steps = imported_steps(record, type, stored);

@@ -46,13 +46,14 @@ private:
     // The first slot of a client's key at or after `from`.
     [[nodiscard]] std::optional<crdt::SlotKey> slot_from(const crdt::SlotKey& from) const;
     // The values that readers see under the key.
-    [[nodiscard]] std::vector<crdt::View> views_of(const std::string& key) const;
-    [[nodiscard]] std::vector<KeyRecord> records_in(const crdt::SlotKey& slot) const;
+    [[nodiscard]] std::vector<crdt::View> views_of(const std::string& key, WallTime now) const;
+    [[nodiscard]] std::vector<KeyRecord> records_in(const crdt::SlotKey& slot, WallTime now) const;
 
     // Handles records until one has to be written, or answers the call.
     void advance(CallId call, Import& import, const Turn& turn);
     // No steps: the record needs no write, and `import` has counted or refused it.
-    [[nodiscard]] std::vector<WriteStep> steps_for(const KeyRecord& record, Import& import) const;
+    [[nodiscard]] std::vector<WriteStep> steps_for(const KeyRecord& record, Import& import,
+                                                   WallTime now) const;
     void on_written(CallId call, const Result<Written>& written, const Turn& turn);
 
     crdt::Store& store_;

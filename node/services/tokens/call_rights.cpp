@@ -12,11 +12,14 @@
 #include "node/calls/listings.hpp"
 #include "node/calls/locks.hpp"
 #include "node/calls/mail.hpp"
+#include "node/calls/marks.hpp"
 #include "node/calls/overview.hpp"
 #include "node/calls/pauses.hpp"
 #include "node/calls/policy.hpp"
 #include "node/calls/questions.hpp"
+#include "node/calls/scan.hpp"
 #include "node/calls/schedules.hpp"
+#include "node/calls/search.hpp"
 #include "node/calls/steps.hpp"
 #include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"
@@ -25,10 +28,10 @@
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/tokens/call_check.hpp"
 #include "node/services/tokens/console_rights.hpp"
+#include "node/services/tokens/state_rights.hpp"
 #include "node/services/tokens/wait_rights.hpp"
 
 #include <algorithm>
-#include <concepts>
 #include <utility>
 
 namespace starling::node {
@@ -36,72 +39,14 @@ namespace {
 
 using Presented = Handle::Kind;
 
-template <class Ask, class... Asks>
-concept OneOfAsks = (std::same_as<Ask, Asks> || ...);
-
-// ---- state
-
-template <OneOfAsks<GetAsk, LatestAsk, HistoryAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
-    check.reads(ask.key);
-}
-
-template <OneOfAsks<ListAsk, WatchAsk, ContestsAsk> Ask>
-void token_rule(CallCheck& check, Ask& ask) {
-    check.reads(ask.prefix);
-}
-
-void token_rule(CallCheck& check, PrefixesAsk& ask) {
-    check.reads(ask.query.prefix);
-}
-
-void token_rule(CallCheck& check, KeyRuleAsk& /*ask*/) {
-    check.reads(policy_scope_prefix);
-}
-
-void token_rule(CallCheck& check, EscalationsAsk& ask) {
-    check.reads(ask.query.key.empty() ? ask.query.prefix : ask.query.key);
-}
-
-void token_rule(CallCheck& check, WriteAsk& ask) {
-    check.acts_as(ask.options.agent);
-    for (const WriteStep& step : ask.steps) {
-        if (step.action == WriteAction::publish) {
-            const bool is_reserved = step.key.starts_with(reserved_prefix);
-            check.needs(is_reserved ? scope::admin : scope::events, "publishing this event");
-            continue;
-        }
-        check.writes(step.key);
-        if (step.action >= WriteAction::begin) {
-            check.needs(scope::admin, "a step of an act outside /v1/acts");
-        }
-    }
-    check.needs(scope::write | scope::events);  // last, because a step's refusal is more exact
-}
-
-void token_rule(CallCheck& check, ConflictResolveAsk& ask) {
-    check.writes(ask.key);
-    check.acts_as(ask.choice.agent);
-}
-
-void token_rule(CallCheck& check, PolicyCheckAsk& ask) {
-    check.reads(policy_scope_prefix);
-    check.acts_as(ask.options.agent);
-}
-
-void token_rule(CallCheck& check, ContractPushAsk& ask) {
-    check.writes(std::string(contract_prefix) + ask.draft.name + "/");
-    check.acts_as(ask.options.agent);
-}
-
 // ---- registers, leases and locks
 
-template <OneOfAsks<RegisterGetAsk, RegisterWatchAsk> Ask>
+template <AnyOfAsks<RegisterGetAsk, RegisterWatchAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.reads(ask.name);
 }
 
-template <OneOfAsks<RegisterCasAsk, RegisterSettleAsk> Ask>
+template <AnyOfAsks<RegisterCasAsk, RegisterSettleAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.writes(ask.name);
     if (ask.name.starts_with(reserved_prefix)) check.needs(scope::admin, "a reserved register");
@@ -109,12 +54,12 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.writes_lease(ask.name);
 }
 
-template <OneOfAsks<RegisterListAsk, LeaseListAsk> Ask>
+template <AnyOfAsks<RegisterListAsk, LeaseListAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.reads(ask.query.prefix);
 }
 
-template <OneOfAsks<LeaseShowAsk, LeaseWatchAsk> Ask>
+template <AnyOfAsks<LeaseShowAsk, LeaseWatchAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.reads_lease(ask.name);
 }
@@ -137,7 +82,7 @@ void token_rule(CallCheck& check, LeaseHoldAsk& ask) {
     present_lease_session(check, ask.name, ask.options.session, ask.options.timeout);
 }
 
-template <OneOfAsks<LeaseRenewAsk, LeaseReleaseAsk> Ask>
+template <AnyOfAsks<LeaseRenewAsk, LeaseReleaseAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.writes_lease(ask.name);
     check.presents({Presented::lease_fence, ask.name, {}, ask.fence, ask.timeout});
@@ -160,7 +105,7 @@ void present_claim(CallCheck& check, const std::string& id) {
     if (!id.empty()) check.presents({Presented::lease, Claim{id}.lease()});
 }
 
-template <OneOfAsks<ClaimAsk, ClaimAddAsk> Ask>
+template <AnyOfAsks<ClaimAsk, ClaimAddAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.acts_as(ask.wish.agent);
@@ -221,14 +166,14 @@ void token_rule(CallCheck& check, AgentAttachAsk& ask) {
     check.begins_session(ask.session);
 }
 
-template <OneOfAsks<TaskOfferAsk, BidsAsk> Ask>
+template <AnyOfAsks<TaskOfferAsk, BidsAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.acts_as(ask.task.agent);
     check.presents({Presented::running_task, ask.task.within});
 }
 
-template <OneOfAsks<OneAnswerAsk, AllAnswersAsk> Ask>
+template <AnyOfAsks<OneAnswerAsk, AllAnswersAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.acts_as(ask.options.agent);
@@ -240,14 +185,14 @@ void token_rule(CallCheck& check, TaskCancelAsk& ask) {
     check.presents({Presented::offered_task, ask.task});
 }
 
-template <OneOfAsks<TaskServeAsk, ConsultServeAsk> Ask>
+template <AnyOfAsks<TaskServeAsk, ConsultServeAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.acts_as(ask.options.agent);
     check.begins_session(ask.options.session);
 }
 
-template <OneOfAsks<TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk, TaskHandBackAsk,
+template <AnyOfAsks<TaskFinishAsk, TaskFailAsk, TaskProgressAsk, TaskDeclineAsk, TaskHandBackAsk,
                     TaskFailAndPauseAsk>
               Ask>
 void token_rule(CallCheck& check, Ask& ask) {
@@ -255,7 +200,7 @@ void token_rule(CallCheck& check, Ask& ask) {
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
 }
 
-template <OneOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk> Ask>
+template <AnyOfAsks<StepRecordAsk, TaskSaveAsk, WaitsAwaitAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.presents({Presented::award, ask.award.task, ask.award.epoch});
@@ -289,7 +234,7 @@ void token_rule(CallCheck& check, BidAnswersAsk& ask) {
         check.presents({Presented::bid_request, each.request});
 }
 
-template <OneOfAsks<WorkersDrainAsk, ConsultDrainAsk, FeatureDrainAsk> Ask>
+template <AnyOfAsks<WorkersDrainAsk, ConsultDrainAsk, FeatureDrainAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.needs(scope::work);
     check.names_session(ask.session);
@@ -322,7 +267,7 @@ void token_rule(CallCheck& check, ScheduleSetAsk& ask) {
     check.writes(std::string(schedule_prefix) + ask.spec.name);
 }
 
-template <OneOfAsks<SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk> Ask>
+template <AnyOfAsks<SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk> Ask>
 void token_rule(CallCheck& check, Ask& ask) {
     check.writes(std::string(schedule_prefix) + ask.name);
 }
@@ -447,9 +392,10 @@ std::vector<RightsRow> all_rights_rows() {
                LimitShowAsk, LimitListAsk, QuestionFindAsk, QuestionWaitAsk>(
         rows, scope::read | scope::work);
     add_scoped<TaskSearchAsk, FindAsk>(rows, scope::read);
-    add_ruled<PrefixesAsk, KeyRuleAsk>(rows);
+    add_ruled<PrefixesAsk, KeyRuleAsk, SearchAsk>(rows);
+    add_ruled<MarkAddAsk, MarkListAsk>(rows);
     add_scoped<CauseMapAsk, AuditAsk>(rows, scope::read);
-    add_ruled<WhyAsk, TraceBeginAsk>(rows);
+    add_ruled<ScanAsk, WhyAsk, TraceBeginAsk>(rows);
     add_scoped<ScheduleListAsk>(rows, scope::read);
     add_scoped<ScheduleFindAsk>(rows, scope::read | scope::work);
     add_ruled<ScheduleSetAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk>(rows);

@@ -20,7 +20,7 @@ from ..mail import Message
 from ..mail_handler import _HandledMessage, _Noted
 from ..named_errors import NoSuchOption
 from ..records import Document
-from ..runs import Run
+from ..runs import Run, current_run
 from ..step_log import StepLog, as_replayed
 from ..stored import as_stored
 from ..task import BlockingTask, Task
@@ -306,7 +306,11 @@ async def call(handler: Callable[..., Any], item: Item, *, validate: bool = Fals
     if isinstance(item, Task) and not is_async(function):
         given = BlockingTask(item, asyncio.get_running_loop(), run)
     arguments = arguments_of(function)(items[0].data, given) if kind == "task" else (given,)
-    result = await run.call(function, is_async(function), arguments)
+    run.job, outer = asyncio.current_task(), current_run.set(run)
+    try:
+        result = await run.call(function, is_async(function), arguments)
+    finally:
+        current_run.reset(outer)
     if isinstance(item, BidRequest) and not isinstance(result, Bid):
         raise TypeError(f"the bid function returned {result!r:.60}; return starling.Bid")
     if isinstance(item, FakeMessage):

@@ -37,6 +37,11 @@ export function Rules({ name }: { name: string }) {
                 ["Kind", data.strict ? "Strict" : "Shared"],
                 ["Owner", data.owner || fields.join(", ") || "None"],
                 ["Contract", data.contract && <code key="contract">{data.contract}</code>],
+                ["Time to live", data.ttl_ms > 0 && duration(data.ttl_ms)],
+                [
+                  "Vector",
+                  data.vector && `${data.vector.field}, ${data.vector.dimensions} dimensions`,
+                ],
                 ["Conflicts", conflictRule(data)],
                 ["Defers to", data.defers_to.join(", ")],
                 ["Policy", prefix === null && "No rule matches"],

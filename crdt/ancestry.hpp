@@ -21,14 +21,14 @@
 #include <string>
 #include <vector>
 
-namespace starling::node {
+namespace starling::crdt {
 
 // A dot whose origin is told by a hash.  All zero: the base.
 struct ShortDot {
     std::uint64_t origin = 0;
     std::uint64_t counter = 0;
 
-    [[nodiscard]] static ShortDot of(const crdt::Dot& dot);
+    [[nodiscard]] static ShortDot of(const Dot& dot);
 
     friend auto operator<=>(const ShortDot&, const ShortDot&) = default;
 
@@ -74,4 +74,4 @@ struct Ancestry {
     STARLING_FIELDS(base, clock, stamps, slot, commit, time_ms)
 };
 
-}  // namespace starling::node
+}  // namespace starling::crdt

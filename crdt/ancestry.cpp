@@ -1,12 +1,12 @@
-#include "node/policy/ancestry.hpp"
+#include "crdt/ancestry.hpp"
 
 #include "base/hash.hpp"
 
 #include <algorithm>
 
-namespace starling::node {
+namespace starling::crdt {
 
-ShortDot ShortDot::of(const crdt::Dot& dot) {
+ShortDot ShortDot::of(const Dot& dot) {
     return {short_hash(dot.origin.node.view(), dot.origin.boot.value), dot.counter};
 }
 
@@ -64,4 +64,4 @@ void Ancestry::change(const Value::Map& before, const Value::Map& after, const S
     cover(dot);
 }
 
-}  // namespace starling::node
+}  // namespace starling::crdt

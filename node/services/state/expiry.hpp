@@ -1,0 +1,74 @@
+// The expiry of keys: which deadline a write gets, and which node removes an expired value.
+//
+//   deadline ──> readers hide the value, each by its own clock
+//       ├─ the writer's node ──at once──> removes it
+//       └─ the writer is absent ──grace──> the live node with the lowest id removes it
+//
+// Invariants:
+//   I1  A removal names the expired row, or the version of a strict key, so it ends no other write.
+//   I2  One tick removes a bounded number of values.
+//   I3  A node without deadlines in its store sets no timer.
+//
+// Not thread safe.
+#pragma once
+
+#include "crdt/store.hpp"
+#include "gossip/gossip.hpp"
+#include "node/kit/turn.hpp"
+#include "node/policy/policy.hpp"
+#include <starling/state.hpp>
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace starling::node {
+
+class StrictKeys;
+
+// The reason of the write that removes an expired value, which history and `why` show.
+inline constexpr std::string_view ttl_ended_reason = "its ttl ended";
+
+// Why this step cannot have its ttl, or that of its prefix. Errors: invalid, type_mismatch.
+[[nodiscard]] std::optional<Error> fault_in_ttl(const WriteStep& step, const Policy& policy);
+
+// The deadline that the ttl of the step or of its prefix gives; 0 if neither applies. `kept` is the
+// deadline of the value that the step changes, which only the step's own ttl can shorten.
+[[nodiscard]] std::uint64_t deadline_of(const WriteStep& step, const Policy& policy, WallTime now,
+                                        std::uint64_t kept = 0);
+
+class Reclaimer {
+public:
+    // All outlive it.
+    Reclaimer(crdt::Store& store, const gossip::Gossip& gossip, StrictKeys& strict)
+        : store_(store), gossip_(gossip), strict_(strict) {}
+
+    // Removes the expired values of a shared key that is about to be written, so that the write
+    // finds the key absent, and watchers hear of the expiry first.
+    void make_way(const std::string& key, const Turn& turn);
+
+    void on_tick(const Turn& turn);
+
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
+
+private:
+    // Each returns how long its queue has nothing to do.
+    Duration serve(const crdt::DeadlineQueue& queue, std::uint64_t first_ms, const Turn& turn);
+    Duration remove_due(const crdt::DeadlineQueue& queue, std::uint64_t through_ms,
+                        Duration absence, const Turn& turn);
+    bool remove(std::vector<crdt::Operation> operations, const Turn& turn);
+    [[nodiscard]] bool is_stand_in() const;
+
+    crdt::Store& store_;
+    const gossip::Gossip& gossip_;
+    StrictKeys& strict_;
+    std::map<NodeId, BootTime> absent_since_;  // writers of rows with deadlines
+    BootTime due_{};  // at once for the first deadline, which another service may write
+    BootTime next_round_{};
+    std::size_t budget_ = 0;  // of this round
+};
+
+}  // namespace starling::node

@@ -1,0 +1,92 @@
+"""Read-only SQL over the keys, events, tasks and other data of a node."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from .records import Document
+from .session import Session
+from .wire import milliseconds
+
+
+class Row(tuple[Any, ...]):
+    """A row of a result: a tuple that also takes the name of a column as an index."""
+
+    _columns: dict[str, int]
+
+    def __getitem__(self, index: Any) -> Any:
+        return super().__getitem__(self._columns[index] if isinstance(index, str) else index)
+
+    def keys(self) -> list[str]:
+        """Returns the names of the columns, so that dict(row) works."""
+        if len(self._columns) < len(self):
+            raise ValueError("two columns have the same name; rename one with AS")
+        return list(self._columns)
+
+
+class Rows(list[Row]):
+    """The result of a query: a list of rows.
+
+    Attributes:
+        columns: The names of the columns.
+        as_of: Seconds since the node last had the same keys as all its neighbours. None if it
+            never had, or if the query read no keys.
+        partial: Rows may be missing, because a node did not respond or is catching up.
+    """
+
+    def __init__(self, document: Document) -> None:
+        super().__init__(Row(cells) for cells in document["rows"])
+        age = document["as_of_ms"]
+        self.columns: list[str] = document["columns"]
+        self.as_of: float | None = None if age is None else age / 1000
+        self.partial: bool = document["partial"]
+        positions = {name: self.columns.index(name) for name in self.columns}
+        for row in self:
+            row._columns = positions
+
+
+class Sql(Session):
+    """Read-only SQL."""
+
+    async def sql(
+        self,
+        query: str,
+        *parameters: Any,
+        named: Mapping[str, Any] | None = None,
+        timeout: float = 5,
+        max_rows: int = 10_000,
+    ) -> Rows:
+        """Runs one SELECT, in the dialect of SQLite, at this client's node.
+
+        Args:
+            query: The query. sql_schema() lists its tables and columns.
+            parameters: One value for each `?`. A list or a dict is bound as JSON text.
+            named: The values for parameters such as `:name`, instead of `parameters`.
+            timeout: How long the query may take, at most 60 seconds.
+            max_rows: A result with more rows is an error. At most 100,000.
+
+        Returns:
+            The rows. A column of JSON, such as `value`, is a string.
+
+        Raises:
+            SqlInvalid: The query is not a valid SELECT, or its parameters do not fit.
+            SqlLimit: The query exceeded its time, rows, bytes or memory.
+        """
+        if named is not None and parameters:
+            raise TypeError("pass either positional parameters or named=, not both")
+        fields = {
+            "query": query,
+            "parameters": list(parameters) if named is None else dict(named),
+            "timeout_ms": milliseconds("timeout", timeout),
+            "max_rows": max_rows,
+        }
+        return Rows(await self._node.call("POST", "/v1/sql", fields, safe=True, waits=timeout))
+
+    async def sql_schema(self) -> dict[str, dict[str, str]]:
+        """Returns the tables of SQL. Each maps the names of its columns to their types."""
+        tables = (await self._node.call("GET", "/v1/sql/schema"))["items"]
+        return {
+            table["name"]: {each["name"]: each["type"] for each in table["columns"]}
+            for table in tables
+        }
