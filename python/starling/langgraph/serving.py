@@ -1,0 +1,124 @@
+"""Serves a graph as a skill. The task is the thread, and interrupt() asks a person."""
+
+from __future__ import annotations
+
+from typing import Any, Unpack
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import BaseCheckpointSaver
+from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
+from langgraph.errors import is_invalid_resume
+from langgraph.graph.state import CompiledStateGraph
+from langgraph.pregel import Pregel
+from langgraph.types import Command
+
+from ..blocking import SyncMesh
+from ..errors import Invalid, Reject
+from ..mesh import Mesh
+from ..questions import DAY
+from ..signatures import SkillOptions
+from ..task import Task
+from .interrupts import Asked, ask_all, mark_failed
+from .saver import Saver
+
+
+def serve(
+    mesh: Mesh | SyncMesh,
+    skill: str,
+    graph: Pregel[Any, Any, Any, Any],
+    *,
+    answer_within: float = DAY,
+    keep_threads: bool = False,
+    **options: Unpack[SkillOptions],
+) -> None:
+    """Registers a compiled graph as a worker for a skill.
+
+    A task's data is the graph's input, its `task.id` is the thread id, and the graph's output is
+    its result. After a crash, any worker resumes the task from its newest checkpoint.
+
+    Args:
+        mesh: A client from connect() or connect_sync().
+        skill: The name of the skill. Further keywords, such as `slots`, are those of Mesh.skill.
+        graph: A compiled graph. If it has no checkpointer, it gets a Saver.
+        answer_within: How many seconds a person has to answer an interrupt(). Without an answer
+            or a default, the task is dead-lettered.
+        keep_threads: Retain the checkpoints of a task that is done.
+
+    Raises:
+        Invalid: The graph has static breakpoints.
+    """
+    if not isinstance(graph, Pregel):
+        raise TypeError(f"serve() needs a compiled graph, but got {graph!r:.60}; call compile()")
+    if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
+        raise Invalid(
+            f"the graph of {skill!r} has interrupt_before or interrupt_after, which ask nothing",
+            "call interrupt() in a node instead",
+        )
+    saver = (
+        graph.checkpointer if isinstance(graph.checkpointer, BaseCheckpointSaver) else Saver(mesh)
+    )
+    durable = graph.copy({"checkpointer": saver})
+
+    async def run_graph(data: Any, task: Task[Any]) -> Any:
+        # After an acceptance check has rejected a result, the graph starts again in a new thread.
+        thread_id = f"{task.id}/{len(task.feedback)}" if task.feedback else task.id
+        done = task.saved
+        if not done or done["thread"] != thread_id:
+            result = await _run(durable, saver, thread_id, task, answer_within)
+            if keep_threads:
+                return result
+            done = {"thread": thread_id, "result": result}
+            await task.save(done)  # a crash after the deletion must not start the graph again
+        await saver.adelete_thread(thread_id)
+        return done["result"]
+
+    mesh.skill(skill, **options)(run_graph)
+
+
+async def _run(
+    graph: Pregel[Any, Any, Any, Any],
+    saver: BaseCheckpointSaver[Any],
+    thread_id: str,
+    task: Task[Any],
+    within: float,
+) -> Any:
+    config: RunnableConfig = {"configurable": {"thread_id": thread_id}}
+    given = task.data
+    if await saver.aget_tuple(config):
+        given = None
+    elif given is None:
+        raise Reject("the task has no data; offer it with the input of the graph, such as {}")
+    elif isinstance(graph, CompiledStateGraph) and not isinstance(given, dict):
+        fields = list(graph.builder.schemas[graph.builder.input_schema])
+        if fields != ["__root__"]:
+            raise Reject(f"the input of the graph must be an object, with fields of {fields}")
+    asked: list[Asked] = []
+    while True:
+        try:
+            output = await graph.ainvoke(given, config, durability="sync")
+        except Exception as error:
+            if not is_invalid_resume(error):
+                raise
+            await mark_failed(task, [x for x in asked if x.interrupt.response_schema is not None])
+            raise Reject(f"an answer violates its response_schema: {error}") from error
+        interrupts = output.get(INTERRUPT) if isinstance(output, dict) else None
+        if not interrupts:
+            return output
+        answered = await _answers_so_far(saver, config)
+        named = {f"interrupt/{each.id}/{answered.get(each.id, 0)}": each for each in interrupts}
+        asked = await ask_all(task, named, within)
+        given = Command(resume={each.interrupt.id: each.answer for each in asked})
+
+
+async def _answers_so_far(
+    saver: BaseCheckpointSaver[Any], config: RunnableConfig
+) -> dict[str, int]:
+    """The interrupts of one node share an id, so the answers it has had tell them apart."""
+    counts: dict[str, int] = {}
+    async for saved in saver.alist(config):
+        writes = saved.pending_writes or []
+        resumed = {task: value for task, channel, value in writes if channel == RESUME}
+        for task, channel, value in writes:
+            for each in value if channel == INTERRUPT and task in resumed else ():
+                counts[each.id] = max(counts.get(each.id, 0), len(resumed[task]))
+    return counts
