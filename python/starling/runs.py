@@ -15,12 +15,12 @@ import signal
 import sys
 import threading
 import traceback
-from collections.abc import Awaitable, Callable, Hashable
+from collections.abc import Awaitable, Callable, Coroutine, Hashable
 from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field
 from types import AsyncGeneratorType, GeneratorType
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from . import forks
 from .errors import Reject, Retry
@@ -31,6 +31,7 @@ CLOSED = "closed"  # why a run is stopped when its own client stops
 
 _DATA = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
 _GENERATORS = (GeneratorType, AsyncGeneratorType)
+_T = TypeVar("_T")
 
 current_run: ContextVar[Run | None] = ContextVar("starling_run", default=None)
 
@@ -77,6 +78,7 @@ class Run:
     async def call(self, handler: Callable[..., Any], is_async: bool, arguments: Any) -> Any:
         """Returns the handler's result. A decorator may hide a coroutine, so that is awaited."""
         generation = forks.count
+        _contain_exits()
         try:
             if is_async:
                 value = await handler(*arguments)
@@ -163,6 +165,46 @@ class Keys:
 
 keys = Keys()  # of the whole process, which may have several clients
 forks.on_fork(after_in_child=keys.clear)
+
+
+def _contain_exits() -> None:
+    """Makes sys.exit() in an asyncio task of a handler an ordinary failure, in the running loop.
+
+    Frameworks run nodes and tools in tasks of their own, and asyncio ends the whole loop when a
+    task raises SystemExit or KeyboardInterrupt. Tasks outside handlers are not affected.
+    """
+    loop = asyncio.get_running_loop()
+    factory = loop.get_task_factory()
+    if not isinstance(factory, _ContainingFactory):
+        loop.set_task_factory(_ContainingFactory(factory))
+
+
+class _ContainingFactory:
+    """A task factory that delegates to the application's own, if there is one."""
+
+    def __init__(self, inner: Any) -> None:
+        self._inner = inner
+
+    def __call__(self, loop: asyncio.AbstractEventLoop, call: Any, **options: Any) -> Any:
+        is_contained = current_run.get() is not None and asyncio.iscoroutine(call)
+        outer = _contained(call) if is_contained else call
+        if self._inner is None:
+            task = asyncio.Task(outer, loop=loop, **options)
+        else:
+            task = self._inner(loop, outer, **options)
+        if is_contained:  # a task that is cancelled before it starts never awaits the call
+            task.add_done_callback(lambda _: call.close())
+        return task
+
+
+async def _contained(call: Coroutine[Any, Any, _T]) -> _T:
+    generation = forks.count
+    try:
+        return await call
+    except (SystemExit, KeyboardInterrupt) as error:
+        if is_ctrl_c(error) or generation != forks.count:
+            raise
+        raise RuntimeError(f"the handler raised {error!r}") from error
 
 
 def outcome_of(error: BaseException) -> Outcome:

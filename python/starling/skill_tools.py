@@ -1,0 +1,149 @@
+"""Skills and built-in tools in the form that the adapters of agent frameworks share.
+
+The node defines the tools. A call of a skill is a subtask inside a handler, and an offer elsewhere.
+An error of the mesh becomes a result that the model can read.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from collections.abc import Coroutine, Iterable
+from contextlib import suppress
+from typing import Any, TypeAlias, TypeVar
+
+from .agent import Agent
+from .blocking import SyncMesh
+from .errors import Error, Invalid
+from .local_node import log
+from .mesh import Mesh
+from .named_errors import TaskNotFound
+from .runs import current_run
+from .task import current_task
+from .tools import ToolDefinition, definitions, run_tool
+from .tracing import fresh_id, parent_task
+from .values import from_json, to_json
+from .work import LOOK_FIRST
+
+WITHIN = 600.0  # seconds that the task of a skill has by default
+RESULT_CHARACTERS = 100_000  # of a skill's result that a model gets
+
+Connection: TypeAlias = Mesh | SyncMesh | Agent
+_T = TypeVar("_T")
+
+
+async def in_loop(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, _T]) -> _T:
+    """Runs a coroutine in its own loop. The blocking methods of a framework start another one."""
+    if loop is asyncio.get_running_loop():
+        return await call
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, loop))
+
+
+def worker_loop() -> asyncio.AbstractEventLoop:
+    """The event loop of current_task()."""
+    run = current_run.get()
+    return run.job.get_loop() if run and run.job else asyncio.get_running_loop()
+
+
+class SkillTools:
+    """A selection of skills and built-in tools."""
+
+    def __init__(
+        self, mesh: Connection, skills: Iterable[str], tools: Iterable[str], within: float | None
+    ) -> None:
+        self._connection = mesh
+        self._skills = [skills] if isinstance(skills, str) else list(skills)
+        self._tools = [tools] if isinstance(tools, str) else list(tools)
+        self._within = within
+        if not self._skills and not self._tools:
+            raise Invalid("no tool is selected", 'pass skills=["NAME"] or tools=["state_get"]')
+        is_number = isinstance(within, int | float) and not isinstance(within, bool)
+        if within is not None and not (is_number and 0 < within < math.inf):
+            raise Invalid(
+                f"invalid within={within!r:.60}", "pass more than 0 seconds, or None for no limit"
+            )
+
+    @property
+    def _mesh(self) -> Mesh:
+        given = self._connection
+        if isinstance(given, Mesh):
+            return given
+        return given._mesh if isinstance(given, SyncMesh) else given.mesh
+
+    def fetch(self) -> list[ToolDefinition]:
+        """Reads the definitions from the node. It blocks."""
+        found: list[ToolDefinition] = []
+        if self._skills:
+            listed = definitions(self._mesh, skills=self._skills, groups=[])
+            found += [each for each in listed if each.skill]
+        if self._tools:
+            found += definitions(self._mesh, skills=[], groups=self._tools)
+        return found
+
+    async def call(
+        self, tool: ToolDefinition, arguments: Any, name: str | None = None
+    ) -> tuple[str, bool]:
+        """Returns the text for the model, and whether it is an error.
+
+        `arguments` is a dict or JSON text. `name` is the name of the subtask inside a handler.
+        """
+        mesh = self._mesh
+        if not tool.skill:
+            call = run_tool(mesh, tool.name, arguments, groups=self._tools)
+            return await in_loop(mesh._node._loop, call)
+        try:
+            payload = _payload_of(tool, arguments)
+            result = await in_loop(mesh._node._loop, self._offer(tool.skill, payload, name))
+        except Error as error:
+            return json.dumps({"error": error.name, "message": error.message}), True
+        text = result if isinstance(result, str) else to_json(result).decode()
+        if len(text) > RESULT_CHARACTERS:
+            text = f"{text[:RESULT_CHARACTERS]}\n[cut: the result has {len(text)} characters]"
+        return text, False
+
+    async def _offer(self, skill: str, payload: Any, name: str | None) -> Any:
+        mesh, task = self._mesh, current_task()
+        if task is None or not task.key or parent_task(mesh._node.path) != task.id:
+            key = fresh_id()
+            offer = asyncio.create_task(mesh.offer(skill, payload, id=key, within=self._within))
+            try:
+                return await asyncio.shield(offer)
+            except asyncio.CancelledError:
+                await _withdraw(mesh, key, offer)
+                raise
+        return await in_loop(
+            worker_loop(), task.offer(skill, payload, name=name, within=self._within)
+        )
+
+
+async def _withdraw(mesh: Mesh, key: str, offer: asyncio.Task[Any]) -> None:
+    """Cancels the task of a call that was cancelled, since no other client knows its id."""
+    try:
+        async with asyncio.timeout(mesh._node.timeout):
+            while not offer.done():
+                with suppress(TaskNotFound):  # the offer is still on its way
+                    await mesh.cancel(key, "the tool call was cancelled")
+                    return
+                await asyncio.sleep(LOOK_FIRST)
+    except (Error, TimeoutError) as error:
+        log.warning("the task %s of a cancelled tool call may still run: %r", key, error)
+    finally:
+        offer.cancel()
+        await asyncio.gather(offer, return_exceptions=True)
+
+
+def _payload_of(tool: ToolDefinition, arguments: Any) -> Any:
+    if isinstance(arguments, str):
+        try:
+            arguments = from_json((arguments or "{}").encode())
+        except ValueError as broken:
+            raise Invalid(f"the arguments are not valid JSON: {broken}", "correct them") from None
+    if not isinstance(arguments, dict):
+        raise Invalid("the arguments are not a JSON object", "correct them")
+    for name in tool.input_schema.get("required", ()):
+        if name not in arguments:
+            raise Invalid(f"the argument {name!r} is missing", "add it")
+    if tool.wraps and arguments.keys() != {"data"}:
+        raise Invalid("the only argument of this tool is 'data'", "put the whole input into it")
+    return tool.payload(arguments)
