@@ -1,0 +1,313 @@
+"""The methods of A2A for one skill. Every request is answered from the mesh.
+
+Invariants:
+  I1  A caller sees only the tasks whose keys begin with the digest of this skill and its name.
+  I2  A repeated message is idempotent: its id is in the key of the task that it made, or in
+      the reason of the answer that it gave. The same id with other content is refused.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import json
+from collections.abc import AsyncGenerator, Iterator
+from contextlib import aclosing, contextmanager, suppress
+from datetime import UTC
+from typing import Any, NoReturn
+
+from ..errors import Error, Invalid, NoQuorum, NotFound, Overloaded, Refused, Unknown
+from ..extras import needs
+from ..mesh import Mesh
+from ..named_errors import DeadLettered, KeyDiffers, QuestionClosed, TaskCancelled, TimedOut
+from ..questions import HumanQuestion
+from ..records import TaskInfo, time_of
+from ..step_log import as_replayed
+from ..stored import is_identical
+from ..wire import given
+from ..work import ENDED
+from . import context_id
+from .parts import part_of, value_of
+
+with needs("a2a"):
+    from a2a import types
+    from a2a.server.context import ServerCallContext
+    from a2a.server.events import Event
+    from a2a.server.request_handlers.request_handler import RequestHandler, validate_request_params
+    from a2a.types import TaskState
+    from a2a.utils import errors
+    from a2a.utils.constants import DEFAULT_LIST_TASKS_PAGE_SIZE, TERMINAL_TASK_STATES
+    from a2a.utils.task import validate_page_size
+
+CONTEXT_BYTES = 128
+LISTED_MAX = 1000  # the newest tasks of a caller
+LOOK_FIRST, LOOK_LAST = 0.05, 0.5  # seconds between two reads of a task that does not change
+
+_ENDS = {
+    "done": TaskState.TASK_STATE_COMPLETED,
+    "dead": TaskState.TASK_STATE_FAILED,
+    "cancelled": TaskState.TASK_STATE_CANCELED,
+}
+_REUSED = "the message id was already used with other content; give each message its own id"
+_FOR_THE_CALLER = {*TERMINAL_TASK_STATES, TaskState.TASK_STATE_INPUT_REQUIRED}
+
+
+def _digest(*texts: str) -> str:
+    return hashlib.sha256(json.dumps(texts).encode()).hexdigest()[:24]
+
+
+def _check_repetition(stored: Any, value: Any) -> None:
+    if not is_identical(stored, as_replayed("message", value)):  # I2
+        raise errors.InvalidParamsError(_REUSED)
+
+
+@contextmanager
+def _as_a2a_errors() -> Iterator[None]:
+    try:
+        yield
+    except KeyDiffers:
+        raise errors.InvalidParamsError(_REUSED) from None
+    except (Invalid, Refused, QuestionClosed) as error:
+        raise errors.InvalidParamsError(error.message) from None
+    except Error as error:
+        raise errors.InternalError(f"{error.name}: {error.message}") from None
+
+
+class SkillHandler(RequestHandler):
+    """The name of the caller is the user name of a request's context."""
+
+    def __init__(self, mesh: Mesh, skill: str) -> None:
+        self._mesh = mesh
+        self._skill = skill
+
+    # ---- the methods of A2A
+
+    @validate_request_params
+    async def on_message_send(
+        self, params: types.SendMessageRequest, context: ServerCallContext
+    ) -> types.Task:
+        with _as_a2a_errors():
+            id = await self._accept(params, context)
+            async with aclosing(self._follow(id)) as versions:
+                task = await anext(versions)
+                if not params.configuration.return_immediately:
+                    while task.status.state not in _FOR_THE_CALLER:
+                        task = await anext(versions)
+            return task
+
+    @validate_request_params
+    async def on_message_send_stream(
+        self, params: types.SendMessageRequest, context: ServerCallContext
+    ) -> AsyncGenerator[Event, None]:
+        with _as_a2a_errors():
+            id = await self._accept(params, context)
+            async with aclosing(self._events(id, _FOR_THE_CALLER)) as events:
+                async for event in events:
+                    yield event
+
+    @validate_request_params
+    async def on_subscribe_to_task(
+        self, params: types.SubscribeToTaskRequest, context: ServerCallContext
+    ) -> AsyncGenerator[Event, None]:
+        with _as_a2a_errors():
+            info = await self._own(params.id, context)
+            if info.state in ENDED:
+                raise errors.UnsupportedOperationError(f"task {info.id} has ended; use GetTask")
+            async with aclosing(self._events(info.id, {*TERMINAL_TASK_STATES})) as events:
+                async for event in events:
+                    yield event
+
+    @validate_request_params
+    async def on_get_task(
+        self, params: types.GetTaskRequest, context: ServerCallContext
+    ) -> types.Task:
+        with _as_a2a_errors():
+            return await self._task_of(await self._own(params.id, context))
+
+    @validate_request_params
+    async def on_cancel_task(
+        self, params: types.CancelTaskRequest, context: ServerCallContext
+    ) -> types.Task:
+        with _as_a2a_errors():
+            info = await self._own(params.id, context)
+            ended = await self._mesh.cancel(info.id, "cancelled by the A2A caller")
+            if ended.state != "cancelled":
+                raise errors.TaskNotCancelableError(f"task {info.id} has already ended")
+            ended.key = info.key
+            return await self._task_of(ended)
+
+    @validate_request_params
+    async def on_list_tasks(
+        self, params: types.ListTasksRequest, context: ServerCallContext
+    ) -> types.ListTasksResponse:
+        size = params.page_size if params.HasField("page_size") else DEFAULT_LIST_TASKS_PAGE_SIZE
+        validate_page_size(size)
+        with _as_a2a_errors():
+            listed = await self._listed(params, context)
+            ids = [each.id for each in listed]
+            if params.page_token and params.page_token not in ids:
+                raise errors.InvalidParamsError("the page token has expired; list from the start")
+            start = ids.index(params.page_token) if params.page_token else 0
+            page = listed[start : start + size]
+            if params.include_artifacts:
+                page = [await self._task_of(await self._mesh.task(each.id)) for each in page]
+        following = ids[start + size] if start + size < len(ids) else ""
+        return types.ListTasksResponse(
+            tasks=page, next_page_token=following, page_size=size, total_size=len(ids)
+        )
+
+    async def _refuse_push(self, params: object, context: ServerCallContext) -> NoReturn:
+        raise errors.PushNotificationNotSupportedError
+
+    on_create_task_push_notification_config = _refuse_push
+    on_get_task_push_notification_config = _refuse_push
+    on_list_task_push_notification_configs = _refuse_push
+    on_delete_task_push_notification_config = _refuse_push
+
+    async def on_get_extended_agent_card(
+        self, params: object, context: ServerCallContext
+    ) -> NoReturn:
+        raise errors.UnsupportedOperationError("this agent has no extended card")
+
+    # ---- messages
+
+    def _prefix(self, context: ServerCallContext) -> str:
+        return f"a2a:{_digest(self._skill, context.user.user_name)}:"
+
+    async def _own(self, id: str, context: ServerCallContext) -> TaskInfo:
+        with suppress(NotFound, Invalid):
+            info = await self._mesh.task(id)
+            if info.key.startswith(self._prefix(context)):  # I1
+                return info
+        raise errors.TaskNotFoundError
+
+    async def _accept(self, params: types.SendMessageRequest, context: ServerCallContext) -> str:
+        """Offers a task or answers its question, and returns the id of the task."""
+        if params.configuration.HasField("task_push_notification_config"):
+            raise errors.PushNotificationNotSupportedError
+        message = params.message
+        value, digest = value_of(message.parts), _digest(message.message_id)
+        if message.task_id:
+            info = await self._own(message.task_id, context)
+            if message.context_id not in ("", context_id(info)):
+                raise errors.InvalidParamsError(f"task {info.id} belongs to another context")
+            await self._answer(info, value, f"A2A message {digest}")
+            return info.id
+        if (size := len(message.context_id.encode())) > CONTEXT_BYTES:
+            raise errors.InvalidParamsError(
+                f"the context id has {size} bytes, and the limit is {CONTEXT_BYTES}"
+            )
+        prefix = self._prefix(context)
+        key = f"{prefix}{digest}:{message.context_id or _digest(prefix, digest)}"
+        with suppress(NotFound):
+            info = await self._mesh.task(key)
+            if "offer" in info.document and not info.document.get("payload_gone"):
+                _check_repetition(info.document["offer"].get("payload"), value)
+                return info.id
+            if info.state != "done":  # an offer compares too, but may start the task again
+                return info.id
+        return (await self._mesh.offer(self._skill, value, id=key, wait=False)).id
+
+    async def _answer(self, info: TaskInfo, answer: Any, reason: str) -> None:
+        asked = await self._mesh.questions(f"task-{info.id}", all=True)
+        for each in asked:
+            if each.reason == reason:
+                _check_repetition(each.answer, answer)
+                return
+        question = await self._open_question(info)
+        if question is None:
+            state = "has ended" if info.state in ENDED else "does not wait for input"
+            raise errors.UnsupportedOperationError(
+                f"task {info.id} {state}; send a message without a task id to start another task"
+            )
+        await self._mesh.answer_question(question.id, answer, reason=reason)
+
+    # ---- tasks
+
+    async def _open_question(self, info: TaskInfo) -> HumanQuestion[Any] | None:
+        """A question for a named person is not the caller's to see or to answer."""
+        for wait in info.waits if info.state not in ENDED else ():
+            if wait.kind == "human" and wait.subject:
+                with suppress(NotFound):  # it is being stored
+                    question = await self._mesh.question(wait.subject)
+                    if question.state == "open" and not question.to:
+                        return question
+        return None
+
+    async def _task_of(self, info: TaskInfo) -> types.Task:
+        task = types.Task(id=info.id, context_id=context_id(info))
+        status, said = task.status, info.document.get
+        text, parts, about = info.note, [], ""
+        if info.state in ENDED:
+            status.state, text = _ENDS[info.state], "" if info.state == "done" else info.why
+            if info.state == "done" and "result" in info.document:
+                task.artifacts.add(artifact_id="result", parts=[part_of(info.result)])
+        elif question := await self._open_question(info):
+            status.state = TaskState.TASK_STATE_INPUT_REQUIRED
+            text, about = question.question, question.id
+            shown = given(options=question.options or None, details=question.evidence["details"])
+            parts = [part_of(shown)] if shown else []
+        elif info.state == "running" or said("executions") or info.step_count or info.waits:
+            status.state = TaskState.TASK_STATE_WORKING
+        else:
+            status.state = TaskState.TASK_STATE_SUBMITTED
+        if text:
+            status.message.CopyFrom(
+                types.Message(
+                    message_id=_digest(info.id, about, text),
+                    task_id=info.id,
+                    context_id=task.context_id,
+                    role=types.Role.ROLE_AGENT,
+                    parts=[part_of(text), *parts],
+                )
+            )
+        if time := time_of(said("finished_at") or said("offered_at")):
+            status.timestamp.FromDatetime(time)
+        return task
+
+    async def _listed(
+        self, params: types.ListTasksRequest, context: ServerCallContext
+    ) -> list[types.Task]:
+        prefix, found = self._prefix(context), []
+        after = params.status_timestamp_after.ToDatetime(UTC)
+        for info in await self._mesh.tasks(skill=self._skill, text=prefix, newest=LISTED_MAX):
+            if info.key.startswith(prefix) and params.context_id in ("", context_id(info)):
+                # A listing omits the waits of a task.
+                whole = info if info.state in ENDED else await self._mesh.task(info.id)
+                task = await self._task_of(whole)
+                is_recent = task.status.timestamp.ToDatetime(UTC) >= after
+                if is_recent and params.status in (0, task.status.state):
+                    found.append(task)
+        return found
+
+    async def _follow(self, id: str) -> AsyncGenerator[types.Task, None]:
+        """Yields the task whenever its status changes.
+
+        It polls, because Mesh.watch_task does not report that a running handler asks a question.
+        """
+        last, pause = None, LOOK_FIRST
+        while True:
+            try:
+                task = await self._task_of(await self._mesh.task(id))
+                if task.status != last:
+                    last, pause = task.status, LOOK_FIRST
+                    yield task
+                with suppress(TimedOut, DeadLettered, TaskCancelled):
+                    await self._mesh.result(id, within=pause)  # returns early if the task ends
+            except (NoQuorum, Overloaded, Unknown):  # the mesh keeps the task meanwhile
+                await asyncio.sleep(pause)
+            pause = min(2 * pause, LOOK_LAST)
+
+    async def _events(self, id: str, until: set[Any]) -> AsyncGenerator[Event, None]:
+        async with aclosing(self._follow(id)) as versions:
+            task = await anext(versions)
+            yield task
+            while task.status.state not in until:
+                task = await anext(versions)
+                for artifact in task.artifacts:
+                    yield types.TaskArtifactUpdateEvent(
+                        task_id=id, context_id=task.context_id, artifact=artifact, last_chunk=True
+                    )
+                yield types.TaskStatusUpdateEvent(
+                    task_id=id, context_id=task.context_id, status=task.status
+                )

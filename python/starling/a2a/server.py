@@ -1,0 +1,222 @@
+"""The HTTP server of the gateway. It admits callers, and serves each skill's card and endpoint.
+
+Without tokens it listens only on loopback, and refuses what a web page could send there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import ipaddress
+import socket
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from urllib.parse import quote, urlsplit
+
+from ..errors import Error, Failed, Invalid
+from ..extras import needs
+from ..mesh import Mesh, connect
+from .handler import SkillHandler
+from .parts import modes_of
+
+with needs("a2a"):
+    import uvicorn
+    from a2a import types
+    from a2a.server.request_handlers.response_helpers import agent_card_to_dict
+    from a2a.server.routes.jsonrpc_dispatcher import JsonRpcDispatcher
+    from a2a.utils.constants import AGENT_CARD_WELL_KNOWN_PATH
+    from starlette.authentication import SimpleUser
+    from starlette.requests import ClientDisconnect, Request
+    from starlette.responses import JSONResponse, Response
+    from starlette.types import Message, Receive, Scope, Send
+
+BODY_BYTES = 24 * 1024 * 1024  # the largest value, in base64
+TOKEN_CHARACTERS = 16  # at least
+STOP_WITHIN = 2  # seconds that open requests get after SIGTERM; their tasks continue
+CONTRACT_EXTENSION = "urn:starling:a2a:contracts:1"
+
+
+def _refusal(status: int, message: str) -> Response:
+    headers = {"WWW-Authenticate": "Bearer"} if status == 401 else None
+    return JSONResponse({"error": message}, status, headers)
+
+
+def _is_loopback(host: str) -> bool:
+    with suppress(ValueError):
+        return ipaddress.ip_address(host).is_loopback
+    return host.lower() == "localhost"
+
+
+class Gateway:
+    """An ASGI application. `callers` maps tokens to names, and `url` is its public address."""
+
+    def __init__(
+        self, mesh: Mesh, skills: Iterable[str], callers: Mapping[str, str], url: str | None
+    ) -> None:
+        self._mesh = mesh
+        self._callers = callers
+        self._url = url
+        self._endpoints = {each: JsonRpcDispatcher(SkillHandler(mesh, each)) for each in skills}
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        request = Request(scope, receive)
+        with suppress(ClientDisconnect):
+            response = self._admit(request) or await self._respond(request)
+            await response(scope, receive, send)
+
+    def _admit(self, request: Request) -> Response | None:
+        """Sets the user of the request, or returns a refusal."""
+        if not self._callers:
+            host = request.url.hostname or ""
+            is_known = _is_loopback(host) or host == urlsplit(self._url or "").hostname
+            if "origin" in request.headers or not is_known:
+                return _refusal(403, "without --token-file, only local programs are served")
+            request.scope["user"] = SimpleUser("")
+            return None
+        scheme, _, given = request.headers.get("authorization", "").partition(" ")
+        for token, name in self._callers.items():
+            is_equal = hmac.compare_digest(token.encode(), given.strip().encode("latin-1"))
+            if is_equal and scheme.lower() == "bearer":
+                request.scope["user"] = SimpleUser(name)
+                return None
+        return _refusal(401, "send a token of the gateway as Authorization: Bearer TOKEN")
+
+    async def _respond(self, request: Request) -> Response:
+        path: str = request.scope["path"]
+        skill = path.removesuffix(AGENT_CARD_WELL_KNOWN_PATH).strip("/")
+        if skill not in self._endpoints:
+            return _refusal(404, f"the gateway serves the skills {sorted(self._endpoints)}")
+        is_card = path.endswith(AGENT_CARD_WELL_KNOWN_PATH)
+        if request.method != ("GET" if is_card else "POST"):
+            return _refusal(405, f"GET /{skill}{AGENT_CARD_WELL_KNOWN_PATH} or POST /{skill}")
+        if not is_card:
+            return await self._call(self._endpoints[skill], request)
+        try:
+            card = await self._card(skill, self._url or str(request.base_url))
+        except Error as error:
+            return _refusal(503, f"{error.name}: {error.message}")
+        return JSONResponse(agent_card_to_dict(card))
+
+    async def _call(self, endpoint: JsonRpcDispatcher, request: Request) -> Response:
+        """Stops waiting for a task when the caller disconnects. The task continues."""
+        body = bytearray()
+        async for chunk in request.stream():
+            body += chunk
+            if len(body) > BODY_BYTES:
+                return _refusal(413, f"the request has more than {BODY_BYTES} bytes")
+
+        async def whole_body() -> Message:
+            return {"type": "http.request", "body": bytes(body)}
+
+        call = asyncio.create_task(endpoint.handle_requests(Request(request.scope, whole_body)))
+        disconnect = asyncio.ensure_future(request.receive())
+        try:
+            await asyncio.wait([call, disconnect], return_when=asyncio.FIRST_COMPLETED)
+            if not call.done():
+                raise ClientDisconnect
+            return call.result()
+        finally:
+            call.cancel()
+            disconnect.cancel()
+
+    async def _card(self, skill: str, base: str) -> types.AgentCard:
+        agents = await self._mesh.agents()
+        workers = [each for agent in agents for each in agent.workers if each.skill == skill]
+        texts = sorted(each.description for each in workers if each.description)
+        description = texts[0] if texts else f"Runs the skill {skill}."
+        names = (
+            {"input": workers[0].contract, "output": workers[0].result_contract} if workers else {}
+        )
+        schemas = {key: await self._mesh.contract(name) for key, name in names.items() if name}
+        url = f"{base.rstrip('/')}/{quote(skill)}"
+        card = types.AgentCard(
+            name=skill,
+            description=description,
+            version=(workers and workers[0].contract) or "1",
+            supported_interfaces=[
+                types.AgentInterface(url=url, protocol_binding="JSONRPC", protocol_version="1.0")
+            ],
+            capabilities=types.AgentCapabilities(streaming=True, push_notifications=False),
+            default_input_modes=modes_of(schemas.get("input")),
+            default_output_modes=modes_of(schemas.get("output")),
+            skills=[types.AgentSkill(id=skill, name=skill, description=description, tags=[skill])],
+        )
+        if schemas:
+            about = "The JSON Schemas of a message's data and of the artifact."
+            extension = card.capabilities.extensions.add(uri=CONTRACT_EXTENSION, description=about)
+            extension.params.update(schemas)
+        if self._callers:
+            card.security_schemes["token"].http_auth_security_scheme.scheme = "Bearer"
+            card.security_requirements.add().schemes["token"].SetInParent()
+        return card
+
+
+def read_callers(file: Path) -> dict[str, str]:
+    """Returns the names by token. A line without a name belongs to the caller "default"."""
+    hint = f"write one NAME TOKEN per line, with a token of at least {TOKEN_CHARACTERS} characters"
+    try:
+        lines = file.read_text(encoding="utf-8-sig").splitlines()
+    except (OSError, UnicodeError) as cause:
+        raise Invalid(f"cannot read the token file {file}: {cause}", hint) from None
+    callers: dict[str, str] = {}
+    for number, line in enumerate(lines, 1):
+        words = line.split()
+        if not words or words[0].startswith("#"):
+            continue
+        if len(words) > 2 or len(words[-1]) < TOKEN_CHARACTERS:
+            raise Invalid(f"line {number} of {file} has no valid token", hint)
+        if words[-1] in callers:
+            raise Invalid(f"line {number} of {file} repeats a token", "give each caller its own")
+        callers[words[-1]] = words[0] if len(words) == 2 else "default"
+    if not callers:
+        raise Invalid(f"the token file {file} has no token", hint)
+    return callers
+
+
+def _listen(address: str, has_tokens: bool) -> socket.socket:
+    host, _, port = address.rpartition(":")
+    host = host.strip("[]")
+    if not (host and port.isascii() and port.isdigit() and int(port) < 65536):
+        raise Invalid(f"invalid address {address!r}", "write HOST:PORT, such as 127.0.0.1:8080")
+    if not has_tokens and not _is_loopback(host):
+        raise Invalid(
+            f"{address} is not a loopback address, so callers need tokens",
+            "pass --token-file FILE, or listen on 127.0.0.1",
+        )
+    try:
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        return socket.create_server((host, int(port)), family=family)
+    except OSError as cause:
+        raise Failed(f"cannot listen on {address}: {cause}", "choose another address") from None
+
+
+async def serve(
+    skills: list[str],
+    address: str,
+    *,
+    agent: str = "a2a",
+    node: str | None = None,
+    url: str | None = None,
+    token_file: Path | None = None,
+) -> None:
+    """Runs a gateway until SIGINT or SIGTERM. It prints the URL of each skill when it listens."""
+    if url is not None and not url.lower().startswith(("http://", "https://")):
+        raise Invalid(f"invalid URL {url!r}", "write it as https://agents.example.com")
+    for skill in skills:
+        if not skill or skill != skill.strip("/"):
+            raise Invalid(f"the skill {skill!r} cannot be part of a URL", "rename the skill")
+    callers = read_callers(token_file) if token_file else {}
+    with _listen(address, bool(callers)) as listener:
+        async with connect(agent, node=node) as mesh:
+            base = url or f"http://{address.rpartition(':')[0]}:{listener.getsockname()[1]}"
+            for skill in skills:
+                print(f"{base.rstrip('/')}/{quote(skill)}", flush=True)
+            config = uvicorn.Config(
+                Gateway(mesh, skills, callers, url),
+                lifespan="off",
+                ws="none",
+                log_level="warning",
+                timeout_graceful_shutdown=STOP_WITHIN,
+            )
+            await uvicorn.Server(config).serve([listener])
