@@ -47,6 +47,7 @@ target_sources(starling_node PRIVATE
   core/core_metrics.cpp
   core/core_removals.cpp
   core/core_tick.cpp
+  core/folded_values.cpp
   core/frames.cpp
   core/large_requests.cpp
   core/requests.cpp

@@ -50,9 +50,19 @@ std::optional<Error> LargeRequest::fault_in_markers(ByteView request) const {
                  "encode or compress data that was copied from a journal", Changed::no};
 }
 
-Result<Value> LargeRequest::store(Governed what, const std::string& name, const Value& value,
-                                  Bytes bytes) {
-    if (auto fault = parts_.rules.fault_in(what, name, value)) return tl::unexpected(*fault);
+Result<Bytes> LargeRequest::encode(const Value& value) {
+    auto bytes = detail::packed(value, limits::large_value_bytes);
+    if (bytes) folded_.unfold(*bytes);
+    return bytes;
+}
+
+Result<Value> LargeRequest::store(Governed what, const std::string& name, Bytes bytes) {
+    const Policy& policy = parts_.rules.policy();
+    const bool has_vector = what == Governed::records && policy.vector_of(name) != nullptr;
+    if (has_vector || policy.contract_of(what, name) != nullptr) {
+        const auto fault = parts_.rules.fault_in(what, name, detail::unpacked(bytes));
+        if (fault) return tl::unexpected(*fault);
+    }
     const auto ref = parts_.blobs.put(std::move(bytes), turn_);
     if (!ref) return tl::unexpected(ref.error());
     blobs_.push_back(*ref);
@@ -67,10 +77,10 @@ std::optional<Error> LargeRequest::cut_value_of_key(const std::string& key, Valu
     if (compares_values(policy.conflict_rule(key))) {
         return fault_in_small_value(key, value, "in a key whose conflict rule reads its values");
     }
-    auto bytes = detail::packed(value, limits::large_value_bytes);
+    auto bytes = encode(value);
     if (!bytes) return bytes.error();
     if (detail::is_within(value, *bytes, limits::value_bytes)) return std::nullopt;
-    auto reference = store(Governed::records, key, value, std::move(*bytes));
+    auto reference = store(Governed::records, key, std::move(*bytes));
     if (!reference) return reference.error();
     value = std::move(*reference);
     return std::nullopt;
@@ -78,13 +88,13 @@ std::optional<Error> LargeRequest::cut_value_of_key(const std::string& key, Valu
 
 Result<std::optional<Value>> LargeRequest::cut_data(const std::string& type, const Value& data,
                                                     const Value& rest) {
-    auto bytes = detail::packed(data, limits::large_value_bytes);
+    auto bytes = encode(data);
     if (!bytes) return tl::unexpected(bytes.error());
     // `rest` has one byte in the place of the data, and `bytes` begins with a list's header.
     if (value_bytes(rest).size() + bytes->size() - 2 <= limits::value_bytes) {
         return std::optional<Value>();
     }
-    auto reference = store(Governed::events, type, data, std::move(*bytes));
+    auto reference = store(Governed::events, type, std::move(*bytes));
     if (!reference) return tl::unexpected(reference.error());
     return std::optional(std::move(*reference));
 }
@@ -148,14 +158,15 @@ std::optional<Error> LargeRequest::cut(ImportAsk& ask) {
 
 std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& payload,
                                                std::size_t inline_max) {
-    auto bytes = detail::packed(payload, limits::large_value_bytes);
+    auto bytes = encode(payload);
     if (!bytes) return bytes.error();
     if (detail::is_within(payload, *bytes, inline_max)) return std::nullopt;
     const SkillLimits* skill_limits = parts_.rules.policy().limits_of(skill);
     if (skill_limits != nullptr && skill_limits->per) {
+        payload = detail::unpacked(*bytes);
         return fault_in_small_value(skill, payload, "for a skill whose limits have \"per\"");
     }
-    auto reference = store(Governed::tasks, skill, payload, std::move(*bytes));
+    auto reference = store(Governed::tasks, skill, std::move(*bytes));
     if (!reference) return reference.error();
     payload = std::move(*reference);
     return std::nullopt;

@@ -14,6 +14,7 @@
 #include "node/calls/steps.hpp"
 #include "node/calls/transfer.hpp"
 #include "node/calls/work.hpp"
+#include "node/core/folded_values.hpp"
 #include "node/core/parts.hpp"
 
 #include <functional>
@@ -27,6 +28,13 @@ class LargeRequest {
 public:
     LargeRequest(NodeCore::Parts& parts, const Turn& turn) : parts_(parts), turn_(turn) {}
 
+    // The request, whose large values may be stand-ins until take(). Nothing: it is malformed.
+    template <class Ask>
+    [[nodiscard]] std::optional<Ask> decode(ByteView bytes) {
+        if constexpr (requires(Ask & ask) { cut(ask); }) bytes = folded_.fold(bytes);
+        return request_from<Ask>(parts_.decoder, bytes);
+    }
+
     // `bytes` is the encoded request.
     template <class Ask>
     [[nodiscard]] std::optional<Error> take(Ask& ask, ByteView bytes) {
@@ -34,6 +42,12 @@ public:
             // The node adds attributes to a message, so a shorter call may need a blob too.
             if (bytes.size() > limits::value_bytes / 2) {
                 if (auto fault = cut(ask)) return fault;
+                if (folded_.has_left()) {  // a large value is in a place that takes none
+                    folded_ = {};
+                    blobs_.clear();
+                    ask = request_from<Ask>(parts_.decoder, bytes).value();
+                    if (auto fault = cut(ask)) return fault;
+                }
                 if (!blobs_.empty()) return fault_in_markers(request_bytes(ask));
             }
         }
@@ -66,11 +80,13 @@ private:
     // The reference for the data of an event, or nothing if the event fits without one.
     Result<std::optional<Value>> cut_data(const std::string& type, const Value& data,
                                           const Value& rest);
-    Result<Value> store(Governed what, const std::string& name, const Value& value, Bytes bytes);
+    [[nodiscard]] Result<Bytes> encode(const Value& value);
+    Result<Value> store(Governed what, const std::string& name, Bytes bytes);
     [[nodiscard]] std::optional<Error> fault_in_markers(ByteView request) const;
 
     NodeCore::Parts& parts_;
     const Turn& turn_;
+    FoldedValues folded_;
     std::vector<BlobRef> blobs_;
 };
 

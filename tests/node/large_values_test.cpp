@@ -139,6 +139,27 @@ TEST_CASE("a value above a limit is refused with that limit", "[large]") {
     CHECK_THAT(message(conditional), Contains("a larger one"));
 }
 
+TEST_CASE("large lists and maps arrive whole, and are refused where a large string is", "[large]") {
+    using Map = Value::Map;
+    const Value rows = Value::List(20'000, Map{{"n", -1}, {"name", "a row"}, {"x", 0.5}});
+    const bool is_map = GENERATE(false, true);
+    const Value value = is_map ? Value(Map{{"a", rows}, {"b", 1}, {"c", rows}}) : rows;
+    LargeMesh mesh(1);
+    mesh.apply(Map{{"records", Map{{"stock/", Map{{"strict", true}}}}}});
+    must(mesh.ask<Written>(0, WriteAsk{{WriteStep::set("a", value), WriteStep::set("b", rows)}}));
+    CHECK((mesh.shows(0, "a", value) && mesh.shows(0, "b", rows)));
+    must(mesh.ask<TaskInfo>(0, LargeMesh::offer_of(value)));
+    CHECK((must(mesh.answer<AssignmentNews>(mesh.serve(0))).assignment.payload == value));
+    for (const WriteStep& step :
+         {WriteStep::set("stock/1", value), WriteStep::insert("tags", value),
+          WriteStep::patch("doc", Map{{"a", value}})}) {
+        CHECK(refusal(mesh.write(0, step)).name == "value_too_long");
+    }
+    must(mesh.write(0, WriteStep::publish({.type = "t", .data = value})));
+    const EventsAsk all{{.type = "t", .since_ms = 0}};
+    CHECK((must(mesh.ask<EventPage>(0, all)).events.at(0).data == value));
+}
+
 TEST_CASE("a client cannot forge a reference", "[large]") {
     LargeMesh mesh(1);
     const Value forged = BlobRef{{}, 100'000}.value();
