@@ -28,4 +28,5 @@ target_sources(starling_quorum PRIVATE
   seating.cpp
   state.cpp
   state_codec.cpp
+  turns.cpp
   walk.cpp)

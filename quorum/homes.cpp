@@ -6,6 +6,7 @@
 #include "base/probes.hpp"
 #include "quorum/messages.hpp"
 #include "quorum/names.hpp"
+#include "quorum/turns.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -144,7 +145,9 @@ void Homes::edit(Request request, Moment now, Effects& out) {
     const Duration remaining = std::max(request.deadline - now.boot_time, Duration{});
     out.send(*home, EditAsked{request.name, boot_, request.ticket, operation, remaining});
     const Ticket ticket = request.ticket;
-    sent_.emplace(ticket, Sent{*home, std::move(request), now.boot_time + registers_.patience()});
+    const Duration held = waited_of(operation) > Duration{} ? Turns::held_max : Duration{};
+    const BootTime until = now.boot_time + registers_.patience() + held;
+    sent_.emplace(ticket, Sent{*home, std::move(request), until});
 }
 
 // The same at every node that sees the same voters alive.
@@ -198,6 +201,9 @@ std::optional<Finished> Homes::on_edit_ended(const NodeId& from, const EditEnded
     }
     const Request& request = found->second.request;
     registers_.note_back(request.name, request.operation.id);
+    if (message.reason == Reason::version_mismatch) {  // its retry must go to the same home
+        registers_.note_contended(request.name, now.boot_time);
+    }
     const OpId id = request.operation.id;
     sent_.erase(found);
     Finished finished{message.ticket,  message.outcome,  message.reason,

@@ -24,7 +24,6 @@ constexpr unsigned retried_at_once = 2;
 
 constexpr std::size_t gathered_min = 4;
 constexpr Duration gathers_at_most = 5ms;
-constexpr Duration turn_at_most = 250ms;
 
 constexpr Duration slot_lifetime = limits::ended_name_kept * 4 / 5;
 constexpr Duration freed_together = 100ms;  // names that end within it are freed by one message
@@ -36,11 +35,6 @@ bool blocks(const Votes& votes, const Electorate& electorate) {
 bool may_have_result(const Waiting& waiting) {
     const bool tried = waiting.first_accept != 0 && !is_repeatable(waiting.operation.change);
     return tried || may_be_remembered(waiting.operation);
-}
-
-Duration waited_of(const Waiting& waiting) {
-    const auto* edit = std::get_if<Edit>(&waiting.operation.change);
-    return edit == nullptr ? Duration{} : edit->waited;
 }
 
 // I9
@@ -65,7 +59,7 @@ void Proposer::submit(Waiting waiting, Moment now, Effects& out) {
     }
     if (phase_ == Phase::preparing) waiting.joined = ballot_.round;  // I2
     const auto is_before = [](const Waiting& a, const Waiting& b) {
-        return waited_of(a) > waited_of(b);
+        return waited_of(a.operation) > waited_of(b.operation);
     };
     const auto place = std::ranges::upper_bound(queue_, waiting, is_before);
     queue_.insert(place, std::move(waiting));
@@ -76,22 +70,10 @@ void Proposer::submit(Waiting waiting, Moment now, Effects& out) {
 void Proposer::go_on(Moment now, Effects& out) {
     if (queue_.empty()) return start(now, out);
     const bool gathers = queue_.size() < together_;
-    const bool yields = waited_of(queue_.front()) < turn_of_;
-    until_ = std::max(gathers ? gathers_until_ : BootTime{}, yields ? turn_until_ : BootTime{});
+    until_ = std::max(gathers ? gathers_until_ : BootTime{},
+                      turns_.yields_until(waited_of(queue_.front().operation)));
     if (until_ <= now.boot_time) return start(now, out);
     phase_ = Phase::gathering;
-}
-
-// Of those that just lost to another edit the one that waited longest comes again soon.
-void Proposer::note_turn(Moment now) {
-    turn_of_ = {};
-    for (const Done& done : batch_) {
-        if (done.result.reason != Reason::version_mismatch) continue;
-        if (const Waiting* waiting = find(done.ticket)) {
-            turn_of_ = std::max(turn_of_, waited_of(*waiting));
-        }
-    }
-    turn_until_ = now.boot_time + std::min<Duration>(turn_of_, turn_at_most);
 }
 
 void Proposer::start(Moment now, Effects& out) {
@@ -210,7 +192,7 @@ void Proposer::propose(Base how, Moment now, Effects& out) {
         STARLING_PROBE(round_not_needed);
         slot_ = Slot{ballot_, base_, best_.round, since_, now.boot_time};  // promised and unused
         lost_ = timeouts_ = 0;
-        complete(out);
+        complete(now, out);
         start(now, out);
         return;
     }
@@ -298,8 +280,7 @@ VoteCounted Proposer::on_accepted(const NodeId& from, const Accepted& message, M
     together_ = std::max(batch_.size(), together_ - together_ / 8);
     const bool gathers = together_ >= gathered_min;
     if (gathers) gathers_until_ = now.boot_time + std::min(desk_->writes.mean(), gathers_at_most);
-    note_turn(now);
-    complete(out);
+    complete(now, out);
     go_on(now, out);
     return VoteCounted::counted;
 }
@@ -336,7 +317,7 @@ void Proposer::use_again() {
     parting_.reset();
 }
 
-void Proposer::complete(Effects& out) {
+void Proposer::complete(Moment now, Effects& out) {
     for (Done& done : batch_) {
         const Waiting* waiting = find(done.ticket);
         if (waiting == nullptr) {
@@ -348,9 +329,15 @@ void Proposer::complete(Effects& out) {
                       ballot_.round);
         }
         const Receipt receipt{waiting->operation.id, waiting->after()};
-        desk_->finished.push_back({done.ticket, done.result.outcome, done.result.reason,
-                                   done.result.version, std::move(done.snapshot), receipt,
-                                   done.unchanged});
+        Finished finished{done.ticket,         done.result.outcome, done.result.reason,
+                          done.result.version, done.snapshot,       receipt,
+                          done.unchanged};
+        const Duration waited = waited_of(waiting->operation);
+        if (done.result.reason == Reason::version_mismatch && waited > Duration{}) {
+            turns_.hold(std::move(finished), waited, waiting->deadline, now.boot_time);
+        } else {
+            desk_->finished.push_back(std::move(finished));
+        }
         if (const auto* settled = std::get_if<Settle>(&waiting->operation.change)) {
             std::erase_if(unresolved_, [&](const Unresolved& each) {
                 return settled->target.id == OpId{desk_->stream, each.seq};
@@ -358,6 +345,7 @@ void Proposer::complete(Effects& out) {
         }
         drop(done.ticket);
     }
+    if (!batch_.empty()) turns_.on_round(batch_.back().snapshot, now.boot_time, desk_->finished);
     batch_.clear();
     base_ = {};
     state_ = {};
@@ -437,6 +425,7 @@ void Proposer::on_table_full(Moment now, Effects& out) {
 
 void Proposer::on_tick(Moment now, Effects& out) {
     expire(now, out);
+    turns_.on_tick(now.boot_time, desk_->finished);
     if (phase_ == Phase::idle || now.boot_time < until_) return;
     if (phase_ == Phase::resting || phase_ == Phase::gathering) {
         start(now, out);

@@ -8,8 +8,7 @@
 //   Who was answered together comes back together: after a round of many operations the next one
 //   waits a moment for them (gathering), since each round costs every voter the same.
 //
-//   An edit that lost to another one and comes again goes before those that waited less, and they
-//   wait for it (turn_until_).
+//   Writers that lose to each other and retry take turns (turns.hpp).
 //
 //   Lost as well: a majority of the voters answered, some with a conflict, and the rest is dead or
 //   late.  Half of four voters cannot outvote the other half while the fifth is away.
@@ -44,6 +43,7 @@
 #include "base/moment.hpp"
 #include "quorum/desk.hpp"
 #include "quorum/messages.hpp"
+#include "quorum/turns.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -93,7 +93,7 @@ public:
     void on_tick(Moment now, Effects& out);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
-    [[nodiscard]] std::size_t waiting() const { return queue_.size(); }
+    [[nodiscard]] std::size_t waiting() const { return queue_.size() + turns_.held(); }
 
     // Up to where this node's own operations on this register are answered, and nobody will ask
     // again.
@@ -141,14 +141,13 @@ private:
     };
 
     void go_on(Moment now, Effects& out);
-    void note_turn(Moment now);
     void start(Moment now, Effects& out);
     void prepare(Moment now, Effects& out);
     void propose(Base how, Moment now, Effects& out);
     void send_accept(State state, Moment now, Effects& out);
     void apply_batch(State& next, Stamp stamp);
     [[nodiscard]] bool needs_round(Base how) const;
-    void complete(Effects& out);
+    void complete(Moment now, Effects& out);
     void note_end(Moment now);
     void note_given_up(std::size_t voter);
     void use_again();
@@ -194,8 +193,7 @@ private:
 
     std::size_t together_ = 0;  // so many operations were answered at once of late
     BootTime gathers_until_{};
-    Duration turn_of_{};  // whoever waited so long has its turn,
-    BootTime turn_until_{};
+    Turns turns_;
 
     unsigned lost_ = 0;      // in a row
     unsigned timeouts_ = 0;  // in a row

@@ -36,8 +36,8 @@ void Proposer::end(const Waiting& waiting, Reason reason, Moment now, Effects& o
 }
 
 std::optional<BootTime> Proposer::next_deadline() const {
-    std::optional<BootTime> next;
-    if (phase_ != Phase::idle) next = until_;
+    std::optional<BootTime> next = turns_.next_deadline();
+    if (phase_ != Phase::idle) next = earlier(next, until_);
     for (const Waiting& waiting : queue_) next = earlier(next, waiting.deadline);
     return next;
 }

@@ -146,6 +146,8 @@ public:
     // Another node changes it, too.
     [[nodiscard]] bool is_contended(const std::string& name, BootTime now) const;
 
+    void note_contended(const std::string& name, BootTime now) { desk_.note_contended(name, now); }
+
     // An operation that another node proposes, until it is back.  Of this node's own stream those
     // below own_done_below() are over.
     void note_away(const std::string& name, const OpId& id);

@@ -124,9 +124,9 @@ struct WriteOptions {
     // contents.
     std::string id{};
 
-    // How long this change of a strict key has been tried in vain, because others changed the key
-    // meanwhile.  Of changes that meet, the one that waited longest goes first; while it comes
-    // again, later ones wait for it, a quarter of a second at most.
+    // How long this conditional write of a strict key has been retried. Above zero, it takes turns
+    // with other such writes, the oldest first: its refusal may be held back for half a second, and
+    // later writes wait for its retry, a quarter of a second at most.
     std::chrono::nanoseconds waited{};
 
     // From sign_policy(), for a write of "starling/policy": it counts whatever `may_apply` says.

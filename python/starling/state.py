@@ -18,7 +18,6 @@ from .state_reads import StateReads
 from .stored import as_stored, is_identical
 from .wire import given, path_of
 
-LOSSES = 3  # then an update goes before those that began later
 DELETED_AT_ONCE = 200  # steps of one write
 
 _NEVER = ". and . == null"  # a condition that no value meets
@@ -74,7 +73,7 @@ class State(StateReads):
             copies: Wait until this many nodes have the write on disk.
             agent, trace: The agent and trace id to record, instead of those of the caller.
             timeout_ms: How long to wait for the replicas.
-            waited_ms: How long this write has been losing races for a strict key.
+            waited_ms: How long this strict write has been retried. Above 0, it takes turns.
             derived: A retry with the same `id` may carry another value.
 
         Returns:
@@ -165,7 +164,7 @@ class State(StateReads):
         If another agent on this node writes first, `change` is called again with the new value.
         Two nodes can update a shared key at the same time; then different fields are both kept,
         and of the same field one value wins. For a strict key `change` is called again instead,
-        and an update that lost three times gets priority.
+        and concurrent updates take turns, the oldest first.
 
         An update with an `id` happens once within an hour. A repetition does not call `change`. It
         returns the record of the first call, or the current one if the history has lost that value.
@@ -195,11 +194,10 @@ class State(StateReads):
         check_type("update", type)
         more |= given(type=type, derived=derived, ttl=ttl)
         began = time.monotonic()
-        losses = 0
+        earlier_ms = more["waited_ms"] = waited_ms or 1  # above 0, the update takes turns
         while (record := await self._try_update(key, change, id, reason, more)) is None:
-            losses += 1
-            if losses >= LOSSES:
-                more["waited_ms"] = int((time.monotonic() - began) * 1000)
+            elapsed_ms = int((time.monotonic() - began) * 1000)
+            more["waited_ms"] = max(earlier_ms + elapsed_ms, more["waited_ms"] + 1)
         return record
 
     async def _try_update(

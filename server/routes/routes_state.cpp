@@ -316,7 +316,7 @@ std::vector<Field> write_fields_and(std::vector<Field> more) {
          {"timeout_ms", "how long to wait for the replicas", Field::duration},
          {"id", "idempotency key: repeating the write has no effect"},
          {"waited_ms",
-          "how long this write has been losing races for the strict key; longer waits get priority",
+          "how long this strict write has been retried; above 0, it takes turns, the oldest first",
           Field::duration}});
     return more;
 }

@@ -2,6 +2,7 @@
 #include "quorum/homes.hpp"
 
 #include "base/probes.hpp"
+#include "quorum/turns.hpp"
 #include "tests/quorum/mesh.hpp"
 
 #include <catch2/catch.hpp>
@@ -100,6 +101,55 @@ TEST_CASE("an edit that lost several times goes before others", "[quorum][homes]
     CHECK_FALSE(mesh.has_ended(other));  // it waits for who lost
     CHECK(mesh.end_of(edit(mesh, 0, 6, now, 120ms)).outcome == Outcome::applied);
     CHECK(mesh.end_of(other).reason == Reason::version_mismatch);
+}
+
+// A writer that retries with the version that its refusal shows.
+struct Updater {
+    std::size_t node = 0;
+    CallId call{};
+    BootTime began{};
+    int updates = 0;
+    int refusals = 0;
+};
+
+TEST_CASE("writers that retry take turns, so each loses about once", "[quorum][homes]") {
+    const std::size_t nodes = GENERATE(std::size_t{1}, 5);
+    Mesh mesh(5);
+    const std::uint64_t first = mesh.end_of(edit(mesh, 0, 0)).version;
+    std::vector<Updater> updaters;
+    for (std::size_t i = 0; i < 20; ++i) {
+        updaters.push_back({i % nodes, edit(mesh, i % nodes, 1, first, 1ms), mesh.now.boot_time});
+    }
+    for (std::int64_t step = 2; step < 2000; ++step) {
+        mesh.run(1ms);
+        for (Updater& each : updaters) {
+            if (!mesh.has_ended(each.call)) continue;
+            const CallEnded ended = mesh.end_of(each.call);
+            const bool has_won = ended.outcome == Outcome::applied;
+            ++(has_won ? each.updates : each.refusals);
+            if (has_won) each.began = mesh.now.boot_time;
+            const Duration waited = mesh.now.boot_time - each.began + 1ms;
+            each.call = edit(mesh, each.node, step, ended.snapshot.version, waited);
+        }
+    }
+    for (const Updater& each : updaters) {
+        CHECK(each.updates >= 10);
+        CHECK(each.refusals <= 2 * each.updates);
+    }
+}
+
+TEST_CASE("writers that do not retry delay the others by a bounded time", "[quorum][homes]") {
+    Mesh mesh(5);
+    const std::uint64_t stale = mesh.end_of(edit(mesh, 0, 0)).version;
+    const CallId winner = edit(mesh, 0, 1);
+    std::vector<CallId> losers;
+    for (std::int64_t i = 0; i < 10; ++i) losers.push_back(edit(mesh, 0, i, stale, 1s));
+    CHECK(mesh.end_of(winner).outcome == Outcome::applied);
+    const CallId plain = edit(mesh, 0, 2);
+    mesh.run(Turns::turn_max + 20ms);
+    CHECK(mesh.has_ended(plain));
+    mesh.run(Turns::held_max - Turns::turn_max);
+    for (const CallId call : losers) CHECK(mesh.has_ended(call));
 }
 
 }  // namespace
