@@ -216,6 +216,7 @@ Work* Announcer::find(const TaskId& task) {
 
 void Announcer::enter(Work& work, Stage stage, BootTime now) {
     leave_queue(work);
+    if (work.stage == Stage::open) work.queued += now - work.since;
     work.stage = stage;
     work.since = now;
     work.repetitions = 0;

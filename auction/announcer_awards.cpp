@@ -40,8 +40,9 @@ void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
     ++shared_.counters.awarded;
     if (bid.standing == Standing::able) shared_.digests.reserve(bid.node, work.record.spec.skill);
     if (!std::exchange(work.awarded_before, true) && work.acknowledged) {
+        const Duration after = now.boot_time - *work.acknowledged;
         awarded_.push_back(
-            {work.record.id, now.boot_time - *work.acknowledged, work.record.spec.agent});
+            {work.record.id, after, work.record.spec.agent, std::min(work.queued, after)});
     }
     out.trace(Event::task_awarded, work.record.id.prefix(), work.epoch.round, bid.node.prefix(),
               bid.cost);

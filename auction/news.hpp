@@ -53,6 +53,7 @@ struct Awarded {
     TaskId task;
     Duration after{};
     std::string agent{};  // who offered it
+    Duration queued{};    // the part of `after` spent waiting for a worker, a permit or quotes
 };
 
 // An award that followed a round of bids.

@@ -105,6 +105,7 @@ struct Work {
     Attempts attempts;
     std::size_t empty_rounds = 0;
     bool awarded_before = false;
+    Duration queued{};  // how long it has waited for a worker, a permit or quotes
     WaitReason reason{};
     Permit permit{};
     std::uint32_t permille = 0;

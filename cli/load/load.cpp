@@ -126,6 +126,8 @@ std::string summary_text(const Value& summary) {
         count("dead_lettered"), count("kills"), count("reassigned"), count("refused_stale_results"),
         count("resubmitted"));
     text += "award      " + spread_text(at(summary, "award_ms")) + "\n";
+    text += "  waiting  " + spread_text(at(summary, "worker_wait_ms")) + "  (for a free worker)\n";
+    text += "  auction  " + spread_text(at(summary, "auction_ms")) + "\n";
     text += fmt::format("staleness  {}  ({} pairs, {} excluded)\n", spread_text(staleness),
                         number_at(staleness, "pairs"), number_at(staleness, "pairs_excluded"));
     if (count("kills") > 0) text += "detection  " + spread_text(at(summary, "detect_ms")) + "\n";

@@ -61,7 +61,9 @@ void NodeCore::Parts::fill_metrics(Metrics& answer) const {
                                                    {"task_messages", done.messages}});
     answer.histograms = {histogram_of("staleness", the<StateService>().staleness_counts()),
                          histogram_of("award", the<TaskService>().award_counts()),
-                         histogram_of("decision", the<AgreementService>().latency_counts())};
+                         histogram_of("decision", the<AgreementService>().latency_counts()),
+                         histogram_of("worker_wait", the<TaskService>().queue_counts()),
+                         histogram_of("auction", the<TaskService>().auction_counts())};
     decisions.measure(answer, done.reassigned);
     each_service([&](const auto& service) { service.measure(answer); });
 }

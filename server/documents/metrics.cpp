@@ -28,6 +28,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"api_connections", "Open connections to the port of --api."},
     {"api_handshakes_failed", "TLS handshakes that failed, timed out or found no room."},
     {"api_sessions_expired", "Sessions of remote clients that were silent for their term."},
+    {"auction", "The part of a task's assignment that is not a wait for a worker, permit or bid."},
     {"award", "Time from the submission of a task to its assignment."},
     {"calls_open", "Client requests that are waiting for a response."},
     {"clock_seconds", "The time of day on this node, in seconds since 1970."},
@@ -128,6 +129,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"voters_needed", "The size of a quorum of voters."},
     {"voters_reachable", "Voters that this node can reach and that can vote."},
     {"voters_removed", "Seats that removed nodes still have. Passing them on needs a quorum."},
+    {"worker_wait", "The part of a task's assignment spent waiting for a worker, permit or bid."},
 });
 
 // A metric called FAMILY/VALUE has a label, and one called FAMILY/VALUE/VALUE may have two. The

@@ -96,6 +96,18 @@ TEST_CASE("an award follows the acknowledgement within milliseconds", "[auction]
     CHECK(world.sum().completed == 100);
 }
 
+TEST_CASE("the wait for a free worker is reported apart from the auction", "[auction]") {
+    World world({});
+    world.serve(bob, "quote", 1, 1s);
+    world.run(200ms);
+    for (int i = 0; i < 3; ++i) world.offer(ann, quote());
+    world.run(5s);
+    REQUIRE(world.awarded.size() == 3);
+    CHECK(world.awarded.front().queued == Duration{});
+    CHECK(world.awarded.back().queued > 1900ms);
+    for (const Awarded& each : world.awarded) CHECK(each.after - each.queued < 20ms);
+}
+
 TEST_CASE("a task costs at most 24 messages", "[auction]") {
     World world({});
     for (const std::size_t node : {ann, bob, eve, dan, fay}) world.serve(node, "quote", 4, 10ms);

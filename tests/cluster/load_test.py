@@ -67,6 +67,9 @@ class LoadTest(unittest.TestCase):
         say(check="load", award_ms=told["award_ms"], staleness_ms=told["staleness_ms"],
             messages_per_task=told["messages_per_task"], completed=told["completed"])
         self.assertGreater(told["completed"], 0)
+        for part in ("worker_wait_ms", "auction_ms"):
+            self.assertEqual(told[part]["count"], told["award_ms"]["count"])
+            self.assertLessEqual(told[part]["p95"], told["award_ms"]["p95"])
         self.assertEqual(told["completed"], told["offered"])
         for name in ("lost", "completed_twice", "dead_lettered"):
             self.assertEqual(told[name], 0, name)

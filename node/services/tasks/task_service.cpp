@@ -203,6 +203,8 @@ void TaskService::on_tick(const Turn& turn) {
     ticked_ = turn.now.boot_time;
     for (const auction::Awarded& awarded : auctions_.take_awarded()) {
         count_latency(awards_, awarded.after);
+        count_latency(queue_times_, awarded.queued);
+        count_latency(auction_times_, awarded.after - awarded.queued);
         decisions_.record(DecisionKind::award, awarded.agent, awarded.after);
     }
     for (const auction::Ranked& ranked : auctions_.take_ranked())

@@ -70,6 +70,13 @@ public:
     // From the acknowledgement to the first award.
     [[nodiscard]] const std::vector<std::uint64_t>& award_counts() const { return awards_; }
 
+    // The two parts of that time: the wait for a free worker, and the rest.
+    [[nodiscard]] const std::vector<std::uint64_t>& queue_counts() const { return queue_times_; }
+
+    [[nodiscard]] const std::vector<std::uint64_t>& auction_counts() const {
+        return auction_times_;
+    }
+
 private:
     enum class Wanted : std::uint8_t {
         task,
@@ -178,6 +185,8 @@ private:
     std::map<CallId, Watching> watches_;
     auction::Timers<CallId> polls_;
     std::vector<std::uint64_t> awards_ = std::vector<std::uint64_t>(16);
+    std::vector<std::uint64_t> queue_times_ = awards_;
+    std::vector<std::uint64_t> auction_times_ = awards_;
 };
 
 }  // namespace starling::node
