@@ -30,6 +30,12 @@ _libc = ctypes.CDLL(None, use_errno=True)
 _living = set()                      # processes to end at exit
 
 
+def name_of(number):
+    """The name of a node. After the last name, they repeat as ann1, bob1 and so on."""
+    lap, index = divmod(number, len(NAMES))
+    return f"{NAMES[index]}{lap or ''}"
+
+
 def program():
     """The program under test."""
     return _executable(os.environ.get("STARLING_PROGRAM", ""), "STARLING_PROGRAM")
@@ -354,7 +360,7 @@ class Mesh:
         try:
             addresses = addresses or [f"127.0.0.1:{port}" for port in free_ports(count)]
             prefixes = prefixes or [()] * count
-            self.nodes = [Node(self.root, NAMES[first + i], addresses[i], prefixes[i])
+            self.nodes = [Node(self.root, name_of(first + i), addresses[i], prefixes[i])
                           for i in range(count)]
             self.write_mesh(name)
         except BaseException:
