@@ -1,4 +1,4 @@
-"""The callers and workers that bench/steps starts: `steps_roles.py ROLE ADDRESS`.
+"""The callers and workers that bench/steps starts: `steps_roles.py ROLE ADDRESS STEPS`.
 
 Each prints `ready` and then obeys the lines of its standard input. It imports only the
 library of its own system, because the peers have a Python environment of their own.
@@ -6,7 +6,7 @@ library of its own system, because the peers have a Python environment of their 
 A caller reads `BEGIN END IN_FLIGHT`, keeps that many tasks in flight until END, and prints
 the latencies of those that ended between the two times.
 
-Every system has two handlers. `chain` adds 1 to a number in each of three steps. `fragile`
+Every system has two handlers. `chain` adds 1 to a number in each of STEPS steps. `fragile`
 records its process id in the first step, and hangs in the second if it still is that
 process. So only another worker that has the recorded step can go on.
 """
@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from importlib import import_module
 from typing import Any
 
-STEPS = ("one", "two", "three")
+STEPS = [f"step-{number}" for number in range(int(sys.argv[3]))]
 SLOTS = 256
 DBOS_CONNECTIONS = 8  # of each process; faster than 2 or 32 on two cores
 DBOS_POLL = 0.005  # seconds between two looks at the queue of resumed workflows
@@ -247,7 +247,7 @@ def dbos_worker(url: str) -> None:
 
 
 def main() -> None:
-    role, address = sys.argv[1:]
+    role, address = sys.argv[1:3]
     if role.startswith("dbos"):
         globals()[role](address)
     else:
