@@ -21,6 +21,14 @@ void paint(Picture& picture, Entry&& entry) {
     seen.second = ordered(entry.values);
 }
 
+void note_deadline(std::map<Picture::key_type, std::uint64_t>& deadlines, const Entry& entry) {
+    if (entry.expires_ms == 0) {
+        deadlines.erase({entry.key, entry.type});
+    } else {
+        deadlines[{entry.key, entry.type}] = entry.expires_ms;
+    }
+}
+
 // A change of a set is about one element, of anything else about the whole.
 void change(Picture& picture, StateChange&& change) {
     Entry& entry = change.entry;
@@ -67,11 +75,14 @@ void WatchLoad::survey(Duration /*now*/, Clients& clients) {
 
 void WatchLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /*last*/,
                           Duration /*now*/) {
+    read_clock(host);
     if (const auto watch = watches_.find(host);
         watch != watches_.end() && watch->second.call == call) {
         auto record = node::answer_from<StateChange>(decoder_, body);
         if (!record) return;
         Picture& picture = watch->second.picture;
+        if (record->removed) record->entry.expires_ms = 0;
+        note_deadline(watch->second.deadlines, record->entry);
         if (record->phase == starling::Phase::caught_up) watch->second.caught_up = true;
         if (record->phase == starling::Phase::current) paint(picture, std::move(record->entry));
         if (record->phase == starling::Phase::change) {
@@ -79,8 +90,9 @@ void WatchLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
             const bool is_agreed = record->entry.type == KeyType::strict ||
                                    record->entry.reason.starts_with("group ") ||
                                    record->entry.key.starts_with("ladder/");
-            if (is_agreed && listing != listings_.end()) {
-                listing->second.later.emplace(record->entry.key, record->entry.type);
+            if (listing != listings_.end()) {
+                listing->second.changed.emplace(record->entry.key, record->entry.type);
+                if (is_agreed) listing->second.later.emplace(record->entry.key, record->entry.type);
             }
             change(picture, std::move(*record));
         }
@@ -113,8 +125,15 @@ void WatchLoad::look_after(Clients& clients) {
         if (clients.state_of(host) != ProcessState::running || watches_.contains(host)) continue;
         if (const auto call = clients.call(host, node::request_bytes(node::WatchAsk{}))) {
             watches_[host].call = *call;
+            read_clock(host);
         }
     }
+}
+
+void WatchLoad::read_clock(std::uint32_t host) {
+    const auto watch = watches_.find(host);
+    if (watch == watches_.end()) return;
+    watch->second.clock_ms = std::max(watch->second.clock_ms, wall_ms(clients_->wall_of(host)));
 }
 
 void WatchLoad::ask(std::uint32_t host, std::string after, Clients& clients) {
@@ -128,7 +147,10 @@ void WatchLoad::ask(std::uint32_t host, std::string after, Clients& clients) {
 void WatchLoad::take_page(std::uint32_t host, Listing& listing, EntryPage&& page) {
     listing.whole = !page.more;
     if (page.more && !page.entries.empty()) ask(host, page.entries.back().key, *clients_);
-    for (Entry& entry : page.entries) paint(listing.picture, std::move(entry));
+    for (Entry& entry : page.entries) {
+        note_deadline(listing.deadlines, entry);
+        paint(listing.picture, std::move(entry));
+    }
 }
 
 void WatchLoad::compare(std::uint32_t host, const Watch& watch, const Listing& listing,
@@ -136,9 +158,16 @@ void WatchLoad::compare(std::uint32_t host, const Watch& watch, const Listing& l
     findings_.looked(watches_miss_nothing);
     Picture shown = watch.picture;
     Picture listed = listing.picture;
-    for (const auto& key : listing.later) {
+    const auto leave_out = [&](const auto& key) {
         shown.erase(key);
         listed.erase(key);
+    };
+    std::ranges::for_each(listing.later, leave_out);
+    for (const auto& [key, expires_ms] : watch.deadlines) {
+        if (expires_ms <= watch.clock_ms) leave_out(key);
+    }
+    for (const auto& [key, expires_ms] : listing.deadlines) {
+        if (expires_ms <= watch.clock_ms || listing.changed.contains(key)) leave_out(key);
     }
     if (shown == listed) return;
     const auto [seen, held] = std::ranges::mismatch(shown, listed);

@@ -6,7 +6,8 @@
 // Invariants:
 //   watches_miss_nothing  the picture that the changes make is what the node holds; a strict write
 //                         whose outcome was unknown may take effect after the node was asked, and
-//                         so may the resolution of a conflict
+//                         so may the resolution of a conflict or the removal of an expired value;
+//                         a listing hides a value from its deadline on, a watch from its removal
 //   watches_catch_up      every watch is told that it has everything that was there before
 //
 // Not thread safe.
@@ -38,11 +39,14 @@ private:
     // What one sees of a key: the sum of a counter, the elements of a set, else one value.
     using Seen = std::pair<std::int64_t, std::set<Bytes>>;
     using Picture = std::map<std::pair<std::string, KeyType>, Seen>;
+    using Deadlines = std::map<std::pair<std::string, KeyType>, std::uint64_t>;
 
     struct Watch {
         CallId call;
         bool caught_up = false;
         Picture picture;
+        Deadlines deadlines;         // of the values in the picture
+        std::uint64_t clock_ms = 0;  // the latest time that the node's clock has shown
     };
 
     // What the node itself says in the end.
@@ -52,6 +56,8 @@ private:
         Picture picture;
         // Keys that an agreement changed after it began: strict ones, and those of groups.
         std::set<std::pair<std::string, KeyType>> later;
+        std::set<std::pair<std::string, KeyType>> changed;  // after it began, by anything
+        Deadlines deadlines;
     };
 
     void work(Duration now, Clients& clients) override;
@@ -59,6 +65,7 @@ private:
     [[nodiscard]] std::optional<Duration> next_timer() const override;
 
     void look_after(Clients& clients);
+    void read_clock(std::uint32_t host);
     void ask(std::uint32_t host, std::string after, Clients& clients);
     void take_page(std::uint32_t host, Listing& listing, EntryPage&& page);
     void compare(std::uint32_t host, const Watch& watch, const Listing& listing, Duration now);
