@@ -8,6 +8,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace starling::node::events_test {
@@ -300,6 +301,38 @@ TEST_CASE("who was away for too long gets the events from those who have them", 
     mesh.publish(0, {.type = "log.raw", .data = "new"});
     mesh.run(10s);
     CHECK(mesh.all(1) == Texts{"missed", "new"});
+}
+
+TEST_CASE("a fetch of missed events starts again if the peer lost its disk between two pages",
+          "[node][events]") {
+    constexpr std::size_t missed = 20;
+    const std::string padding(30'000, 'x');  // the events take several pages
+    Mesh mesh(3);
+    mesh.history_bytes = 4 * 1024 * 1024;
+    for (const std::size_t node : {0U, 1U, 2U}) mesh.kill(node);
+    for (const std::size_t node : {0U, 2U}) mesh.keep_shelf(node);
+    for (const std::size_t node : {0U, 2U}) mesh.start(node);
+    REQUIRE(mesh.run_until([&] { return mesh.node(0).ready() && mesh.node(2).ready(); }));
+    for (std::size_t i = 0; i < missed; ++i) mesh.publish(0, {.type = "log.raw", .data = padding});
+    for (int i = 0; i < 150; ++i) {
+        REQUIRE(mesh.ask<Written>(0, WriteAsk{{WriteStep::set("key", padding)}}));
+    }
+    std::optional<std::size_t> giver;
+    mesh.drops = [&](std::size_t from, std::size_t /*to*/, Kind kind) {
+        return kind == Kind::events_given && std::exchange(giver, from).has_value();
+    };
+    mesh.start(1);
+    REQUIRE(mesh.run_until([&] { return giver.has_value(); }));
+    const std::size_t lost = giver.value_or(0);
+    mesh.run(100ms);
+    mesh.kill(lost);
+    mesh.put_shelf_back(lost);
+    mesh.drops = [&](std::size_t /*from*/, std::size_t to, Kind kind) {
+        return kind == Kind::events_given && to == lost;
+    };
+    mesh.start(lost);
+    mesh.run(15s);
+    CHECK(mesh.all(1).size() == missed);
 }
 
 TEST_CASE("a node that restarts while it fetches missed events stores each once",

@@ -49,19 +49,25 @@ bool EventsWanted::decode(Reader& in, EventsWanted& out) {
 }
 
 void EventsGiven::encode(Writer& out) const {
-    if (whole.empty()) return write_fields(out, question, next, is_last, has_gaps, events);
-    write_fields(out, question, next, is_last, has_gaps, events, whole);
+    if (boot == Boot{} && whole.empty()) {
+        return write_fields(out, question, next, is_last, has_gaps, events);
+    }
+    write_fields(out, question, next, is_last, has_gaps, events, whole, boot);
 }
 
 bool EventsGiven::decode(Reader& in, EventsGiven& out) {
     read_fields(in, out.question, out.next, out.is_last, out.has_gaps, out.events);
     if (in.remaining() > 0) out.whole = copy_of(in.bytes(limits::event_gaps_asked));
+    if (in.remaining() > 0) out.boot = in.ordinal<Boot>();
     return in.ok();
 }
 
 // I3. A gap stays open until its last page, so an earlier process may have stored a part of it.
 EventExchange::EventExchange(const Cores& cores)
-    : store_(cores.store), gossip_(cores.gossip), question_(cores.setup.boot.value << 20U) {
+    : store_(cores.store),
+      gossip_(cores.gossip),
+      boot_(cores.setup.boot),
+      question_(boot_.value << 20U) {
     if (store_.event_gaps().empty()) return;
     Decoder decoder;
     cores.records.scan(Table::events, [&](ByteView /*key*/, ByteView record) {
@@ -71,7 +77,7 @@ EventExchange::EventExchange(const Cores& cores)
 }
 
 EventsGiven EventExchange::answer_to(const EventsWanted& wanted, std::uint64_t next) const {
-    EventsGiven given{wanted.question, next, true, false, {}};
+    EventsGiven given{wanted.question, next, true, false, {}, {}, boot_};
     for (const crdt::EventGap& gap : wanted.gaps) {
         const bool is_whole = store_.has_passed(gap) && !store_.event_gaps().touch(gap);
         given.whole.push_back(is_whole ? 1 : 0);
@@ -84,6 +90,7 @@ EventsGiven EventExchange::answer_to(const EventsWanted& wanted, std::uint64_t n
 // I2: leaves the gaps whose events are taken from this giver.
 void EventExchange::narrow(const EventsGiven& given) {
     search_.answered.insert(asking_->giver);
+    asking_->boot = given.boot;
     const bool has_all = STARLING_MUTANT(226, !given.has_gaps, true);
     const auto asked = std::exchange(asking_->gaps, {});
     for (std::size_t place = 0; place < asked.size(); ++place) {
@@ -135,6 +142,11 @@ bool EventExchange::on_fetched(std::uint64_t tag, std::span<const FetchedRecord>
 void EventExchange::on(const NodeId& from, const EventsGiven& given, const Turn& turn) {
     if (!asking_ || from != asking_->giver || given.question != question_) return;
     if (asking_->from == 0) narrow(given);
+    if (given.boot != asking_->boot) {  // I4
+        asking_->from = 0;
+        asking_->whole.clear();
+        return ask(turn);
+    }
     if (asking_->gaps.empty()) {
         asking_.reset();
         return begin(turn);

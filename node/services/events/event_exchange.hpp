@@ -11,6 +11,8 @@
 //       round first takes from every peer the part that it has.
 //   I3  An event is taken once, though a giver that moves unread messages gives it twice, and a
 //       node that restarts in the middle asks for all again.
+//   I4  All pages of an answer come from one boot of the giver. After a restart the giver may have
+//       another disk, on which the offsets differ, so the taker starts again from the first page.
 //
 // Not thread safe.
 #pragma once
@@ -58,6 +60,7 @@ struct EventsGiven {
     bool has_gaps = false;      // the giver did not get all of them itself
     std::vector<Bytes> events;  // each a StoredEvent
     Bytes whole{};              // with has_gaps: a byte for each gap, 1 if the giver got all of it
+    Boot boot{};                // of the giver
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, EventsGiven& out);
@@ -90,6 +93,7 @@ private:
         std::uint64_t events = 0;  // that came
         BootTime until{};
         std::vector<crdt::EventGap> whole{};  // those of `gaps` that the giver has all of
+        Boot boot{};                          // of the giver, when it sent the first page
     };
 
     struct Giving {
@@ -116,6 +120,7 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
+    Boot boot_;
     std::optional<Asking> asking_;
     std::set<crdt::Dot> came_;  // for the gaps that are open
     std::set<NodeId> tried_;    // in this round
