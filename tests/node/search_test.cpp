@@ -285,6 +285,24 @@ TEST_CASE("search: many equal vectors do not hide the others in the graph") {
     CHECK(all.finish(search) == all.expected(zero));
 }
 
+TEST_CASE("search: vectors that are too similar for their sketches are searched exactly") {
+    Rng rng(8);
+    const VectorMetric metric = GENERATE(VectorMetric::l2, VectorMetric::cosine);
+    Indexed all({.prefix = "m/", .dimensions = 24, .metric = metric, .approximate = true});
+    for (int i = 0; i < 1200; ++i) {
+        Floats far = random_vector(rng, 24);
+        for (float& each : far) each += 100;
+        all.put("m/" + std::to_string(i), far);
+    }
+    while (!all.index.unlinked().empty()) all.index.link_next();
+    for (int i = 0; i < 5; ++i) {
+        const NearestKeys::Query query{"m/", all.vectors.at("m/" + std::to_string(i)).first, 10};
+        NearestKeys search(all.index, query);
+        CHECK(all.finish(search) == all.expected(query));
+        CHECK(search.is_exact());
+    }
+}
+
 TEST_CASE("search: the policy names what is wrong with a vector rule") {
     const auto fault = [](Value::Map rule) {
         return refusal(Policy::parse(policy_of(std::move(rule))));

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 
 namespace starling::node {
 namespace {
@@ -37,16 +38,19 @@ void NearestKeys::begin() {
     const VectorRule& rule = index_.rule();
     caution_ = std::min(caution_,
                         approximate_deviations / std::sqrt(static_cast<double>(rule.dimensions)));
+    worst_proposal_ = std::numeric_limits<double>::infinity();
     for (const std::uint32_t row :
          index_.graph()->near(sketch_.data(), std::max(rule.ef, 2 * query_.k))) {
-        consider(row);
+        worst_proposal_ = std::min(worst_proposal_, consider(row));
     }
 }
 
-void NearestKeys::consider(std::uint32_t row) {
-    if (index_.key_at(row) == nullptr) return;
-    candidates_.emplace(
-        index_.sketcher().score_bound(index_.sketch_at(row), sketch_.data(), caution_), row);
+double NearestKeys::consider(std::uint32_t row) {
+    if (index_.key_at(row) == nullptr) return std::numeric_limits<double>::infinity();
+    const double bound =
+        index_.sketcher().score_bound(index_.sketch_at(row), sketch_.data(), caution_);
+    candidates_.emplace(bound, row);
+    return bound;
 }
 
 bool NearestKeys::scan(SearchBudget& budget) {
@@ -124,7 +128,7 @@ std::optional<std::vector<NearestKeys::Scored>> NearestKeys::step(const Read& re
         is_scanned_ = is_scanned_ || scan(budget);
         if (!is_scanned_ || !score_candidates(read, budget)) return std::nullopt;
         if (has_old_scores && !confirm_best(read)) continue;
-        if (query_.exact || best_.size() == query_.k) {
+        if (query_.exact || (best_.size() == query_.k && worst_proposal_ < best_.rbegin()->score)) {
             return std::vector<Scored>(best_.begin(), best_.end());
         }
         query_.exact = true;

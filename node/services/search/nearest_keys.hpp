@@ -3,8 +3,9 @@
 //   sketches ──scan──> rows, highest bound first ──read, filter, score──> the best k
 //
 // It ends when the next bound is below the k-th score, so an exact search misses nothing. An
-// approximate search scans only the rows that the graph proposes and those that it still lacks,
-// and starts again as an exact one if they give fewer than k hits.
+// approximate search scans only the rows that the graph proposes and those that it still lacks.
+// It starts again as an exact one if they give fewer than k hits, or if even the worst proposal
+// might be a hit: then the sketches are too coarse to rank these vectors, and so is the graph.
 //
 // The index may change between steps. A key that does not change is found; one that does may be.
 //
@@ -70,7 +71,7 @@ public:
 
 private:
     void begin();
-    void consider(std::uint32_t row);
+    double consider(std::uint32_t row);  // returns its bound; infinity if the row is free
     [[nodiscard]] bool scan(SearchBudget& budget);
     [[nodiscard]] bool score_candidates(const Read& read, SearchBudget& budget);
     [[nodiscard]] std::optional<double> score_of(const Bytes& stored) const;
@@ -81,6 +82,7 @@ private:
     Query query_;
     Bytes sketch_;
     double caution_ = 1;
+    double worst_proposal_ = 0;  // the lowest bound among the rows that the graph proposed
     bool is_scanned_ = false;
     std::uint32_t next_row_ = 0;
     // Copied, because the graph may take these rows over between two steps.
