@@ -4,51 +4,61 @@
 #include <array>
 #include <charconv>
 #include <cstdint>
-#include <string>
 
 namespace starling::io {
 namespace {
 
 constexpr std::size_t digits_max = 767;  // no double has more before they are all zero
 
-// The digits that count and the power of ten behind them: 12 and -3 of 0.0120.
+// The significant digits of a number, and the power of ten of the first: "12" and -2 for 0.0120.
 struct Decimal {
-    std::string digits{};
+    std::string_view digits{};  // the decimal point may stand between them
     std::int64_t power = 0;
 
-    friend bool operator==(const Decimal&, const Decimal&) = default;
+    [[nodiscard]] std::size_t count() const {
+        return digits.size() - (digits.find('.') == std::string_view::npos ? 0 : 1);
+    }
+
+    friend bool operator==(const Decimal& a, const Decimal& b) {
+        if (a.power != b.power || a.count() != b.count()) return false;
+        std::size_t at = 0;
+        return std::ranges::all_of(a.digits, [&](char digit) {
+            if (digit == '.') return true;
+            if (b.digits[at] == '.') ++at;
+            return digit == b.digits[at++];
+        });
+    }
 };
 
 Decimal decimal_of(std::string_view text) {
-    Decimal number;
-    const std::size_t mark = std::min(text.find_first_of("eE"), text.size());
+    std::size_t first = text.size();
+    std::size_t last = 0;
+    std::size_t point = text.size();
+    std::size_t mark = 0;
+    for (; mark < text.size() && text[mark] != 'e' && text[mark] != 'E'; ++mark) {
+        if (text[mark] == '.') point = mark;
+        if (text[mark] < '1' || text[mark] > '9') continue;
+        first = std::min(first, mark);
+        last = mark;
+    }
+    if (first == text.size()) return {};
+    point = std::min(point, mark);
+    std::int32_t exponent = 0;
     if (mark < text.size()) {
         const std::size_t sign = text[mark + 1] == '+' ? 1 : 0;
-        std::from_chars(text.data() + mark + 1 + sign, text.data() + text.size(), number.power);
+        std::from_chars(text.data() + mark + 1 + sign, text.data() + text.size(), exponent);
     }
-    bool is_fraction = false;
-    for (const char letter : text.substr(0, mark)) {
-        if (letter == '.') is_fraction = true;
-        if (letter < '0' || letter > '9') continue;
-        number.digits += letter;
-        if (is_fraction) --number.power;
-    }
-    while (number.digits.ends_with('0')) {
-        number.digits.pop_back();
-        ++number.power;
-    }
-    number.digits.erase(0, number.digits.find_first_not_of('0'));
-    if (number.digits.empty()) number.power = 0;
-    return number;
+    const auto places = static_cast<std::int64_t>(point) - static_cast<std::int64_t>(first);
+    return {text.substr(first, last + 1 - first), exponent + places - (first < point ? 1 : 0)};
 }
 
 }  // namespace
 
 bool is_held(double value, std::string_view text) {
     const Decimal wanted = decimal_of(text);
-    if (wanted.digits.size() > digits_max) return false;
+    if (wanted.count() > digits_max) return false;
     std::array<char, digits_max + 16> buffer{};
-    const int places = std::max(static_cast<int>(wanted.digits.size()), 1) - 1;
+    const int places = std::max(static_cast<int>(wanted.count()), 1) - 1;
     const auto [end, error] = std::to_chars(buffer.data(), buffer.data() + buffer.size(), value,
                                             std::chars_format::scientific, places);
     return error == std::errc{} && decimal_of({buffer.data(), end}) == wanted;

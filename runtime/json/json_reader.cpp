@@ -85,9 +85,10 @@ public:
 
     bool number_float(number_float_t value, const string_t& written) override {
         if (written.find_first_of(".eE") == std::string::npos) return add_wide(value, written);
-        const bool is_ours = nlohmann::json(value).dump() == written;
-        if (!is_ours && !is_held(value, written)) return refuse(written);
-        return add(value);
+        // Most writers print the shortest form, and it is the quickest to check.
+        const bool is_exact = is_shortest(value, written) || is_held(value, written) ||
+                              nlohmann::json(value).dump() == written;
+        return is_exact ? add(value) : refuse(written);
     }
 
     bool string(string_t& value) override { return add(std::move(value)); }

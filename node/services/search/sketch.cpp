@@ -13,6 +13,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t codes_per_block = 32;
+constexpr std::size_t sketch_line_bytes = 64;  // a cache line
 constexpr double sketch_code_max = 127;
 constexpr double sketch_margin = 1e-9;  // relative; far above the rounding errors of doubles
 
@@ -117,6 +118,9 @@ double Sketcher::score_bound(const std::uint8_t* a, const std::uint8_t* b, doubl
 }
 
 double Sketcher::distance(const std::uint8_t* a, const std::uint8_t* b) const {
+    // A walk through the graph jumps between sketches, so all of `b` is requested at once.
+    for (std::size_t at = 0; at < sketch_bytes(); at += sketch_line_bytes)
+        __builtin_prefetch(b + at);
     const SketchHead x = head_of_sketch(a);
     const SketchHead y = head_of_sketch(b);
     const double dot = x.scale * y.scale * dot_of_sketches(a, b, sketch_bytes());

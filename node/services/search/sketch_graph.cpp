@@ -2,6 +2,8 @@
 
 #include "base/hash.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 #include <utility>
@@ -50,6 +52,7 @@ public:
         if (unused.empty()) {
             unused.insert(static_cast<std::uint32_t>(hashes.size()));
             hashes.push_back(hash);
+            rows.emplace_back();
         }
         const std::uint32_t point = *unused.begin();
         points.erase(std::exchange(hashes[point], hash));
@@ -61,12 +64,10 @@ public:
         return point;
     }
 
-    [[nodiscard]] auto rows_from(std::uint32_t point) const { return rows.lower_bound({point, 0}); }
-
-    std::map<std::uint64_t, std::uint32_t> points;           // by the hash of their sketch
-    std::vector<std::uint64_t> hashes;                       // by point
-    std::set<std::uint32_t> unused;                          // points without rows
-    std::set<std::pair<std::uint32_t, std::uint32_t>> rows;  // each after its point
+    std::map<std::uint64_t, std::uint32_t> points;  // by the hash of their sketch
+    std::vector<std::uint64_t> hashes;              // by point
+    std::vector<std::set<std::uint32_t>> rows;      // by point
+    std::set<std::uint32_t> unused;                 // points without rows
     std::map<std::uint32_t, std::uint32_t> point_of_row;
     Sketcher sketcher;
     starling_hnswlib::HierarchicalNSW<double> graph{this, hnsw_first_capacity, hnsw_links,
@@ -81,26 +82,21 @@ SketchGraph::~SketchGraph() = default;
 void SketchGraph::put(std::uint32_t row, const std::uint8_t* sketch) {
     Library& library = *library_;
     if (const auto old = library.point_of_row.extract(row)) {
-        library.rows.erase({old.mapped(), row});
-        if (library.rows_from(old.mapped()) == library.rows_from(old.mapped() + 1)) {
-            library.unused.insert(old.mapped());
-        }
+        library.rows[old.mapped()].erase(row);
+        if (library.rows[old.mapped()].empty()) library.unused.insert(old.mapped());
     }
     const std::uint32_t point = library.point_for(sketch);
     library.unused.erase(point);
-    library.rows.emplace(point, row);
+    library.rows[point].insert(row);
     library.point_of_row[row] = point;
 }
 
 std::vector<std::uint32_t> SketchGraph::near(const std::uint8_t* sketch, std::size_t count) const {
     std::vector<std::uint32_t> rows;
     for (auto found = library_->graph.searchKnn(sketch, count); !found.empty(); found.pop()) {
-        const auto point = static_cast<std::uint32_t>(found.top().second);
-        auto each = library_->rows_from(point);
-        for (std::size_t taken = 0; taken < hnsw_equal_rows_max; ++taken, ++each) {
-            if (each == library_->rows.end() || each->first != point) break;
-            rows.push_back(each->second);
-        }
+        const std::set<std::uint32_t>& equal = library_->rows[found.top().second];
+        std::copy_n(equal.begin(), std::min(equal.size(), hnsw_equal_rows_max),
+                    std::back_inserter(rows));
     }
     return rows;
 }
