@@ -1,6 +1,6 @@
 """Three agents on three nodes share what they learn, and recall it by meaning.
 
-    pip install numpy onnxruntime "tokenizers>=1" huggingface_hub
+    pip install numpy onnxruntime tokenizers huggingface_hub
     starling dev                             # in another terminal
     python examples/python/shared_memory.py
 
@@ -35,7 +35,9 @@ class Embedder:
         download = import_module("huggingface_hub").hf_hub_download
         tokenizers, onnx = import_module("tokenizers"), import_module("onnxruntime")
         vocabulary = download(MODEL, "tokenizer.json")
-        self._tokenizer = tokenizers.Tokenizer.from_file(vocabulary).compile()
+        self._tokenizer = tokenizers.Tokenizer.from_file(vocabulary)
+        if hasattr(self._tokenizer, "compile"):  # tokenizers 1.0 requires this step
+            self._tokenizer = self._tokenizer.compile()
         self._model = onnx.InferenceSession(download(MODEL, "onnx/model.onnx"))
 
     def __call__(self, text: str) -> Any:

@@ -139,7 +139,7 @@ def test_a_token_searches_only_what_it_may_read() -> None:
 @pytest.mark.nightly
 def test_the_example_recalls_by_meaning() -> None:
     pytest.importorskip("onnxruntime")
-    pytest.importorskip("tokenizers", minversion="1.0")
+    pytest.importorskip("tokenizers")
     hub = pytest.importorskip("huggingface_hub")
     try:
         for name in ("tokenizer.json", "onnx/model.onnx"):
