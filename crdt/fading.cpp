@@ -22,7 +22,7 @@ constexpr std::uint64_t fading_root(FadingProduct square) {
     return root;
 }
 
-// What remains after 1/2, 1/4, 1/8 ... of a half-life. Each is the square root of the one before.
+// The decay factors for 1/2, 1/4, 1/8 ... of a half-life. Each is the square root of the last.
 constexpr auto fading_factors = [] {
     std::array<std::uint64_t, fading_steps> factors{};
     std::uint64_t factor = 1ULL << (fading_point - 1);

@@ -44,7 +44,7 @@ struct Deposit {
     // The end of the first whole half-life after which nothing of the deposit is left.
     [[nodiscard]] std::uint64_t faded_at() const;
 
-    // What remains at `now_ms`, plus `more`. Returns nothing if that exceeds fading_max.
+    // Returns the decayed amount at `now_ms` plus `more`, or nothing if that exceeds fading_max.
     [[nodiscard]] std::optional<Deposit> topped_up(std::int64_t more, std::uint64_t now_ms) const;
 
     friend auto operator<=>(const Deposit&, const Deposit&) = default;

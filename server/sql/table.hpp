@@ -1,4 +1,4 @@
-// What a table of SQL consists of: its columns, and a cursor that reads rows from the node.
+// The interface of an SQL table: its columns, and a cursor that reads rows from the node.
 //
 // Invariant:
 //   I1  A cursor returns at least the rows that meet its bounds. SQLite checks each row again, so a
@@ -85,7 +85,7 @@ struct SqlPage {
     bool more = false;
 };
 
-// What the cursors of one query share.
+// The state that all cursors of one query share.
 struct SqlSession {
     SqlReader& reader;
     SqlMemory& memory;

@@ -204,7 +204,7 @@ struct ToolChoice {
     [[nodiscard]] std::optional<Error> fault() const;
 };
 
-// What the mesh knows about a skill that is a tool (tools_skills.cpp).
+// The description and contract of a skill that is served as a tool (tools_skills.cpp).
 struct SkillTool {
     std::string skill;
     std::string description{};

@@ -42,7 +42,7 @@ private:
         std::optional<std::string> version{};  // once acknowledged
     };
 
-    // What a node listed, at some time between two readings of its wall clock.
+    // A node's listing, taken at some time between two readings of its wall clock.
     struct Replica {
         CallId call;
         std::uint64_t asked_ms = 0;

@@ -42,7 +42,7 @@ private:
         bool may_count_twice = false;
     };
 
-    // What a node listed, at some time between two readings of its wall clock.
+    // A node's listing, taken at some time between two readings of its wall clock.
     struct Replica {
         CallId call;
         WallTime asked{};

@@ -42,7 +42,7 @@ from ..named_errors import VectorIndexMissing
 from ..records import Record
 from .link import Link, checked_prefix, digest, discard
 
-LABELS_IN_KEY = 8  # a key has 256 bytes; deeper namespaces are told apart by their items
+LABELS_IN_KEY = 8  # a key has at most 256 bytes, so only the item stores the other labels
 HITS_MAX = 1000  # of one search of the node
 RENEW_AFTER = 0.1  # of the time to live; an earlier read does not rewrite the item
 TTL_MAX = 3650 * 24 * 60  # minutes
