@@ -2,12 +2,44 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from datetime import datetime
 from typing import Any
 
 from .records import Document
 from .session import Session
 from .wire import milliseconds
+
+# Strings, names and comments match too, so that nothing in them counts as a parameter.
+_TOKEN = re.compile(
+    r"""'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]|--[^\n]*|/\*.*?\*/|\w[\w$]*|(\?\d*|[:@$]\w+)""", re.DOTALL
+)
+
+
+def _comparing_instants(query: str, parameters: list[Any] | dict[str, Any]) -> str:
+    """Gives each datetime parameter the collation of times, which expressions do not inherit."""
+    values = dict(enumerate(parameters, 1)) if isinstance(parameters, list) else {}
+    numbers: dict[str, int] = {}
+    highest = 0
+
+    def collated(token: re.Match[str]) -> str:
+        nonlocal highest
+        name = token[1]
+        if name is None:
+            return token[0]
+        if name == "?":
+            number = highest + 1
+        else:
+            number = int(name[1:]) if name[0] == "?" else numbers.setdefault(name, highest + 1)
+        highest = max(highest, number)
+        if isinstance(parameters, dict):
+            value = parameters.get(name[1:], parameters.get(name))
+        else:
+            value = values.get(number)
+        return f"{name} collate instant " if isinstance(value, datetime) else name
+
+    return _TOKEN.sub(collated, query)
 
 
 class Row(tuple[Any, ...]):
@@ -75,9 +107,10 @@ class Sql(Session):
         """
         if named is not None and parameters:
             raise TypeError("pass either positional parameters or named=, not both")
+        given = list(parameters) if named is None else dict(named)
         fields = {
-            "query": query,
-            "parameters": list(parameters) if named is None else dict(named),
+            "query": _comparing_instants(query, given) if isinstance(query, str) else query,
+            "parameters": given,
             "timeout_ms": milliseconds("timeout", timeout),
             "max_rows": max_rows,
         }

@@ -332,6 +332,21 @@ def test_times_compare_with_a_datetime_of_any_zone(mesh: starling.SyncMesh, hour
             assert ask(mesh, query, name, given) == [(count,)], (query, given)
 
 
+def test_a_datetime_compares_with_expressions_and_with_times_in_values(
+    mesh: starling.SyncMesh,
+) -> None:
+    now = datetime.now(timezone(timedelta(hours=9)))
+    mesh.set("due?", {"at": now.astimezone(UTC)})
+    hour = timedelta(hours=1)
+    for time in ("max(time)", "coalesce(expires, time)", "value->>'at'"):
+        start = f"select key /* ? */ from state where key = 'due?' group by key having {time}"
+        found = [("due?",)]
+        assert ask(mesh, f"{start} between ? and ?", now - hour, now + hour) == found
+        assert ask(mesh, f"{start} > ?2 and ?1 = 'x' and ?=1", "x", now - hour, 1) == found
+        assert mesh.sql(f"{start} > :since", named={"since": now - hour}) == found
+        assert ask(mesh, f"{start} > ?", now + hour) == []
+
+
 @pytest.mark.parametrize(
     ("query", "cause"),
     [
