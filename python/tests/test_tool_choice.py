@@ -126,6 +126,25 @@ async def test_a_skill_takes_arguments_as_clients_send_them(own: PrivateMesh) ->
         assert await mesh.result(task) == {"children": [{"size": 1}]}
 
 
+async def test_optional_and_referenced_arguments_are_decoded_too(own: PrivateMesh) -> None:
+    line = {"$ref": "#/$defs/Line"}
+    properties = {
+        "line": line,
+        "gift": {"anyOf": [line, {"type": "null"}]},
+        "tags": {"type": ["array", "null"]},
+        "note": {"anyOf": [line, {"type": "string"}]},
+        "more": {"oneOf": [{"type": "array"}, {"type": "null"}]},
+    }
+    order = {"type": "object", "properties": properties, "$defs": {"Line": {"type": "object"}}}
+    async with own.connect(timeout=50) as mesh:
+        await mesh.push_contract("order", order)
+        await mesh.set("starling/policy", {"skills": {"order": {"contract": "order/1"}}})
+        mesh.skill("order")(lambda data: data)
+        given = {"line": "{}", "gift": '{"n": 1}', "tags": '["a"]', "note": "{}", "more": None}
+        task = (await use(mesh, "order", given, skills=["order"]))["task"]
+        assert await mesh.result(task) == given | {"line": {}, "gift": {"n": 1}, "tags": ["a"]}
+
+
 async def test_a_skill_that_fails_gives_an_error(own: PrivateMesh) -> None:
     async with own.connect(timeout=50) as mesh:
 

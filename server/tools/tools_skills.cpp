@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 namespace starling::cli {
@@ -84,6 +85,34 @@ Value under_data(const Value& schema) {
     return moved;
 }
 
+// Collects the JSON types that a schema names, through unions and references to definitions.
+// A part that names no type adds "any".
+void collect_schema_types(const Value& schema, const Value& root, std::set<std::string>& types,
+                          std::set<std::string>& followed) {
+    const Value& type = schema["type"];
+    if (const auto* one = type.as<std::string>()) types.insert(*one);
+    for (const Value& each : list_at(schema, "type")) {
+        if (const auto* name = each.as<std::string>()) types.insert(*name);
+    }
+    if (!type.is_null()) return;
+    const std::string target = text_at(schema, "$ref");
+    if (!target.empty()) {
+        if (!followed.insert(target).second) return;
+        const Value& definitions = root[target.starts_with("#/$defs/") ? "$defs" : "definitions"];
+        const Value& named =
+            target == "#" ? root : definitions[target.substr(target.rfind('/') + 1)];
+        return collect_schema_types(named, root, types, followed);
+    }
+    bool has_parts = false;
+    for (const char* keyword : {"anyOf", "oneOf", "allOf"}) {
+        for (const Value& part : list_at(schema, keyword)) {
+            collect_schema_types(part, root, types, followed);
+            has_parts = true;
+        }
+    }
+    if (!has_parts) types.insert("any");
+}
+
 }  // namespace
 
 std::string SkillTool::name() const {
@@ -133,12 +162,16 @@ Value SkillTool::payload(Value::Map arguments) const {
     if (properties == nullptr) return arguments;
     for (const auto& [name, property] : *properties) {
         const auto given = arguments.find(name);
-        const std::string type = text_at(property, "type");
         if (given == arguments.end()) continue;
+        std::set<std::string> types;
+        std::set<std::string> followed;
+        collect_schema_types(property, schema, types, followed);
+        if (types.contains("any")) continue;
         if (given->second.is_null()) {
             const bool is_required = std::ranges::find(required, Value(name)) != required.end();
-            if (!is_required && !type.empty() && type != "null") arguments.erase(given);
-        } else if (type == "array" || type == "object") {
+            if (!is_required && !types.contains("null")) arguments.erase(given);
+        } else if (!types.contains("string") &&
+                   (types.contains("array") || types.contains("object"))) {
             if (auto decoded = json_in_string(given->second)) given->second = std::move(*decoded);
         }
     }
