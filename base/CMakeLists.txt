@@ -20,6 +20,7 @@ target_sources(starling_base PRIVATE
   mutant.cpp
   nearest.cpp
   probes.cpp
+  protocol.cpp
   quick_hash.cpp
   rng.cpp
   schema/comparison.cpp

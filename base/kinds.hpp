@@ -112,6 +112,9 @@ enum class Kind : std::uint8_t {
     // starling doctor
     checkup = 126,  // a probe, or the response to one
 
+    // rolling upgrades
+    level_check = 118,  // confirm the next level; or the confirmation, once it is durable
+
     // limits
     limit_inquiry = 96,  // report your share, and perhaps return its unused part
     limit_report = 97,

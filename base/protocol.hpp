@@ -1,19 +1,39 @@
-// The one number of the protocol that this release speaks with other nodes.
+// The protocol levels that this release speaks with other nodes.
 //
-//   node of 1 ──every frame: 1──> node of 2     refuses it, names both numbers in its log, and
-//   node of 1 <──REJECT: 2─────── node of 2     answers, so that the other one names both, too
+// A mesh has one level, which only rises (node/kit/mesh_level.hpp). The first byte of every frame
+// is the level that its sender knows, and every claim has the range of its node's release. A change
+// to frames, batches or stored records belongs to a new level: docs/internals/protocol.md has the
+// rules, and protocol.cpp the table.
 //
-// It stands in the first byte of every frame, HELLO included, and in every claim.  Whoever changes
-// frames, batches or what registers hold raises it.  A mesh is upgraded by stopping all its nodes;
-// what they stored is read by the new release.
+// The frame's header (node/links/envelope.hpp), HELLO, REJECT and claims change only by appended
+// fields, so that nodes of any two releases can report why they do not link.
 //
-// The same under every number: the frame's header (node/links/envelope.hpp) and the kind of REJECT.
+// Constants, thread safe.
 #pragma once
 
 #include <cstdint>
+#include <span>
 
 namespace starling {
 
-inline constexpr std::uint8_t protocol = 12;
+// The level of a journal or a mesh file that names none. Earlier protocols had no levels.
+inline constexpr std::uint8_t first_level = 13;
+
+// The lowest level that this release speaks.
+inline constexpr std::uint8_t protocol = first_level;
+
+// A request of node/calls that a node refuses while its mesh is below `level`.
+struct GatedCall {
+    std::uint16_t number = 0;
+    std::uint8_t level = 0;
+};
+
+struct Levels {
+    std::uint8_t min = protocol;
+    std::uint8_t max = protocol;
+    std::span<const GatedCall> calls{};  // a constant table
+};
+
+[[nodiscard]] Levels release_levels();
 
 }  // namespace starling

@@ -115,6 +115,7 @@
     STARLING_EVENT(member_removed, "gossip.member_removed", warn, "node")                         \
     STARLING_EVENT(authority_rotated, "gossip.authority_rotated", warn, "rotations key")          \
     STARLING_EVENT(task_suspended, "auction.task_suspended", info, "task epoch")                  \
-    STARLING_EVENT(task_woken, "auction.task_woken", info, "task epoch")
+    STARLING_EVENT(task_woken, "auction.task_woken", info, "task epoch")                          \
+    STARLING_EVENT(level_raised, "node.level_raised", info, "level")
 // NOLINTEND
 // clang-format on

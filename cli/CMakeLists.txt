@@ -44,6 +44,7 @@ target_sources(starling_cli PRIVATE
   commands/marks.cpp
   commands/members.cpp
   commands/removal.cpp
+  commands/upgrade.cpp
   commands/names.cpp
   commands/new_agent.cpp
   commands/offers.cpp

@@ -23,6 +23,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> doctor_commands();       // cli/commands/doctor.cpp
 [[nodiscard]] std::span<const Command> overview_commands();     // cli/commands/overview.cpp
 [[nodiscard]] std::span<const Command> removal_commands();      // cli/commands/removal.cpp
+[[nodiscard]] std::span<const Command> upgrade_commands();      // cli/commands/upgrade.cpp
 [[nodiscard]] std::span<const Command> state_commands();        // cli/commands/state.cpp
 [[nodiscard]] std::span<const Command> transfer_commands();     // cli/transfer/commands.cpp
 [[nodiscard]] std::span<const Command> ssh_cluster_commands();  // cli/ssh/commands.cpp

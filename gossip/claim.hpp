@@ -43,7 +43,7 @@ struct ClaimTerms {
     Mode mode = Mode::up;
     std::vector<std::string> addresses;  // host:port, at most limits::addresses_per_member
     std::string name;
-    std::uint8_t protocol_min = protocol;  // both are the one that the node speaks
+    std::uint8_t protocol_min = protocol;  // the levels that its release speaks
     std::uint8_t protocol_max = protocol;
     Bytes attributes;
 

@@ -54,6 +54,8 @@ Gossip::Gossip(Setup setup, const Verifier& verifier, const RecordSource& record
     terms.boot = setup.boot;
     terms.addresses = std::move(setup.addresses);
     terms.name = std::move(setup.name);
+    terms.protocol_min = setup.levels.min;
+    terms.protocol_max = setup.levels.max;
     terms.attributes = std::move(setup.attributes);
     Claim claim = make_claim(terms, setup.certificate, key_);
     if (members_.judge(claim) == MergeVerdict::old) {

@@ -69,6 +69,7 @@ struct Setup {
     std::shared_ptr<Commons> commons;  // of this mesh; null: this node has its own
     Bytes attributes{};                // of its claims
     Rotations rotations{};             // of the mesh file
+    Levels levels{};                   // of its release
 };
 
 enum class Verdict : std::uint8_t {

@@ -39,11 +39,13 @@ target_sources(starling_node PRIVATE
   client/task_calls.cpp
   client/token_calls.cpp
   client/transfer_calls.cpp
+  client/upgrade_calls.cpp
   client/vote_calls.cpp
   client/work_calls.cpp
   core/call_layout.cpp
   core/call_steps.cpp
   core/core.cpp
+  core/core_levels.cpp
   core/core_metrics.cpp
   core/core_removals.cpp
   core/core_tick.cpp
@@ -61,6 +63,7 @@ target_sources(starling_node PRIVATE
   kit/decision_metrics.cpp
   kit/departures.cpp
   kit/key_records.cpp
+  kit/mesh_level.cpp
   kit/position.cpp
   kit/public_values.cpp
   kit/reserved.cpp
@@ -179,6 +182,7 @@ target_sources(starling_node PRIVATE
   services/members/findings.cpp
   services/members/member_service.cpp
   services/members/removal_service.cpp
+  services/members/upgrade_service.cpp
   services/overview/activity_service.cpp
   services/overview/attention.cpp
   services/overview/event_lag.cpp

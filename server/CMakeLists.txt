@@ -67,6 +67,7 @@ target_sources(starling_server PRIVATE
   routes/routes_marks.cpp
   routes/routes_node.cpp
   routes/routes_removals.cpp
+  routes/routes_upgrade.cpp
   routes/routes_overview.cpp
   routes/routes_pauses.cpp
   routes/routes_policy.cpp

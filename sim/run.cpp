@@ -431,10 +431,12 @@ std::optional<Break> first_break(const Plan& plan, const Trial& trial) {
     return scene.first_break(trial.invariant);
 }
 
-Report run(const Plan& plan, std::span<Check* const> others) {
+Report run(const Plan& plan, std::span<Check* const> others,
+           const std::function<void(World& world)>& prepare) {
     const auto probes_before = probe_hits();
     Scene scene(plan, others);
     auto& [findings, world, onlookers, programs, spins, removals, recovery] = scene;
+    if (prepare) prepare(world);
     while (world.now() < plan.duration && scene.step(plan.duration)) {
     }
     if (!spins.found()) scene.conclude();

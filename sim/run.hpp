@@ -65,8 +65,9 @@ struct Report {
 // The default plan of these options.  invalid: options out of range.
 [[nodiscard]] Result<Report> run(const Options& options);
 
-// Any plan; nothing is missing from it.  Others may look on.
-[[nodiscard]] Report run(const Plan& plan, std::span<Check* const> others = {});
+// Any plan; nothing is missing from it.  Others may look on, and `prepare` may add to the world.
+[[nodiscard]] Report run(const Plan& plan, std::span<Check* const> others = {},
+                         const std::function<void(World& world)>& prepare = {});
 
 // A run that is only asked what breaks first.
 struct Trial {

@@ -113,12 +113,17 @@ Result<Options> node_options_of(const Invocation& call) {
     return options;
 }
 
+// A restart of the same program would end in the same way.
+bool is_shut_out(const Error& why) {
+    return why.name == "node_removed" || why.name == "level_unsupported";
+}
+
 // What the program says when its node closed by itself.
 std::string last_words(const Error& why, const std::string& directory) {
     if (why.name == "node_stalled") {
         return fmt::format("starling: {}; this is a bug, and the process exits\n", why.message);
     }
-    if (why.name == "node_removed") {
+    if (is_shut_out(why)) {
         return fmt::format("starling: error {}: {}; {}\n", why.name, why.message, why.hint);
     }
     if (why.name == "node_superseded") {
@@ -138,7 +143,7 @@ std::string last_words(const Error& why, const std::string& directory) {
 [[noreturn]] void end_program(const Error& why, const std::string& directory) {
     std::fputs(last_words(why, directory).c_str(), stderr);
     if (why.name == "node_stalled") std::abort();
-    std::_Exit(static_cast<int>(why.name == "node_removed" ? Exit::not_permitted : Exit::failed));
+    std::_Exit(static_cast<int>(is_shut_out(why) ? Exit::not_permitted : Exit::failed));
 }
 
 // As many open files as the system lets it have.

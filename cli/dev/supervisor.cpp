@@ -96,7 +96,24 @@ Result<void> Supervisor::start(std::chrono::milliseconds timeout) {
         const auto ready = wait_until_ready(member, deadline);
         if (!ready) return ready;
     }
+    finish_upgrade();
     return {};
+}
+
+// A node that is ready may not have met every member yet. The mesh also works at its old level, so
+// a failure is only reported.
+void Supervisor::finish_upgrade() {
+    const HttpClient client(members_.front().socket, 3s);
+    const auto deadline = Clock::now() + 3s;
+    const Value::Map request{{"timeout_ms", std::int64_t{2000}}};
+    auto finished = client.post("/v1/upgrade/finish", request);
+    while (!finished && Clock::now() < deadline) {
+        std::this_thread::sleep_for(50ms);
+        finished = client.post("/v1/upgrade/finish", request);
+    }
+    if (finished) return;
+    terminal_.note(fmt::format("the upgrade of this mesh is not finished: {}; see starling upgrade",
+                               printable(finished.error().message)));
 }
 
 DevMesh Supervisor::mesh() const {

@@ -36,7 +36,8 @@ public:
     Supervisor(const Supervisor&) = delete;
     Supervisor& operator=(const Supervisor&) = delete;
 
-    // Starts every node and waits until all are ready.  dev_failed names the node and its log.
+    // Starts every node, waits until all are ready, and raises the level of an older mesh.
+    // dev_failed names the node and its log.
     [[nodiscard]] Result<void> start(std::chrono::milliseconds timeout);
 
     // Opens the control socket, writes the pointer file, calls `up`, and goes on until a signal or
@@ -65,6 +66,7 @@ private:
     [[nodiscard]] Value::Map document() const;
     void restart(const HttpRequest& request, const Exchange& exchange);
     void restart(Member& member, const HttpRequest& request, const Exchange& exchange);
+    void finish_upgrade();
     void reap();
     void start_due();
     void keep_sockets(HttpServer& server);

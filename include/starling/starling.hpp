@@ -62,6 +62,7 @@
 #include <starling/token.hpp>
 #include <starling/trace.hpp>
 #include <starling/transfer.hpp>
+#include <starling/upgrade.hpp>
 #include <starling/value.hpp>
 #include <starling/version.hpp>
 #include <starling/vote.hpp>

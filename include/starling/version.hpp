@@ -17,8 +17,7 @@ namespace starling {
 // The version of the library that runs, such as "0.1.0".
 [[nodiscard]] STARLING_EXPORT std::string_view version();
 
-// The version of the frames that this library sends: nodes with equal numbers understand each
-// other.
+// The highest protocol level that this library supports (starling/upgrade.hpp).
 [[nodiscard]] STARLING_EXPORT unsigned wire_version_number();
 
 }  // namespace starling

@@ -135,8 +135,9 @@ struct MeshAnswer {
     Bytes genesis;                        // canonical bytes
     std::vector<ContactRecord> contacts;  // this node included
     Bytes rotations{};                    // a gossip::Rotations
+    std::uint8_t level = 0;               // of the mesh
 
-    STARLING_FIELDS(genesis, contacts, rotations)
+    STARLING_FIELDS(genesis, contacts, rotations, level)
 };
 
 // Asks for a mesh file: the genesis, and up to `contacts` living members, voters first.

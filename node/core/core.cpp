@@ -19,7 +19,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration protocol_told_period = 60s;
 constexpr Duration reject_period = 1s;  // between two REJECTs to one sender
 
 // Most frames are gossip's, and end there unless a member changed.
@@ -45,7 +44,8 @@ gossip::Setup gossip_setup(const Setup& setup) {
             .random_seed = setup.random_seed,
             .commons = setup.commons,
             .attributes = with_api_endpoint(attributes_of(setup.voting), setup.api_endpoint),
-            .rotations = setup.rotations};
+            .rotations = setup.rotations,
+            .levels = setup.levels};
 }
 
 // Those that all cores of this process share, if they share any.
@@ -71,6 +71,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
     : setup(std::move(setup_in)),
       began(now.boot_time),
       verifier(verifier_in),
+      level(setup.levels, setup.level, records),
       gossip(gossip_setup(setup), verifier, records, now, out),
       links(*this, Rng(setup.random_seed, 1)),
       marks(setup.journal, setup.boot, records, now),
@@ -99,9 +100,10 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
       blobs(records, gossip, setup.boot, now.boot_time),
       services(
           services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls, decisions,
-                            causes, blobs, permits, clock, marks, verifier, records, now},
+                            causes, blobs, permits, clock, level, marks, verifier, records, now},
                       static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
+    level.learn(level.record(), out);  // the mesh file or the release may be new
     // What the table kept over a restart is no change: tell it once.
     for (const gossip::MemberView& view : gossip.members()) {
         if (view.id == self()) continue;
@@ -323,7 +325,10 @@ FrameVerdict NodeCore::on_frame(const NodeId& from, ByteView frame, Moment now, 
 
 FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteView body,
                             Moment now, Effects& out) {
-    if (header.version != protocol) return refuse_protocol(from, header, now, out);
+    const Levels& levels = parts_->setup.levels;
+    if (header.version < levels.min || header.version > levels.max) {
+        return parts_->refuse_protocol(from, header, now, out);
+    }
     const FrameRow* row = row_of(header.kind);
     if (row == nullptr) return FrameVerdict::unknown_kind;
     if (body.size() > row->body_bytes) return FrameVerdict::malformed;
@@ -337,6 +342,7 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
     }
     Reader reader = parts_->decoder.parse(body);
     if (!reader.ok()) return FrameVerdict::malformed;
+    parts_->follow_level(from, header, out);  // before any data of that level is stored
     if (!is_gossip(header.kind)) parts_->touch();
     if (!is_gossip(header.kind) && header.kind != Kind::blob_piece) {
         parts_->blobs.on_frame(from, body);
@@ -350,26 +356,12 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
     return verdict;
 }
 
-// Both nodes name both numbers, once a minute: this one in its log, the other one when the answer
-// reaches it.
-FrameVerdict NodeCore::refuse_protocol(const NodeId& from, const FrameHeader& header, Moment now,
-                                       Effects& out) {
-    if (!parts_->gossip.knows(from)) return FrameVerdict::not_admitted;
-    auto [told, first] = parts_->differing.try_emplace(from, now.boot_time);
-    if (!first && now.boot_time - told->second < protocol_told_period) {
-        return FrameVerdict::unknown_version;
-    }
-    told->second = now.boot_time;
-    out.trace(Event::protocol_differs, from.prefix(), header.version, protocol);
-    if (header.kind != Kind::reject) out.send(from, Reject{RejectReason::refused});
-    return FrameVerdict::unknown_version;
-}
-
 FrameVerdict NodeCore::check_link(const NodeId& from, const FrameHeader& header, Moment now,
                                   Effects& out) {
     if (needs_no_hello(header.kind)) return FrameVerdict::handled;
     switch (parts_->links.check(from, header.link)) {
         case Incoming::newest:
+            if (parts_->is_outdated(from, header)) break;  // the REJECT shows it the level
             return FrameVerdict::handled;
         case Incoming::old:
             STARLING_PROBE(frame_of_old_link);

@@ -92,6 +92,12 @@ public:
     // records of this turn are durable.
     [[nodiscard]] std::optional<Error> removed() const;
 
+    // The error of removed(), or level_unsupported: the process must stop in the same way.
+    [[nodiscard]] std::optional<Error> must_stop() const;
+
+    // The level of the mesh, for the first byte of every frame that leaves from now on.
+    [[nodiscard]] std::uint8_t level() const;
+
     // Joined (or alone by choice) and able to serve: /readyz.
     [[nodiscard]] bool ready() const;
 
@@ -101,8 +107,6 @@ public:
 private:
     FrameVerdict open(const NodeId& from, const FrameHeader& header, ByteView body, Moment now,
                       Effects& out);
-    FrameVerdict refuse_protocol(const NodeId& from, const FrameHeader& header, Moment now,
-                                 Effects& out);
     FrameVerdict check_link(const NodeId& from, const FrameHeader& header, Moment now,
                             Effects& out);
 

@@ -43,6 +43,10 @@ RejectReason reject_reason(gossip::Verdict verdict) {
 
 FrameVerdict on_hello(Parts& parts, const Arrival& arrival, const gossip::Hello& hello,
                       Effects& out) {
+    if (hello.claim.protocol_max < parts.level.current()) {
+        parts.refuse_protocol(arrival.from, arrival.header, arrival.now, out);
+        return FrameVerdict::refused;
+    }
     const auto verdict = parts.gossip.on_hello(arrival.from, hello, arrival.now, out);
     const FrameVerdict answer = verdict_of(verdict);
     if (answer != FrameVerdict::handled) {
@@ -56,6 +60,7 @@ FrameVerdict on_hello(Parts& parts, const Arrival& arrival, const gossip::Hello&
     if (!parts.links.introduce(arrival.from, hello.claim.boot, arrival.header.link)) {
         return FrameVerdict::old_link;
     }
+    parts.follow_level(arrival.from, arrival.header, out);
     out.trace(Event::link_heard, arrival.from.prefix(), arrival.header.link.value,
               hello.claim.boot.value);
     parts.links.answer(arrival.from, arrival.now, out);

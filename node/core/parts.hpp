@@ -15,6 +15,7 @@
 #include "node/core/call_steps.hpp"
 #include "node/core/core.hpp"
 #include "node/core/services.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/turn.hpp"
 #include "node/kit/voter_clock.hpp"
 #include "node/kit/write_hook.hpp"
@@ -100,6 +101,12 @@ struct NodeCore::Parts final : AddressBook {
     void look_for_vouchers(Moment now);
     // Dials whoever this turn's frames are for.
     void want_receivers(Moment now, Effects& out);
+    // core_levels.cpp
+    void follow_level(const NodeId& from, const FrameHeader& header, Effects& out);
+    // Whether the sender's release does not support the level of the mesh.
+    [[nodiscard]] bool is_outdated(const NodeId& from, const FrameHeader& header) const;
+    FrameVerdict refuse_protocol(const NodeId& from, const FrameHeader& header, Moment now,
+                                 Effects& out);
     // core_removals.cpp
     void admit_former_members(Effects& out) const;
     void close_links_to(const NodeId& removed, Moment now, Effects& out);
@@ -127,6 +134,7 @@ struct NodeCore::Parts final : AddressBook {
     Setup setup;
     BootTime began;
     const Verifier& verifier;
+    MeshLevel level;
     gossip::Gossip gossip;
     Decoder& decoder = gossip.commons().decoder;
     Links links;

@@ -70,6 +70,11 @@ void on(const Serving& request, const ReadyAsk& ask) {
     request.parts.members.wait_for_ready(request.call, now + std::min(ask.timeout, longest_wait));
 }
 
+void on(const Serving& request, const MeshAsk& ask) {
+    request.parts.members.describe_mesh(request.call, ask, request.parts.level.current(),
+                                        request.turn);
+}
+
 void on(const Serving& request, const LeaveAsk& ask) {
     request.parts.auctions.drain(request.turn.now, request.turn.out);
     request.parts.the<CauseService>().flush(request.turn);
@@ -365,6 +370,12 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
         return turn.out.answer(call, Failed{{ErrorCode::failed, "node_closed",
                                              "this node is leaving its mesh for ever",
                                              "connect to another node", Changed::no}});
+    }
+    for (const GatedCall& gated : parts.setup.levels.calls) {
+        if (gated.number != found->number) continue;
+        if (auto refusal = parts.level.refusal(gated.level, parts.gossip)) {
+            return turn.out.answer(call, Failed{std::move(*refusal)});
+        }
     }
     found->serve(request, bytes);
 }

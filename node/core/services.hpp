@@ -27,6 +27,7 @@
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
 #include "node/services/members/removal_service.hpp"
+#include "node/services/members/upgrade_service.hpp"
 #include "node/services/overview/activity_service.hpp"
 #include "node/services/overview/feed_service.hpp"
 #include "node/services/overview/overview_service.hpp"
@@ -61,6 +62,6 @@ using Services =
                RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
                ConsultService, HandlerService, VoteService, LimitService, ScheduleService,
                StepService, GraphService, DoctorService, OverviewService, FeedService,
-               LadderService, CauseService>;
+               LadderService, CauseService, UpgradeService>;
 
 }  // namespace starling::node

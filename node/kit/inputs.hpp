@@ -8,6 +8,7 @@
 #include "base/ids.hpp"
 #include "base/limits.hpp"
 #include "base/moment.hpp"
+#include "base/protocol.hpp"
 #include "gossip/authority.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
@@ -52,6 +53,8 @@ struct Setup {
     gossip::Rotations rotations{};  // of the mesh file
     std::uint64_t causes_bytes = limits::causes_bytes;  // of the stored steps; 0: none are recorded
     Duration causes_age = limits::causes_kept;          // 0: their age does not matter
+    Levels levels = release_levels();
+    std::uint8_t level = first_level;  // of the mesh file
 };
 
 // What happened to an outgoing connection or a probe.  `link` is the one of the command.

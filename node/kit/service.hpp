@@ -48,6 +48,7 @@ namespace starling::node {
 
 class Blobs;
 class Marks;
+class MeshLevel;
 class Permits;
 class StandingRules;
 class VoterClock;
@@ -68,6 +69,7 @@ struct Cores {
     Blobs& blobs;
     Permits& permits;
     VoterClock& clock;
+    MeshLevel& level;
     const Marks& marks;
     const Verifier& verifier;
     const RecordSource& records;

@@ -1,5 +1,6 @@
 // The first ten bytes of every frame: {version u8, kind u8, link u32, sent_ms u32}, big-endian.
 //
+//   version  the level of the mesh, as the sender knows it (base/protocol.hpp)
 //   link     names one connection from one sender; new per connection, introduced by HELLO
 //   sent_ms  the sender's boot-time clock in milliseconds, modulo 2^32, when the frame was handed
 //            to the socket: differences show how long frames queue

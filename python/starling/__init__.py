@@ -115,6 +115,8 @@ from .task import Task as Task
 from .task import current_task as current_task
 from .tracing import Trace as Trace
 from .tracing import current_trace as current_trace
+from .upgrades import MemberLevels as MemberLevels
+from .upgrades import UpgradeStatus as UpgradeStatus
 from .votes import VoteRequest as VoteRequest
 from .watches import LeaseInfo as LeaseInfo
 

@@ -207,6 +207,9 @@ class SyncMesh(SyncHolds, SyncFeatures, SyncListings, SyncPauses, SyncQuestions,
     run_schedule = _blocking(Mesh.run_schedule)
     sql = _blocking(Mesh.sql)
     sql_schema = _blocking(Mesh.sql_schema)
+    upgrade_status = _blocking(Mesh.upgrade_status)
+    finish_upgrade = _blocking(Mesh.finish_upgrade)
+    cancel_upgrade = _blocking(Mesh.cancel_upgrade)
 
     register_cas = _blocking(Mesh.register_cas)
     register_delete = _blocking(Mesh.register_delete)

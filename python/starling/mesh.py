@@ -47,6 +47,7 @@ from .skills import Skill, description_of
 from .sql import Sql
 from .supervisor import Registration
 from .tools import Tools
+from .upgrades import Upgrades
 from .votes import Votes
 from .watches import Watches
 from .wire import given, not_a_string, query_of
@@ -69,6 +70,7 @@ class Mesh(
     Questions,
     Schedules,
     Sql,
+    Upgrades,
     Votes,
     Work,
     DeadLetters,

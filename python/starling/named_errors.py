@@ -617,3 +617,11 @@ class NodeSuperseded(Failed):
 
 class NodeStalled(Failed):
     """The node shut down because its event loop stalled for 30 s."""
+
+
+class UpgradeNeeded(Failed):
+    """The request needs a higher protocol level than the mesh has. Nothing changed."""
+
+
+class UpgradeBlocked(Failed):
+    """The level was not raised: a member is offline or not upgraded, or it was cancelled."""

@@ -315,7 +315,7 @@ std::string_view version() {
 }
 
 unsigned wire_version_number() {
-    return protocol;
+    return release_levels().max;
 }
 
 }  // namespace starling

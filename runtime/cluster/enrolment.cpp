@@ -94,6 +94,7 @@ Result<void> Enrolment::carry_out(const node::FoundingEffects& effects, BootTime
 Result<void> Enrolment::found(const node::Founded& founded) {
     MeshFile mesh;
     mesh.genesis = founded.genesis;
+    mesh.level = release_levels().max;
     for (std::size_t entry = 0; entry < founded.founders.size(); ++entry) {
         const node::FounderKeys& keys = founded.founders[entry];
         const Candidate founder{{keys.node, keys.curve, keys.journal},

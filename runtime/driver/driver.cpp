@@ -1,6 +1,7 @@
 #include "runtime/driver/driver.hpp"
 
 #include "base/limits.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "runtime/driver/backups.hpp"
 #include "runtime/driver/driver_loop.hpp"
 #include "runtime/os/clocks.hpp"
@@ -81,7 +82,7 @@ void Driver::Parts::fail(const Error& why) {
         is_asked = close_begun;
     }
     failed = true;
-    if (why.name != "node_removed") {  // a removal is no fault of the node
+    if (why.name != "node_removed" && why.name != "level_unsupported") {  // no faults of the node
         const TraceRecord record{Event::node_failed, 1, {journal::free_bytes_at(directory)}};
         log->write(std::span(&record, 1));
     }
@@ -100,6 +101,9 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
     if (!ground) return tl::unexpected<Error>(std::move(ground.error()));
 
     node::Setup setup = setup_of(*ground, options);
+    // The core must not read records of a level that this release does not support.
+    const node::MeshLevel level(setup.levels, setup.level, *ground->journal.journal);
+    if (const auto& fault = level.fault()) return tl::unexpected<Error>(*fault);
     // Before anybody can connect: until the core is made nobody is admitted.
     const auto boot = begin_boot(*ground->journal.journal,
                                  {setup.key.id(), setup.genesis.mesh_id()}, read_clocks().wall);

@@ -45,7 +45,8 @@ DriverLoop::DriverLoop(Parts parts, node::Setup setup)
     core_ =
         std::make_unique<node::NodeCore>(std::move(setup), verifier_, *parts.journal, now, *first);
     read_failure_ = parts.journal->read_failure();
-    if (!read_failure_) read_failure_ = core_->removed();
+    if (!read_failure_) read_failure_ = core_->must_stop();
+    transport_->set_level(core_->level());
     watchdog_ = std::make_unique<Watchdog>(watching(parts));
     journal_ = std::make_unique<JournalThread>(std::move(parts.journal),
                                                [this](const Error& why) { end_by_itself(why); });
@@ -130,12 +131,13 @@ void DriverLoop::turn() {
     tell_health(now, *turn);
     backlog_ = take_in(now, *turn);
     core_->on_tick(now, backlog_, *turn);
+    transport_->set_level(core_->level());
     ready_ = core_->ready() && !failed_;
     return_memory();
     if (const auto boot = core_->superseded()) return give_way(*boot);
     release(now);
     carry_out(std::move(turn), now);
-    if (const auto why = core_->removed()) {
+    if (const auto why = core_->must_stop()) {
         journal_->close();  // so that the next start knows it too
         return end_by_itself(*why);
     }

@@ -70,7 +70,7 @@ public:
     DriverLoop(Parts parts, node::Setup setup);
     ~DriverLoop();
 
-    // The first read that failed while the core was made, or node_removed: then do not run().
+    // The first read that failed while the core was made, or its must_stop(): do not run().
     [[nodiscard]] const std::optional<Error>& read_failure() const { return read_failure_; }
 
     // Until stop(); then ends open calls and the transport, for most of the time that it gave.

@@ -152,7 +152,8 @@ node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
         .voting = options.voting,
         .rotations = ground.mesh.rotations,
         .causes_bytes = options.causes_bytes == 0 ? 0 : std::max(options.causes_bytes, history_min),
-        .causes_age = options.causes_age};
+        .causes_age = options.causes_age,
+        .level = ground.mesh.level};
 }
 
 }  // namespace starling::io

@@ -138,6 +138,15 @@ gossip::Authority read_authority(const Json& root, const gossip::Genesis& genesi
     return authority;
 }
 
+std::uint8_t read_mesh_level(const Json& root, Complaint& complaint) {
+    const Json level = root.value("level", Json(first_level));
+    if (level.is_number_integer() && level >= first_level && level <= UINT8_MAX) {
+        return level.get<std::uint8_t>();
+    }
+    complaint.about("level", "expected a number from " + std::to_string(first_level) + " to 255");
+    return first_level;
+}
+
 MeshFile read_mesh(const Json& root, Complaint& complaint) {
     MeshFile mesh;
     const auto version = root.is_object() ? root.find("starling_mesh") : root.end();
@@ -150,6 +159,7 @@ MeshFile read_mesh(const Json& root, Complaint& complaint) {
         return mesh;
     }
     mesh.genesis = read_genesis(root, complaint);
+    mesh.level = read_mesh_level(root, complaint);
     if (complaint.error()) return mesh;
     const gossip::Authority authority = read_authority(root, mesh.genesis, complaint);
     mesh.rotations = authority.rotations();
@@ -238,6 +248,7 @@ std::string text_of(const MeshFile& mesh) {
     root["name"] = mesh.genesis.name;
     root["root"] = mesh.genesis.root.hex();
     if (mesh.genesis.has_secret) root["has_secret"] = true;
+    if (mesh.level > first_level) root["level"] = mesh.level;
     root["voters"] = Json::array();
     for (const Voter& voter : mesh.genesis.voters) {
         root["voters"].push_back({{"node", voter.node.hex()}, {"journal", voter.journal.hex()}});
@@ -258,6 +269,7 @@ MeshFile mesh_file_of(const node::MeshAnswer& answer) {
     mesh.genesis = decoded<gossip::Genesis>(decoder, answer.genesis).value_or(gossip::Genesis{});
     mesh.rotations =
         decoded<gossip::Rotations>(decoder, answer.rotations).value_or(gossip::Rotations{});
+    mesh.level = answer.level;
     for (const auto& contact : answer.contacts) {
         const auto certificate = decoded<gossip::Certificate>(decoder, contact.certificate);
         if (certificate) mesh.members.push_back({*certificate, contact.addresses});
@@ -306,6 +318,7 @@ Result<MeshFile> make_mesh(const std::string& name, const SigningKey& root,
     MeshFile mesh;
     mesh.genesis.root = root.id();
     mesh.genesis.name = name;
+    mesh.level = release_levels().max;
     std::set<NodeId> seen;
     for (const Candidate& member : members) {
         if (!seen.insert(member.token.node).second) {

@@ -5,6 +5,7 @@
 //     "name": "prices",
 //     "root": "<public key that certifies members>",
 //     "has_secret": true,      (only in a mesh that was started with a cluster secret)
+//     "level": 14,             (of the mesh at that time; only above the first level)
 //     "voters": [{"node": "<id>", "journal": "<id>"}, ...],
 //     "rotations": "<hex; only if the root key has been replaced>",
 //     "members": [{"node": "<id>", "addresses": ["10.0.0.7:7847"], "certificate": "<hex>"}, ...]
@@ -19,6 +20,7 @@
 #pragma once
 
 #include "base/crypto.hpp"
+#include "base/protocol.hpp"
 #include "gossip/authority.hpp"
 #include "gossip/certificate.hpp"
 #include "gossip/genesis.hpp"
@@ -42,6 +44,7 @@ struct MeshFile {
     gossip::Genesis genesis;
     std::vector<node::Contact> members;  // node ids ascending
     gossip::Rotations rotations{};
+    std::uint8_t level = first_level;
 
     [[nodiscard]] gossip::Authority authority() const;
 

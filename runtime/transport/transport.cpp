@@ -152,7 +152,7 @@ SendVerdict Transport::send(const NodeId& to, Kind kind, ByteView body, Moment n
         drop(to, kind, DropReason::cut);
         return SendVerdict::no_link;
     }
-    QueuedFrame frame = framed({protocol, kind, link.id(), node::sent_ms_of(now.boot_time)}, body);
+    QueuedFrame frame = framed({level_, kind, link.id(), node::sent_ms_of(now.boot_time)}, body);
     if (rule.delay <= Duration{0}) return put(link, frame);
     if (late_.size() >= late_frames_max) {
         drop(to, kind, DropReason::all_full);

@@ -25,6 +25,7 @@
 
 #include "base/effects.hpp"
 #include "base/moment.hpp"
+#include "base/protocol.hpp"
 #include "base/trace.hpp"
 #include "node/core/core.hpp"
 #include "runtime/os/poller.hpp"
@@ -88,6 +89,9 @@ public:
     void run(const LinkCommand& command, std::string_view address, Moment now);
 
     SendVerdict send(const NodeId& to, Kind kind, ByteView body, Moment now);
+
+    // Sets the first byte of the frames that are sent from now on.
+    void set_level(std::uint8_t level) { level_ = level; }
 
     [[nodiscard]] const std::shared_ptr<Disturbances>& disturbances() const {
         return disturbances_;
@@ -171,6 +175,7 @@ private:
     std::uint64_t sent_away_ = 0;  // callers, for want of descriptors, since that was told last
     std::optional<BootTime> told_of_descriptors_;
     bool stirred_ = false;
+    std::uint8_t level_ = protocol;
 };
 
 }  // namespace starling::io

@@ -27,7 +27,7 @@ A node id has 64 hexadecimal digits. Integers have 64 bits, which
 # The routes of each section, by the first word of the path after /v1, or by method and path.
 SECTIONS = {
     "Node and members": "status, ready, members, endpoints, GET /v1/events, "
-    "mesh, leave, admit, backup, "
+    "mesh, leave, admit, backup, upgrade, "
     "recover, disturb, connect, doctor, healthz, readyz, metrics",
     "Overview and feed": "overview, feed",
     "Access tokens": "tokens, token, console",

@@ -65,6 +65,7 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"links_queued_bytes", "Bytes queued for sending to other nodes."},
     {"links_up", "Members that this node is connected to."},
     {"log_lines_lost", "Log lines dropped because the log buffer was full."},
+    {"mesh_level", "The protocol level of the mesh, as this node knows it."},
     {"members_absent", "Members that have not been seen since they were admitted."},
     {"members_alive", "Live members, including this node."},
     {"members_dead", "Members that a majority of their observers considers dead."},

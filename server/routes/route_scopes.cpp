@@ -117,6 +117,7 @@ const std::vector<AccessGroup> access_groups{
     {one_scope_of(node::scope::read | node::scope::metrics),
      {
          "GET /v1/doctor",
+         "GET /v1/upgrade",
      }},
     {one_scope_of(node::scope::write | node::scope::work | node::scope::events),
      {

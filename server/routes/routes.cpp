@@ -206,7 +206,7 @@ std::span<const Route> routes() {
               feature_routes(),  agent_routes(),     tool_routes(),     connect_routes(),
               search_routes(),   mark_routes(),      watch_routes(),    endpoint_routes(),
               doctor_routes(),   overview_routes(),  sql_routes(),      recovery_routes(),
-              schedule_routes(), pause_routes(),     step_routes()}) {
+              schedule_routes(), pause_routes(),     step_routes(),     upgrade_routes()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

@@ -89,6 +89,7 @@ struct Route {
 // The tables, one a file; routes.cpp joins them.
 [[nodiscard]] std::span<const Route> node_routes();       // routes_node.cpp
 [[nodiscard]] std::span<const Route> removal_routes();    // routes_removals.cpp
+[[nodiscard]] std::span<const Route> upgrade_routes();    // routes_upgrade.cpp
 [[nodiscard]] std::span<const Route> connect_routes();    // routes_connect.cpp
 [[nodiscard]] std::span<const Route> doctor_routes();     // routes_doctor.cpp
 [[nodiscard]] std::span<const Route> overview_routes();   // routes_overview.cpp

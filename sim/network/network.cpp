@@ -129,7 +129,7 @@ void Network::enter_pipe(std::uint32_t slot, Kind kind, Bodies::Handle body, Dur
     const Duration left = onto_wire(connection, bytes, departure(sender, bytes, now));
     const Duration arrives = std::max(left + latency(connection, connection.from, connection.to),
                                       connection.last_arrival + Duration{1});
-    Flight flight{node::header_bytes({protocol, kind, connection.link, node::sent_ms_of(sent)}),
+    Flight flight{node::header_bytes({sender.level, kind, connection.link, node::sent_ms_of(sent)}),
                   body, arrives, now};
     if (sender.babble > 0) babble_after(slot, flight, now);
     if (adversary_ != nullptr && !adversary_->is_idle()) lie_after(slot, flight, now);

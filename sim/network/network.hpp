@@ -29,6 +29,7 @@
 #include "base/blocks.hpp"
 #include "base/effects.hpp"
 #include "base/hash_index.hpp"
+#include "base/protocol.hpp"
 #include "node/core/core.hpp"
 #include "sim/network/adversary.hpp"
 #include "sim/network/bodies.hpp"
@@ -123,6 +124,9 @@ public:
     // connects, at times only after a moment.
     void start(std::uint32_t host);
     void crash(std::uint32_t host, Duration now, Duration exit = {});
+
+    // Sets the first byte of the frames that the host sends from now on.
+    void set_level(std::uint32_t host, std::uint8_t level) { endpoints_[host].level = level; }
 
     // Its address is this from now on: whoever dials the old one, or did and has no answer yet,
     // reaches nobody.
@@ -249,6 +253,7 @@ private:
         EndpointSetup setup;
         std::uint32_t epoch = 0;  // processes started
         std::uint32_t moves = 0;
+        std::uint8_t level = protocol;
         bool running = false;
         bool paused = false;
         bool refuses = false;

@@ -53,7 +53,9 @@ bool Host::make_core(Duration now) {
     boot_ = *boot;
     const auto journal = disk_.read(Table::meta, view_of(node::journal_id_key));
     if (journal) journal_ = *JournalId::from_bytes(*journal);  // I6: a process replaced it
-    core_ = std::make_unique<node::NodeCore>(core_setup(), around_.verifier, disk_, moment(now),
+    node::Setup setup = core_setup();
+    if (release_) setup.levels = release_(disk_);
+    core_ = std::make_unique<node::NodeCore>(std::move(setup), around_.verifier, disk_, moment(now),
                                              effects_);
     if (!disk_.has_misread()) return true;
     core_.reset();
@@ -307,6 +309,7 @@ void Host::end_turn(Duration now) {
         around_.hash.add(now, setup_.number, record);
         around_.watcher.on_traced(setup_.number, record, now);
     }
+    around_.network.set_level(setup_.number, core_->level());
     const std::uint64_t gate = disk_.write(effects_, now);
     disk_.fetch(effects_);
     carry_out_links(now);

@@ -43,6 +43,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <variant>
@@ -121,6 +122,9 @@ struct HostCounts {
     std::uint64_t crashes = 0;
 };
 
+// Chooses the release of a starting process, which must support the level on its disk.
+using ReleaseChoice = std::function<Levels(const RecordSource& disk)>;
+
 class Host final : public Tenant {
 public:
     Host(const HostSetup& setup, const Surroundings& around);
@@ -148,6 +152,8 @@ public:
 
     // To another address.  REQUIRES: it is down.
     void move();
+
+    void choose_release(ReleaseChoice choice) { release_ = std::move(choice); }
 
     void stall_disk(Duration until) { disk_.stall(until); }
 
@@ -284,6 +290,7 @@ private:
     void schedule(Happening what, Duration at);
 
     HostSetup setup_;
+    ReleaseChoice release_;  // empty: the release of this program
     const Surroundings& around_;
     HostClock clock_;
     Disk disk_;

@@ -58,6 +58,10 @@ public:
 
     void engage(Workload& workload) { workloads_.push_back(&workload); }
 
+    void choose_release(std::uint32_t host, ReleaseChoice choice) {
+        hosts_.at(host)->choose_release(std::move(choice));
+    }
+
     // Carries out everything that is due up to and including this time.
     void run_until(Duration until);
 

@@ -164,6 +164,9 @@ def node(ask):
     ask("POST /v1/admit", status=400, certificate="00")
     assert ask("GET /v1/mesh/authority")["rotations"] == 0
     ask("POST /v1/mesh/authority", status=400, rotation="00")
+    level = ask("GET /v1/upgrade")["level"]
+    assert ask("POST /v1/upgrade/finish")["level"] == level
+    assert ask("POST /v1/upgrade/cancel")["items"][0]["max_level"] == level
     ask("POST /v1/members/remove", status=400, removal="00")
     ask("POST /v1/leave/forever", status=412)  # it is the only voter
     ask("POST /v1/connect", status=400)  # only the C++ library can upgrade the connection

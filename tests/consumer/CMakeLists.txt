@@ -42,6 +42,7 @@ add_executable(consumer
   calls/schedules.cpp
   calls/steps.cpp
   calls/tokens.cpp
+  calls/upgrade.cpp
   calls/votes.cpp
   main.cpp)
 target_link_libraries(consumer PRIVATE starling::starling)

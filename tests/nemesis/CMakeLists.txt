@@ -9,3 +9,23 @@ starling_script_test(nemesis LABELS cluster TIMEOUT 240
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py
     --seed 4 --duration 15 --longest 5 --faults split kill stop)
 set_tests_properties(nemesis PROPERTIES RUN_SERIAL ON)
+
+# The same program with a second level. It costs one small object and a link. A shared library
+# hides the table of levels, so it cannot be replaced there.
+if(NOT BUILD_SHARED_LIBS)
+  add_executable(starling_next next_levels.cpp $<TARGET_OBJECTS:starling_program>)
+  starling_compile(starling_next)
+  get_target_property(program_libraries starling_program LINK_LIBRARIES)
+  target_link_libraries(starling_next PRIVATE ${program_libraries})
+  set_target_properties(starling_next PROPERTIES
+    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  starling_label(cluster)
+  add_dependencies(tests_cluster starling_next)
+  starling_script_test(rolling_upgrade LABELS cluster TIMEOUT 300
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py
+      --upgrade-to $<TARGET_FILE:starling_next>)
+  starling_script_test(upgrade_commands LABELS cluster
+    COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cluster/upgrade_test.py
+      $<TARGET_FILE:starling_next>)
+  set_tests_properties(rolling_upgrade upgrade_commands PROPERTIES RUN_SERIAL ON)
+endif()

@@ -3,9 +3,11 @@
 
     sudo tests/nemesis/run.py --program build/release/starling --seed 7
     sudo tests/nemesis/run.py --program build/release/starling --lifecycle
+    sudo tests/nemesis/run.py --upgrade-to build/release/tests/starling_next
 
 With --lifecycle, the operator's procedures take the place of the faults: all five machines are
 replaced one after another, a node is removed, and the mesh recovers from the loss of three at once.
+With --upgrade-to, a rolling restart and then a rolling upgrade take their place.
 
 The seed fixes the faults and each client's choices, but not their interleaving. After a failure,
 the logs, the journals and history.json stay in the folder that is printed.
@@ -34,6 +36,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 import checks
 import faults
 import lifecycle
+import upgrade
 from clients import POLICY, Run
 from cluster import Cluster
 from history import NODES, History
@@ -78,13 +81,17 @@ async def exercise(
 def run_mode(options: argparse.Namespace, run: Run, folder: Path) -> list[str]:
     """Returns the violations."""
     program = options.program.resolve()
-    cluster = (lifecycle.Fleet if options.lifecycle else Cluster)(program, folder)
+    kind = upgrade.Releases if options.upgrade_to else Cluster
+    cluster = (lifecycle.Fleet if options.lifecycle else kind)(program, folder)
     with contextlib.closing(cluster):
         cluster.create_network()
         print(f"seed {options.seed}, files in {folder}", flush=True)
         start_mesh(cluster, POLICY | lifecycle.POLICY if options.lifecycle else POLICY)
         if isinstance(cluster, lifecycle.Fleet):
             return asyncio.run(lifecycle.exercise(cluster, run, program))
+        if isinstance(cluster, upgrade.Releases):
+            newer = options.upgrade_to.resolve()
+            return asyncio.run(upgrade.exercise(cluster, run, program, newer, options.pause))
         schedule = faults.schedule(options.seed, options.duration, options.longest, options.faults)
         return asyncio.run(exercise(cluster, run, schedule, program))
 
@@ -113,10 +120,17 @@ def parse_options() -> argparse.Namespace:
     add("--longest", type=float, default=12, help="seconds that a fault may last (%(default)s)")
     add("--faults", nargs="+", choices=faults.KINDS, default=list(faults.KINDS), metavar="KIND")
     add("--lifecycle", action="store_true", help="replace, remove and recover instead of faults")
+    add("--upgrade-to", type=Path, metavar="PROGRAM", help="upgrade to it instead of faults")
+    add("--pause", type=float, default=1, help="seconds after each restart of --upgrade-to")
     options = parser.parse_args()
+    if options.upgrade_to and options.lifecycle:
+        parser.error("--upgrade-to and --lifecycle exclude each other")
+    if not options.upgrade_to and options.pause != parser.get_default("pause"):
+        parser.error("--pause has an effect only with --upgrade-to")
     scheduling = ("duration", "longest", "faults")
-    if options.lifecycle and any(vars(options)[x] != parser.get_default(x) for x in scheduling):
-        parser.error("--duration, --longest and --faults have no effect with --lifecycle")
+    has_schedule = any(vars(options)[x] != parser.get_default(x) for x in scheduling)
+    if (options.lifecycle or options.upgrade_to) and has_schedule:
+        parser.error("--duration, --longest and --faults have no effect without faults")
     if options.longest <= 0 or options.duration <= options.longest / 2 + 1:
         parser.error("--longest must be positive, and --duration must leave time for a fault")
     return options

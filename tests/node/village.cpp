@@ -136,6 +136,8 @@ Setup Village::setup_of(std::size_t index) const {
     setup.events_age = events_age;
     setup.causes_bytes = causes_bytes;
     setup.voting = voting;
+    setup.levels = levels;
+    setup.level = level_of_mesh_file;
     const auto journal = houses_[index].shelf.read(Table::meta, view_of(journal_id_key));
     if (journal) setup.journal = *JournalId::from_bytes(*journal);
     std::vector<Contact> contacts;
@@ -231,7 +233,8 @@ void Village::carry_out(std::size_t index, Effects& out) {
         const auto link = house.links.find(outgoing.to);
         const bool own = outgoing.to == id(index);
         if (!to || (!own && link == house.links.end())) continue;
-        const auto header = header_bytes({.kind = outgoing.kind,
+        const auto header = header_bytes({.version = house.core->level(),
+                                          .kind = outgoing.kind,
                                           .link = own ? LinkId{} : link->second,
                                           .sent_ms = sent_ms_of(now_.boot_time)});
         Bytes frame(header.begin(), header.end());

@@ -63,6 +63,8 @@ public:
     Duration events_age = limits::events_kept;
     std::uint64_t causes_bytes = limits::causes_bytes;
     Voting voting = Voting::spare;
+    Levels levels{};
+    std::uint8_t level_of_mesh_file = first_level;
 
     // Stops a node without a word, or starts it again from its shelf with the next boot.
     void kill(std::size_t index);

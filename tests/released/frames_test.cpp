@@ -19,6 +19,7 @@
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/limits/limit_frames.hpp"
 #include "node/services/listings/task_search.hpp"
+#include "node/services/members/upgrade_service.hpp"
 #include "node/services/overview/overview_frames.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
 #include "quorum/homes.hpp"
@@ -94,7 +95,8 @@ constexpr auto known = messages<
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
     crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
     FeatureTold, FeatureClock, VoterTime, BlobWanted, BlobPiece, BlobKeep, BlobKept, PermitsWanted,
-    PermitsGiven, auction::LogWrite, auction::LogWritten, auction::LogWanted, auction::LogGiven>();
+    PermitsGiven, auction::LogWrite, auction::LogWritten, auction::LogWanted, auction::LogGiven,
+    LevelCheck>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

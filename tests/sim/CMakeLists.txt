@@ -49,6 +49,7 @@ starling_test(sim_world LABELS sim COST 240 COMPONENTS sim SOURCES
   newcomers_test.cpp
   report_page_test.cpp
   run_test.cpp
+  upgrade_test.cpp
   world_test.cpp)
 
 # Agents, in simulated meshes and on real nodes.

@@ -221,9 +221,10 @@ void MemberService::on_certified(const NodeId& node, const Turn& turn) {
     tell({Phase::change, record, {}, {}}, turn);
 }
 
-void MemberService::on(CallId call, const MeshAsk& ask, const Turn& turn) {
+void MemberService::describe_mesh(CallId call, const MeshAsk& ask, std::uint8_t level,
+                                  const Turn& turn) {
     const auto members = gossip_.members();
-    MeshAnswer answer{encoded(genesis_), {}, encoded(gossip_.authority().rotations())};
+    MeshAnswer answer{encoded(genesis_), {}, encoded(gossip_.authority().rotations()), level};
     for (const bool voters : {true, false}) {
         for (const gossip::MemberView& view : members) {
             if (answer.contacts.size() >= ask.contacts) break;

@@ -44,7 +44,7 @@ public:
     void on(CallId call, const MemberEventsAsk& ask, const Turn& turn);
     void on(CallId call, const LeaveAsk& ask, const Turn& turn);
     void on(CallId call, const AdmitAsk& ask, const Turn& turn);
-    void on(CallId call, const MeshAsk& ask, const Turn& turn);
+    void describe_mesh(CallId call, const MeshAsk& ask, std::uint8_t level, const Turn& turn);
     void on_call_ended(CallId call);
 
     // Answers everybody who waits for a node that is ready, or gives those up who waited for too

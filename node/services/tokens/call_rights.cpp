@@ -21,6 +21,7 @@
 #include "node/calls/schedules.hpp"
 #include "node/calls/search.hpp"
 #include "node/calls/steps.hpp"
+#include "node/calls/upgrade.hpp"
 #include "node/calls/votes.hpp"
 #include "node/calls/work.hpp"
 #include "node/kit/reserved.hpp"
@@ -400,7 +401,7 @@ std::vector<RightsRow> all_rights_rows() {
     add_scoped<ScheduleFindAsk>(rows, scope::read | scope::work);
     add_ruled<ScheduleSetAsk, SchedulePauseAsk, ScheduleRunAsk, ScheduleRemoveAsk>(rows);
     add_scoped<SettleAsk>(rows, scope::work);
-    add_scoped<DiagnoseAsk>(rows, scope::read | scope::metrics);
+    add_scoped<DiagnoseAsk, UpgradeStatusAsk>(rows, scope::read | scope::metrics);
     add_scoped<MetricsAsk>(rows, scope::metrics);
     add_scoped<OverviewAsk, FeedAsk>(rows, scope::read);
     add_scoped<GroupsAsk>(rows, scope::read | scope::events | scope::metrics);

@@ -1,0 +1,15 @@
+#include "base/protocol.hpp"
+
+namespace starling {
+
+// The table of levels:
+//
+//   13  everything up to rolling upgrades
+//
+// The definition is weak so that a test program can link another table
+// (tests/nemesis/next_levels.cpp).
+[[gnu::weak]] Levels release_levels() {
+    return {.min = protocol, .max = first_level};
+}
+
+}  // namespace starling

@@ -1,0 +1,16 @@
+// The table of levels of starling_next, a release that exists only in tests. It replaces the weak
+// definition in base/protocol.cpp, and treats leaving a mark as the feature of a second level.
+#include "base/protocol.hpp"
+#include "node/calls/marks.hpp"
+
+#include <array>
+
+namespace starling {
+
+Levels release_levels() {
+    constexpr std::uint8_t next = protocol + 1;
+    static constexpr std::array calls{GatedCall{node::MarkAddAsk::call.number, next}};
+    return {.min = protocol, .max = next, .calls = calls};
+}
+
+}  // namespace starling
