@@ -84,6 +84,6 @@ class Upgrades(Session):
         Raises:
             NoQuorum: The change could not be stored.
         """
-        fields = {"timeout_ms": self._timeout_ms}
+        fields = {"timeout_ms": milliseconds("timeout", self._node.timeout)}
         document = await self._node.call("POST", "/v1/upgrade/cancel", fields, safe=True)
         return UpgradeStatus.of(document)
