@@ -12,6 +12,7 @@ import math
 from collections.abc import Coroutine, Iterable
 from contextlib import suppress
 from typing import Any, TypeAlias, TypeVar
+from urllib.parse import unquote
 
 from .agent import Agent
 from .blocking import SyncMesh
@@ -146,4 +147,38 @@ def _payload_of(tool: ToolDefinition, arguments: Any) -> Any:
             raise Invalid(f"the argument {name!r} is missing", "add it")
     if tool.wraps and arguments.keys() != {"data"}:
         raise Invalid("the only argument of this tool is 'data'", "put the whole input into it")
-    return tool.payload(arguments)
+    return tool.payload({x: _decoded(tool, x, value) for x, value in arguments.items()})
+
+
+def _decoded(tool: ToolDefinition, name: str, value: Any) -> Any:
+    """Models send lists and objects as JSON text. Where a string is valid, it stays a string."""
+    if isinstance(value, str) and value.lstrip().startswith(("[", "{")):
+        schema = tool.input_schema.get("properties", {}).get(name)
+        if not admits(schema, "string", tool.input_schema):
+            with suppress(ValueError, RecursionError):  # the node reports the broken contract
+                return from_json(value.encode())
+    return value
+
+
+def admits(schema: Any, kind: str, root: Any) -> bool:
+    """Returns whether a "string" or "bytes" can match a part of a JSON Schema. In doubt, it can.
+
+    A node refuses a schema whose references form a cycle at one value, so this ends.
+    """
+    if not isinstance(schema, dict):
+        return schema is not False
+    if "type" in schema and kind not in schema["type"]:
+        return False
+    values = [schema["const"]] if "const" in schema else schema.get("enum")
+    if values is not None and not (kind == "string" and any(isinstance(x, str) for x in values)):
+        return False
+    needed = [[each] for each in schema.get("allOf", ())]
+    needed += [schema[key] for key in ("anyOf", "oneOf") if key in schema]
+    base, *keys = unquote(schema.get("$ref", "")).split("/")
+    if base == "#" and (schema is root or "$id" not in schema):
+        with suppress(LookupError, TypeError):
+            target = root
+            for key in keys:
+                target = target[key.replace("~1", "/").replace("~0", "~")]
+            needed.append([target])
+    return all(any(admits(each, kind, root) for each in choices) for choices in needed)

@@ -8,11 +8,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any
-from urllib.parse import unquote
 
 from ..extras import needs
+from ..skill_tools import admits
 from ..values import from_json, to_json
 
 with needs("a2a"):
@@ -44,27 +43,9 @@ def part_of(value: Any) -> Part:
 
 def modes_of(schema: Any) -> list[str]:
     """Returns the media types of the parts that can match a JSON Schema. In doubt, it has all."""
-    return [each for each in (TEXT, JSON, BYTES) if each == JSON or _admits(schema, each, schema)]
-
-
-def _admits(schema: Any, mode: str, root: Any) -> bool:
-    """A node refuses a schema whose references form a cycle at one value, so this ends."""
-    if not isinstance(schema, dict):
-        return schema is not False
-    if "type" in schema and not (mode == TEXT and "string" in schema["type"]):
-        return False  # JSON Schema has no type for bytes
-    values = [schema["const"]] if "const" in schema else schema.get("enum")
-    if values is not None and not (mode == TEXT and any(isinstance(x, str) for x in values)):
-        return False
-    needed = [[each] for each in schema.get("allOf", ())]
-    needed += [schema[key] for key in ("anyOf", "oneOf") if key in schema]
-    if schema.get("$ref", "").startswith("#/") and (schema is root or "$id" not in schema):
-        with suppress(LookupError, TypeError):
-            target = root
-            for key in unquote(schema["$ref"]).split("/")[1:]:
-                target = target[key.replace("~1", "/").replace("~0", "~")]
-            needed.append([target])
-    return all(any(_admits(each, mode, root) for each in choices) for choices in needed)
+    # JSON Schema has no type for bytes, so only a schema without types admits them.
+    kinds = {TEXT: "string", JSON: None, BYTES: "bytes"}
+    return [mode for mode, kind in kinds.items() if not kind or admits(schema, kind, schema)]
 
 
 def _value_of(part: Part) -> Any:
