@@ -36,7 +36,8 @@ from langgraph.store.base import (
 from langgraph.store.base.embed import ensure_embeddings, get_text_at_path
 
 from ..blocking import SyncMesh
-from ..errors import Conflict, Invalid
+from ..errors import Conflict, Error, Invalid
+from ..local_node import log
 from ..mesh import Mesh
 from ..named_errors import VectorIndexMissing
 from ..records import Record
@@ -177,6 +178,7 @@ class Store(BaseStore):
         self._dimensions = index["dims"] if index else 0
         self._vectors = f"{prefix}vectors/{self._dimensions}/"
         self._is_indexed = False
+        self._renewal_errors: set[str] = set()  # the names of those that were logged
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         work, embed = [(op, self._texts(op)) for op in ops], self.embeddings
@@ -269,16 +271,21 @@ class Store(BaseStore):
         await discard(self._mesh, old.get("vectors", []))
 
     async def _renew(self, item: Record[Any]) -> None:
-        """Restarts the time to live of an item and its vectors."""
+        """Restarts the time to live of an item and its vectors. It only logs a failure."""
         ttl = item.value["ttl"]
         if ttl is None or (item.age or 0) < ttl * RENEW_AFTER:
             return
-        for record in [item, *[await self._mesh.get(key) for key in item.value["vectors"]]]:
-            if record:
-                with suppress(Conflict):  # it was overwritten meanwhile
-                    await self._mesh.set(
-                        record.key, record.value, ttl=ttl, if_version=record.version
-                    )
+        try:
+            for record in [item, *[await self._mesh.get(key) for key in item.value["vectors"]]]:
+                if record:
+                    with suppress(Conflict):  # it was overwritten meanwhile
+                        await self._mesh.set(
+                            record.key, record.value, ttl=ttl, if_version=record.version
+                        )
+        except Error as error:
+            if error.name not in self._renewal_errors:
+                self._renewal_errors.add(error.name)
+                log.warning("a read did not restart the time to live of an item: %s", error.message)
 
     async def _scan(self, op: SearchOp) -> list[Record[Any]]:
         records: list[Record[Any]] = await self._mesh.ls(self._items + _folder(op.namespace_prefix))

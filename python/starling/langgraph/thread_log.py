@@ -7,8 +7,8 @@ into a segment. A log that has doubled is rewritten without the checkpoints that
 
 Invariants:
   I1  Only the register says what the thread contains, so reads and commits are linearizable.
-  I2  A segment never changes, and two nodes have it before the register refers to it. A reader
-      waits for a segment that has not reached its node.
+  I2  A segment never changes, and two nodes have it before the register refers to it, unless
+      the only voter is alone. A reader waits for a segment that has not reached its node.
   I3  A segment's name starts with the register version that its writer expected. Once the register
       has passed that version, a segment that it does not refer to is garbage.
 """
@@ -60,7 +60,6 @@ class ThreadLog:
         self._name = name
         self._lock = asyncio.Lock()
         self._waiting: list[_Change] = []
-        self._copies = 1
         self.turns = Turns()
         self._forget()
 
@@ -193,18 +192,26 @@ class ThreadLog:
 
     async def _spill(self, head: dict[str, Any]) -> list[str]:
         """Moves the tail of `head` into segments, and returns their keys."""
-        if self._copies == 1:
-            members = await self._mesh.members()
-            self._copies = min(2, sum(member.state != "left" for member in members))
-        keys = []
+        keys, copies = [], await self._copies()
         for at in range(0, len(head["tail"]), SEGMENT_MAX):
             name = f"{self._version}-{secrets.token_hex(8)}"
             segment = {"before": head["last"], "data": _text(head["tail"][at : at + SEGMENT_MAX])}
             keys.append(f"{self._name}/{name}")
-            await self._mesh.set(keys[-1], segment, copies=self._copies, id=name)
+            await self._mesh.set(keys[-1], segment, copies=copies, id=name)
             head["last"] = name
         head["tail"] = b""
         return keys
+
+    async def _copies(self) -> int:
+        """A segment needs no second copy while only this node has the register (I2).
+
+        That is so after a recovery, when the lost nodes are still members.
+        """
+        status = (await self._mesh.status()).document
+        if status["alive"] == status["voters_available"] == status["voters_needed"] == 1:
+            return 1
+        members = sum(int(status[state]) for state in ("alive", "suspect", "dead", "absent"))
+        return min(2, members)
 
     async def _sweep(self, version: int, used: list[str]) -> None:
         """Deletes the garbage (I3), including that of writers that lost a race or crashed."""
