@@ -2,6 +2,8 @@
 
     server.py    the HTTP server: callers, agent cards and routes
     handler.py   the A2A methods, as calls of the mesh
+    reads.py     reads of tasks that fail in a partition
+    failures.py  the errors and reasons that callers may see
     parts.py     A2A's parts as values, and back
 
 The gateway stores nothing. The key of a task holds what A2A needs beyond the task itself:

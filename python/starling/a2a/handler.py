@@ -4,6 +4,7 @@ Invariants:
   I1  A caller sees only the tasks whose keys begin with the digest of this skill and its name.
   I2  A repeated message is idempotent: its id is in the key of the task that it made, or in
       the reason of the answer that it gave. The same id with other content is refused.
+  I3  A gateway that cannot know the state of a task returns a retryable error, and a stream waits.
 """
 
 from __future__ import annotations
@@ -11,15 +12,18 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import json
-from collections.abc import AsyncGenerator, Iterator
-from contextlib import aclosing, contextmanager, suppress
+import math
+import re
+import time
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, suppress
 from datetime import UTC
 from typing import Any, NoReturn
 
-from ..errors import Error, Invalid, NoQuorum, NotFound, Overloaded, Refused, Unknown
+from ..errors import NoQuorum, NotFound
 from ..extras import needs
 from ..mesh import Mesh
-from ..named_errors import DeadLettered, KeyDiffers, QuestionClosed, TaskCancelled, TimedOut
+from ..named_errors import DeadLettered, TaskCancelled, TimedOut
 from ..questions import HumanQuestion
 from ..records import TaskInfo, time_of
 from ..step_log import as_replayed
@@ -27,7 +31,9 @@ from ..stored import is_identical
 from ..wire import given
 from ..work import ENDED
 from . import context_id
+from .failures import REUSED, TRANSIENT, as_a2a_errors, public_reason
 from .parts import part_of, value_of
+from .reads import read_task, read_tasks
 
 with needs("a2a"):
     from a2a import types
@@ -48,7 +54,6 @@ _ENDS = {
     "dead": TaskState.TASK_STATE_FAILED,
     "cancelled": TaskState.TASK_STATE_CANCELED,
 }
-_REUSED = "the message id was already used with other content; give each message its own id"
 _FOR_THE_CALLER = {*TERMINAL_TASK_STATES, TaskState.TASK_STATE_INPUT_REQUIRED}
 
 
@@ -58,19 +63,12 @@ def _digest(*texts: str) -> str:
 
 def _check_repetition(stored: Any, value: Any) -> None:
     if not is_identical(stored, as_replayed("message", value)):  # I2
-        raise errors.InvalidParamsError(_REUSED)
+        raise errors.InvalidParamsError(REUSED)
 
 
-@contextmanager
-def _as_a2a_errors() -> Iterator[None]:
-    try:
-        yield
-    except KeyDiffers:
-        raise errors.InvalidParamsError(_REUSED) from None
-    except (Invalid, Refused, QuestionClosed) as error:
-        raise errors.InvalidParamsError(error.message) from None
-    except Error as error:
-        raise errors.InternalError(f"{error.name}: {error.message}") from None
+def _is_for_caller(question: HumanQuestion[Any]) -> bool:
+    """A question for a named person is not the caller's to see or to answer."""
+    return question.state == "open" and not question.to
 
 
 class SkillHandler(RequestHandler):
@@ -86,7 +84,7 @@ class SkillHandler(RequestHandler):
     async def on_message_send(
         self, params: types.SendMessageRequest, context: ServerCallContext
     ) -> types.Task:
-        with _as_a2a_errors():
+        with as_a2a_errors():
             id = await self._accept(params, context)
             async with aclosing(self._follow(id)) as versions:
                 task = await anext(versions)
@@ -99,7 +97,7 @@ class SkillHandler(RequestHandler):
     async def on_message_send_stream(
         self, params: types.SendMessageRequest, context: ServerCallContext
     ) -> AsyncGenerator[Event, None]:
-        with _as_a2a_errors():
+        with as_a2a_errors():
             id = await self._accept(params, context)
             async with aclosing(self._events(id, _FOR_THE_CALLER)) as events:
                 async for event in events:
@@ -109,7 +107,7 @@ class SkillHandler(RequestHandler):
     async def on_subscribe_to_task(
         self, params: types.SubscribeToTaskRequest, context: ServerCallContext
     ) -> AsyncGenerator[Event, None]:
-        with _as_a2a_errors():
+        with as_a2a_errors():
             info = await self._own(params.id, context)
             if info.state in ENDED:
                 raise errors.UnsupportedOperationError(f"task {info.id} has ended; use GetTask")
@@ -121,14 +119,14 @@ class SkillHandler(RequestHandler):
     async def on_get_task(
         self, params: types.GetTaskRequest, context: ServerCallContext
     ) -> types.Task:
-        with _as_a2a_errors():
+        with as_a2a_errors():
             return await self._task_of(await self._own(params.id, context))
 
     @validate_request_params
     async def on_cancel_task(
         self, params: types.CancelTaskRequest, context: ServerCallContext
     ) -> types.Task:
-        with _as_a2a_errors():
+        with as_a2a_errors():
             info = await self._own(params.id, context)
             ended = await self._mesh.cancel(info.id, "cancelled by the A2A caller")
             if ended.state != "cancelled":
@@ -142,7 +140,7 @@ class SkillHandler(RequestHandler):
     ) -> types.ListTasksResponse:
         size = params.page_size if params.HasField("page_size") else DEFAULT_LIST_TASKS_PAGE_SIZE
         validate_page_size(size)
-        with _as_a2a_errors():
+        with as_a2a_errors():
             listed = await self._listed(params, context)
             ids = [each.id for each in listed]
             if params.page_token and params.page_token not in ids:
@@ -150,7 +148,7 @@ class SkillHandler(RequestHandler):
             start = ids.index(params.page_token) if params.page_token else 0
             page = listed[start : start + size]
             if params.include_artifacts:
-                page = [await self._task_of(await self._mesh.task(each.id)) for each in page]
+                page = [await self._task_of(await self._read(each.id)) for each in page]
         following = ids[start + size] if start + size < len(ids) else ""
         return types.ListTasksResponse(
             tasks=page, next_page_token=following, page_size=size, total_size=len(ids)
@@ -174,11 +172,15 @@ class SkillHandler(RequestHandler):
     def _prefix(self, context: ServerCallContext) -> str:
         return f"a2a:{_digest(self._skill, context.user.user_name)}:"
 
+    async def _read(self, id: str) -> TaskInfo:
+        return await read_task(self._mesh, id)  # I3
+
     async def _own(self, id: str, context: ServerCallContext) -> TaskInfo:
-        with suppress(NotFound, Invalid):
-            info = await self._mesh.task(id)
-            if info.key.startswith(self._prefix(context)):  # I1
-                return info
+        if re.fullmatch("[0-9a-fA-F]{32}", id):
+            with suppress(NotFound):
+                info = await self._read(id)
+                if info.key.startswith(self._prefix(context)):  # I1
+                    return info
         raise errors.TaskNotFoundError
 
     async def _accept(self, params: types.SendMessageRequest, context: ServerCallContext) -> str:
@@ -214,23 +216,27 @@ class SkillHandler(RequestHandler):
             if each.reason == reason:
                 _check_repetition(each.answer, answer)
                 return
+        if info.state in ENDED:
+            raise errors.UnsupportedOperationError(
+                f"task {info.id} has ended; send a message without a task id to start another task"
+            )
         question = await self._open_question(info)
         if question is None:
-            state = "has ended" if info.state in ENDED else "does not wait for input"
+            if info.state != "running" and not info.waits and any(map(_is_for_caller, asked)):
+                raise NoQuorum(f"task {info.id} is moving to another worker")  # I3
             raise errors.UnsupportedOperationError(
-                f"task {info.id} {state}; send a message without a task id to start another task"
+                f"task {info.id} does not wait for input now; follow it with GetTask"
             )
         await self._mesh.answer_question(question.id, answer, reason=reason)
 
     # ---- tasks
 
     async def _open_question(self, info: TaskInfo) -> HumanQuestion[Any] | None:
-        """A question for a named person is not the caller's to see or to answer."""
         for wait in info.waits if info.state not in ENDED else ():
             if wait.kind == "human" and wait.subject:
                 with suppress(NotFound):  # it is being stored
                     question = await self._mesh.question(wait.subject)
-                    if question.state == "open" and not question.to:
+                    if _is_for_caller(question):
                         return question
         return None
 
@@ -239,7 +245,7 @@ class SkillHandler(RequestHandler):
         status, said = task.status, info.document.get
         text, parts, about = info.note, [], ""
         if info.state in ENDED:
-            status.state, text = _ENDS[info.state], "" if info.state == "done" else info.why
+            status.state, text = _ENDS[info.state], public_reason(info)
             if info.state == "done" and "result" in info.document:
                 task.artifacts.add(artifact_id="result", parts=[part_of(info.result)])
         elif question := await self._open_question(info):
@@ -261,8 +267,8 @@ class SkillHandler(RequestHandler):
                     parts=[part_of(text), *parts],
                 )
             )
-        if time := time_of(said("finished_at") or said("offered_at")):
-            status.timestamp.FromDatetime(time)
+        if at := time_of(said("finished_at") or said("offered_at")):
+            status.timestamp.FromDatetime(at)
         return task
 
     async def _listed(
@@ -270,10 +276,10 @@ class SkillHandler(RequestHandler):
     ) -> list[types.Task]:
         prefix, found = self._prefix(context), []
         after = params.status_timestamp_after.ToDatetime(UTC)
-        for info in await self._mesh.tasks(skill=self._skill, text=prefix, newest=LISTED_MAX):
+        for info in await read_tasks(self._mesh, self._skill, prefix, LISTED_MAX):
             if info.key.startswith(prefix) and params.context_id in ("", context_id(info)):
                 # A listing omits the waits of a task.
-                whole = info if info.state in ENDED else await self._mesh.task(info.id)
+                whole = info if info.state in ENDED else await self._read(info.id)
                 task = await self._task_of(whole)
                 is_recent = task.status.timestamp.ToDatetime(UTC) >= after
                 if is_recent and params.status in (0, task.status.state):
@@ -284,17 +290,20 @@ class SkillHandler(RequestHandler):
         """Yields the task whenever its status changes.
 
         It polls, because Mesh.watch_task does not report that a running handler asks a question.
+        Only the first read has a timeout.
         """
-        last, pause = None, LOOK_FIRST
+        last, pause, give_up = None, LOOK_FIRST, time.monotonic() + self._mesh._node.timeout
         while True:
             try:
-                task = await self._task_of(await self._mesh.task(id))
+                task = await self._task_of(await self._read(id))
                 if task.status != last:
-                    last, pause = task.status, LOOK_FIRST
+                    last, pause, give_up = task.status, LOOK_FIRST, math.inf
                     yield task
                 with suppress(TimedOut, DeadLettered, TaskCancelled):
                     await self._mesh.result(id, within=pause)  # returns early if the task ends
-            except (NoQuorum, Overloaded, Unknown):  # the mesh keeps the task meanwhile
+            except TRANSIENT:  # the mesh keeps the task meanwhile
+                if time.monotonic() > give_up:
+                    raise
                 await asyncio.sleep(pause)
             pause = min(2 * pause, LOOK_LAST)
 

@@ -10,13 +10,15 @@ import hmac
 import ipaddress
 import socket
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
 from ..errors import Error, Failed, Invalid
 from ..extras import needs
 from ..mesh import Mesh, connect
+from ..named_errors import AgentMismatch
+from .failures import public_error
 from .handler import SkillHandler
 from .parts import modes_of
 
@@ -31,6 +33,7 @@ with needs("a2a"):
     from starlette.responses import JSONResponse, Response
     from starlette.types import Message, Receive, Scope, Send
 
+AGENT = "a2a"  # the default name
 BODY_BYTES = 24 * 1024 * 1024  # the largest value, in base64
 TOKEN_CHARACTERS = 16  # at least
 STOP_WITHIN = 2  # seconds that open requests get after SIGTERM; their tasks continue
@@ -95,7 +98,7 @@ class Gateway:
         try:
             card = await self._card(skill, self._url or str(request.base_url))
         except Error as error:
-            return _refusal(503, f"{error.name}: {error.message}")
+            return _refusal(503, public_error(error).message)
         return JSONResponse(agent_card_to_dict(card))
 
     async def _call(self, endpoint: JsonRpcDispatcher, request: Request) -> Response:
@@ -191,11 +194,21 @@ def _listen(address: str, has_tokens: bool) -> socket.socket:
         raise Failed(f"cannot listen on {address}: {cause}", "choose another address") from None
 
 
+async def _connect(stack: AsyncExitStack, agent: str, node: str | None) -> Mesh:
+    """The name in a token replaces the default name."""
+    try:
+        return await stack.enter_async_context(connect(agent, node=node))
+    except AgentMismatch:
+        if agent != AGENT:
+            raise
+    return await stack.enter_async_context(connect(node=node))
+
+
 async def serve(
     skills: list[str],
     address: str,
     *,
-    agent: str = "a2a",
+    agent: str = AGENT,
     node: str | None = None,
     url: str | None = None,
     token_file: Path | None = None,
@@ -208,7 +221,8 @@ async def serve(
             raise Invalid(f"the skill {skill!r} cannot be part of a URL", "rename the skill")
     callers = read_callers(token_file) if token_file else {}
     with _listen(address, bool(callers)) as listener:
-        async with connect(agent, node=node) as mesh:
+        async with AsyncExitStack() as stack:
+            mesh = await _connect(stack, agent, node)
             base = url or f"http://{address.rpartition(':')[0]}:{listener.getsockname()[1]}"
             for skill in skills:
                 print(f"{base.rstrip('/')}/{quote(skill)}", flush=True)
