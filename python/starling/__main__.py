@@ -118,7 +118,10 @@ def _parser() -> argparse.ArgumentParser:
     a2a.add_argument("--url", help="the gateway's public URL, if it is behind a proxy")
     a2a.add_argument("--node", help="the node to connect to")
     a2a.add_argument(
-        "--as", dest="agent", default="a2a", help="the gateway's agent name (default %(default)s)"
+        "--as",
+        dest="agent",
+        default="a2a",
+        help="the gateway's agent name (default: the name in its token, or %(default)s)",
     )
     return parser
 
