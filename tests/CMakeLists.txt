@@ -20,6 +20,8 @@ starling_script_test(mutants_table LABELS tree
 starling_script_test(format LABELS tree COMMAND ${PROJECT_SOURCE_DIR}/scripts/format --check)
 starling_script_test(manual_checks LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
+starling_script_test(comparisons LABELS tree
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/comparisons_test.py)
 starling_script_test(vocabulary LABELS cluster
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/vocabulary_test.py)
 set(snippet_folders "$<TARGET_PROPERTY:Catch2::Catch2,INTERFACE_INCLUDE_DIRECTORIES>"
