@@ -12,6 +12,7 @@ from contextlib import ExitStack
 PATIENCE = 180.0
 # A member starts the timer of its state exchanges at a random time within this interval.
 EXCHANGE_INTERVAL = 30.0
+EXCHANGE_TIMEOUT = 30.0  # memberlist allows 10 s to connect, and 10 s for the exchange
 
 
 def exchange_period(members: int) -> float:
@@ -26,6 +27,7 @@ class Member:
         self.port = port
         self.alive: set[int] = set()
         self.deaths: dict[int, float] = {}
+        self.exchanged = threading.Semaphore(0)
         self.process = subprocess.Popen(
             [program, str(port)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         )
@@ -35,12 +37,17 @@ class Member:
         for state, port in map(str.split, self.process.stdout or ()):
             if state == "alive":
                 self.alive.add(int(port))
+            elif state == "exchanged":
+                self.exchanged.release()
             else:
                 self.deaths[int(port)] = time.monotonic()
                 self.alive.discard(int(port))
 
     def join(self, other: "Member") -> None:
+        """Waits for the exchange. Queued ones would overload a member, and count as idle cost."""
         print(other.port, file=self.process.stdin, flush=True)
+        if not self.exchanged.acquire(timeout=EXCHANGE_TIMEOUT):
+            raise TimeoutError("a member reported no exchange; rebuild it with scripts/bench_peers")
 
     def kill(self) -> None:
         self.process.kill()

@@ -4,7 +4,8 @@
 //
 // It uses DefaultLANConfig, with encryption because Starling's links are always encrypted. Its
 // name is its port. It prints `alive NAME` and `dead NAME` when its member list changes. For each
-// port on its standard input, it exchanges its list with that member. It exits when the input ends.
+// port on its standard input, it exchanges its list with that member and prints `exchanged PORT`,
+// also if that failed. It exits when the input ends.
 package main
 
 import (
@@ -44,5 +45,6 @@ func main() {
 		if _, err := list.Join([]string{"127.0.0.1:" + input.Text()}); err != nil {
 			log.Print(err)
 		}
+		fmt.Println("exchanged", input.Text())
 	}
 }
