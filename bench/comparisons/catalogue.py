@@ -111,7 +111,7 @@ ETCD = Comparison(
         Benchmark(
             "bench/strict_updates --etcd {peers}/bin/etcd --methods function --places all"
             " --rounds 1",
-            full="--seconds 4",
+            full="--seconds 3",
             quick="--seconds 2",
             repeats=3,
         ),
@@ -139,7 +139,7 @@ MEMBERLIST = Comparison(
             full="--rounds 3 --stops 3 --idle",
             quick="--rounds 1 --stops 1 --idle 2",
         ),
-        Benchmark(f"{DETECTION} --nodes 100 --stops 0", full="--rounds 3", quick="--rounds 1"),
+        Benchmark(f"{DETECTION} --nodes 100 --stops 0", full="--rounds 2", quick="--rounds 1"),
     ),
     (System("Starling", {"system": "starling"}), System("memberlist", {"system": "memberlist"})),
     (
@@ -162,12 +162,12 @@ RESTATE = Comparison(
     (
         Benchmark(
             f"{STEPS} --steps 0 --kills 0",
-            full="--rounds 3 --seconds 2",
+            full="--rounds 3 --seconds 1.5",
             quick="--rounds 1 --seconds 1",
         ),
         Benchmark(
             f"{STEPS} --steps 3",
-            full="--kills 3 --rounds 3 --seconds 2",
+            full="--kills 3 --rounds 3 --seconds 1.5",
             quick="--kills 1 --rounds 1 --seconds 1",
         ),
     ),
