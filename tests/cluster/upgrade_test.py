@@ -41,7 +41,7 @@ class Upgrade(unittest.TestCase):
     def assert_refused(self, node: Node) -> None:
         before = len(node.output()) if node.process else 0
         self.assertEqual(node.start().process.wait(PATIENCE), NOT_PERMITTED)
-        self.assertIn("level_unsupported", node.output()[before:])
+        self.assertIn("but this release supports at most level", node.output()[before:])
 
     def test_a_member_that_was_left_out_returns_only_with_the_new_release(self) -> None:
         level = level_of_program()

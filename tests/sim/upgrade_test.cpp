@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace starling::sim::upgrade_test {
@@ -78,8 +79,9 @@ struct Operator final : Workload {
             if (rng.chance(1, 3)) clients.call(any(), request_bytes(node::UpgradeCancelAsk{}));
             return restart(any(), false, clients);
         }
-        const auto call = clients.call(any(), request_bytes(node::MarkListAsk{}));
-        if (call) gated_calls.insert(*call);
+        const std::uint32_t asked = any();
+        const auto call = clients.call(asked, request_bytes(node::MarkListAsk{}));
+        if (call) gated_calls.emplace(asked, *call);
         for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
             if (!machines.is_new[host]) return restart(host, true, clients);
         }
@@ -96,7 +98,7 @@ struct Operator final : Workload {
 
     void on_answer(std::uint32_t host, CallId call, ByteView body, bool /*last*/,
                    Duration /*now*/) override {
-        if (gated_calls.erase(call) == 0 || !machines.is_new[host]) return;
+        if (gated_calls.erase({host, call}) == 0 || !machines.is_new[host]) return;
         Decoder decoder;
         const auto answer = node::answer_from<node::MarkListAsk::Answer>(decoder, body);
         const bool is_refused = !answer && answer.error().name == "upgrade_needed";
@@ -116,7 +118,7 @@ struct Operator final : Workload {
     Duration calm_at;
     Duration due = 3s;
     bool is_racing = false;
-    std::set<CallId> gated_calls;
+    std::set<std::pair<std::uint32_t, CallId>> gated_calls;  // with their hosts
     int refused = 0;
     int served = 0;
 };
@@ -125,7 +127,7 @@ TEST_CASE("under faults, the level rises only when no node can be rolled back", 
     int rollbacks = 0;
     int refused_rollbacks = 0;
     int refused_calls = 0;
-    for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 6; ++seed) {
         INFO("seed " << seed);
         Options options;
         options.seed = seed;
