@@ -233,6 +233,8 @@ const std::vector<AccessGroup> access_groups{
          "GET /v1/mesh",
          "GET /v1/mesh/authority",
          "POST /v1/mesh/authority",
+         "POST /v1/upgrade/cancel",
+         "POST /v1/upgrade/finish",
          "POST /v1/pauses/{skill}",
          "DELETE /v1/pauses/{skill}",
          "GET /v1/tokens",
