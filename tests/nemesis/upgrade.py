@@ -20,16 +20,16 @@ from lifecycle import NOT_PERMITTED, Stuck
 from load import PATIENCE, Load
 
 # The clients compete for keys and locks, so they get these errors without any restart.
-CONTENTION = {"conflict", "key_missing", "lease_held", "act_held", "claim_conflict"}
-# A restart causes these, although one short run may not show each of them.
-OF_A_RESTART = {"node_unreachable", "connection_lost"}
+CONTENTION = {"conflict", "claimed", "not_applied"}
+# A client whose own node restarts can get these, although one short run may not show each of them.
+OF_A_RESTART = {f"{x} at the restarted node" for x in ("connection_lost", "timed_out")}
 
 
 class Releases(Cluster):
     """A mesh whose nodes may run different programs."""
 
     def replace(self, node: int, program: Path) -> None:
-        """Stops the node as a service manager does, and starts it with this program."""
+        """Stops the node as a service manager does. The next start() runs this program."""
         process = self._nodes[node]
         if process.poll() is None:
             process.terminate()
@@ -49,9 +49,13 @@ class Rollout:
     def __init__(self, cluster: Releases, run: Run, pause: float) -> None:
         self._cluster, self._run, self._pause = cluster, run, pause
         self._errors_seen = 0
+        self._errors: Counter[str] = Counter()
+        self._restarted = ""  # the name of the node that restarted last
 
     async def restart(self, node: int, program: Path) -> None:
         """Returns when the node is ready, reaches all voters, and has served load for a while."""
+        self._count_errors()
+        self._restarted = f"n{node}"
         self._run.history.faults.append(f"{time.monotonic():.3f} n{node} runs {program.name}")
         await asyncio.to_thread(self._cluster.replace, node, program)
         self._cluster.start(node)  # on this thread, because a node dies with its parent thread
@@ -73,12 +77,18 @@ class Rollout:
 
     def errors_of(self, phase: str) -> Counter[str]:
         """Prints and returns the errors of the clients since the last call, but for contention."""
-        errors = self._run.history.errors
-        names = [each.split()[2].rstrip(":") for each in errors[self._errors_seen :]]
-        self._errors_seen = len(errors)
-        found = Counter(name for name in names if name not in CONTENTION)
+        self._count_errors()
+        found, self._errors = self._errors, Counter()
         print(f"{phase}: {found.total()} calls failed {dict(found)}", flush=True)
         return found
+
+    def _count_errors(self) -> None:
+        for error in self._run.history.errors[self._errors_seen :]:
+            _, node, name = error.partition(":")[0].split()
+            if name not in CONTENTION:
+                where = "the restarted node" if node == self._restarted else "another node"
+                self._errors[f"{name} at {where}"] += 1
+        self._errors_seen = len(self._run.history.errors)
 
     async def _is_back(self, node: int) -> bool:
         try:

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -123,6 +124,22 @@ struct Operator final : Workload {
     int served = 0;
 };
 
+std::vector<std::string> violations_in(const Plan& plan, Machines& machines, Operator& human) {
+    const Report report = run(plan, std::array<Check*, 1>{&machines}, [&](World& world) {
+        world.engage(human);
+        for (std::uint32_t host = 0; host < plan.nodes; ++host) {
+            world.choose_release(host, [&machines, host](const RecordSource& disk) {
+                return machines.choose(host, disk);
+            });
+        }
+    });
+    std::vector<std::string> found;
+    for (const auto& [name, result] : report.invariants) {
+        if (result.first) found.push_back(name + ": " + result.first->what);
+    }
+    return found;
+}
+
 TEST_CASE("under faults, the level rises only when no node can be rolled back", "[sim][upgrade]") {
     int rollbacks = 0;
     int refused_rollbacks = 0;
@@ -134,17 +151,7 @@ TEST_CASE("under faults, the level rises only when no node can be rolled back", 
         const Plan plan = default_plan(options).value();
         Machines machines(plan.nodes);
         Operator human(plan, machines);
-        const Report report = run(plan, std::array<Check*, 1>{&machines}, [&](World& world) {
-            world.engage(human);
-            for (std::uint32_t host = 0; host < plan.nodes; ++host) {
-                world.choose_release(host, [&machines, host](const RecordSource& disk) {
-                    return machines.choose(host, disk);
-                });
-            }
-        });
-        for (const auto& [name, result] : report.invariants) {
-            if (result.first) FAIL_CHECK(name << ": " << result.first->what);
-        }
+        CHECK_THAT(violations_in(plan, machines, human), Catch::Equals(std::vector<std::string>{}));
         CHECK(machines.raised.size() == plan.nodes);
         CHECK(human.served > 0);
         rollbacks += machines.rollbacks;
