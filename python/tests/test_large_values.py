@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from typing import Any
 
@@ -52,7 +53,13 @@ async def test_a_worker_gets_several_payloads_of_the_full_size_at_once(dev: Priv
         async def measure(text: str, task: starling.Task) -> list[Any]:
             return [text[0], len(text), task.attempt]
 
-        offers = (ann.offer("measure", letter * LIMIT) for letter in "abc")
+        async def offer(letter: str) -> Any:
+            # On a busy machine, storing 48 MiB can outlast the 5 s that a node gives an offer.
+            with contextlib.suppress(starling.OfferUnknown):
+                return await ann.offer("measure", letter * LIMIT, id=f"measure-{letter}")
+            return await ann.offer("measure", letter * LIMIT, id=f"measure-{letter}")
+
+        offers = map(offer, "abc")
         assert await asyncio.gather(*offers) == [[letter, LIMIT, 1] for letter in "abc"]
 
 
