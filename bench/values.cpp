@@ -93,8 +93,9 @@ double write(Values& values, const std::vector<std::uint32_t>& keys, journal::Jo
         }
         spent += clock.cpu_s();
         const Effects* const turns[] = {&out};
-        if (journal != nullptr && !(journal->commit(turns) && journal->checkpoint_if_due())) {
-            std::abort();
+        if (journal != nullptr && !journal->commit(turns)) std::abort();
+        while (journal != nullptr && journal->has_chores()) {
+            if (!journal->do_chores() || !journal->checkpoint_if_due()) std::abort();
         }
         out.clear();
     }

@@ -2,12 +2,17 @@
 target_sources(starling_journal PRIVATE
   backup.cpp
   checked_vfs.cpp
+  commit_log.cpp
   journal.cpp
+  journal_folding.cpp
   journal_records.cpp
   log_check.cpp
+  log_file.cpp
   mending.cpp
+  options.cpp
   permissions.cpp
   recent.cpp
+  row.cpp
   shrinking.cpp
   vfs_shim.cpp
 )

@@ -135,18 +135,15 @@ bool Backup::is_copied(Table table, ByteView key) const {
 }
 
 // I1
-void Backup::follow(std::span<const Effects* const> turns) {
-    for (const Effects* turn : turns) {
-        for (const Stored& stored : turn->stored()) {
-            const ByteView key = turn->view(stored.key);
-            const ByteView value = turn->view(stored.value);
-            committed_bytes_ += key.size() + value.size() + bytes_per_record;
-            if (!is_copied(stored.table, key)) continue;
-            if (stored.erase || stored.trim) {
-                erase(stored.table, key, stored.trim ? value : key);
-            } else {
-                put(stored.table, key, value);
-            }
+void Backup::follow(ByteView row) {
+    while (!row.empty()) {
+        const auto [table, kind, key, value] = take_record(row);
+        committed_bytes_ += key.size() + value.size() + bytes_per_record;
+        if (!is_copied(table, key)) continue;
+        if (kind == RowRecord::Kind::put) {
+            put(table, key, value);
+        } else {
+            erase(table, key, kind == RowRecord::Kind::trim ? value : key);
         }
     }
 }
@@ -187,6 +184,7 @@ Result<std::size_t> Backup::copy_page(std::size_t bytes) {
 
 Result<bool> Backup::finish() {
     if (mark_) put(Table::meta, mark_->first, mark_->second);
+    if (keeps_log_) run(source_.log_position().sql().c_str());
     run("COMMIT");
     close();
     if (failure_) return tl::unexpected<Error>(*failure_);

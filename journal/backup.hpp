@@ -15,7 +15,6 @@
 #pragma once
 
 #include "base/bytes.hpp"
-#include "base/effects.hpp"
 #include "base/tables.hpp"
 #include <starling/error.hpp>
 
@@ -24,7 +23,6 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 
 struct sqlite3;
@@ -48,8 +46,11 @@ public:
     // Copies about a MiB, which takes some milliseconds.  True: that was the last one.
     [[nodiscard]] Result<bool> step();
 
-    // The journal has committed these turns.
-    void follow(std::span<const Effects* const> turns);
+    // The copy is to replace the journal, and goes on with its commit log.
+    void keep_log() { keeps_log_ = true; }
+
+    // The journal has applied this row.
+    void follow(ByteView row);
 
 private:
     Backup(Journal& source, std::string path);
@@ -78,6 +79,7 @@ private:
     Bytes next_;
     std::size_t committed_bytes_ = 0;  // by the journal, since the last step
     std::optional<std::pair<Bytes, Bytes>> mark_;
+    bool keeps_log_ = false;
     std::optional<Error> failure_;
 };
 

@@ -2,7 +2,7 @@
 //
 // SQLite keeps the values of `records` inside its index, and reads a whole row to compare its key.
 // With 100 MB of large rows there, every other record would take eight times as long to write.
-// `bulk` has a separate index, and its records do not pass through recent.hpp.
+// `bulk` has a separate index.
 //
 // Pure functions, thread safe.
 #pragma once

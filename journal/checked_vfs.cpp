@@ -149,8 +149,7 @@ int CheckedVfs::State::on_open(sqlite3_file* file) {
     const int code = below(file)->pMethods->xFileSize(below(file), &size);
     if (code != SQLITE_OK) return code;
     log_end = log_synced = size;
-    const bool damaged = STARLING_MUTANT(
-        77, is_log_damaged(reading(below(file)), static_cast<std::uint64_t>(size)), false);
+    const bool damaged = is_log_damaged(reading(below(file)), static_cast<std::uint64_t>(size));
     return damaged ? SQLITE_IOERR_DATA : SQLITE_OK;
 }
 

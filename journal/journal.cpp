@@ -6,10 +6,9 @@
 #include "journal/log_check.hpp"
 #include "journal/permissions.hpp"
 #include <sqlite3.h>
-#include <sys/statvfs.h>
 
-#include <cstring>
-#include <string_view>
+#include <cstdio>
+#include <tuple>
 #include <utility>
 
 namespace starling::journal {
@@ -17,9 +16,9 @@ namespace {
 
 // "STRL": tells our files from other SQLite files.
 constexpr int application_id = 0x5354524C;
-constexpr int format_version = 8;
+constexpr int format_version = 9;
 // Formats 2 to 5 lack the table `bulk`, and formats up to 7 the deadlines of values. What their
-// records lack has a default, so the first open only raises the number.
+// records lack has a default. Formats up to 8 have no commit log: see fold_old_rows().
 // Format 1 had no sums.
 constexpr int oldest_format = 2;
 constexpr std::uint64_t logs_kept_max = 4;  // a log of so many usual lengths gives its room back
@@ -31,36 +30,6 @@ constexpr const char* setup_sql =
     "PRAGMA synchronous = FULL;"
     "PRAGMA wal_autocheckpoint = 0;"
     "PRAGMA temp_store = MEMORY;";
-
-std::string directory_of(const std::string& path) {
-    const std::size_t slash = path.rfind('/');
-    if (slash == std::string::npos) return ".";
-    return slash == 0 ? "/" : path.substr(0, slash);
-}
-
-bool is_damage(int code) {
-    return code == SQLITE_IOERR_DATA || (code & 0xFF) == SQLITE_NOTADB ||
-           (code & 0xFF) == SQLITE_CORRUPT;
-}
-
-std::string hint_for(int code, std::uint64_t free_bytes) {
-    if ((code & 0xFF) == SQLITE_BUSY)
-        return "another process uses this data directory: stop it, or choose another --dir";
-    if ((code & 0xFF) == SQLITE_FULL || free_bytes == 0)
-        return "free disk space, then start the node again";
-    if (is_damage(code)) {
-        return "if another program such as sqlite3 opened the file, run starling journal check; "
-               "otherwise run starling restore, or move it and its -wal away to start the node "
-               "as a new voter";
-    }
-    return "check the disk and the directory's permissions, then start the node again";
-}
-
-const char* name_for(int code) {
-    if ((code & 0xFF) == SQLITE_BUSY) return "journal_locked";
-    if (is_damage(code)) return "journal_damaged";
-    return "journal_failed";
-}
 
 int keep_page_count(void* count, sqlite3* /*database*/, const char* /*schema*/, int pages) {
     *static_cast<std::uint64_t*>(count) = static_cast<std::uint64_t>(pages);
@@ -74,16 +43,16 @@ const char* const Journal::schema_sql =
     "CREATE TABLE IF NOT EXISTS records ("
     " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
     " PRIMARY KEY (place, key)) STRICT, WITHOUT ROWID;"
-    // With numbers for keys, whoever passes a row does not read all of it.
-    "CREATE TABLE IF NOT EXISTS recent (number INTEGER PRIMARY KEY, records BLOB NOT NULL) STRICT;"
+    "CREATE TABLE IF NOT EXISTS log ("
+    " salt INTEGER NOT NULL, folded INTEGER NOT NULL, seen INTEGER NOT NULL) STRICT;"
     "CREATE TABLE IF NOT EXISTS bulk ("
     " place INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
     " PRIMARY KEY (place, key)) STRICT;"
     "PRAGMA application_id = 1398035020;"
-    "PRAGMA user_version = 8;"
+    "PRAGMA user_version = 9;"
     "COMMIT;";
 
-static_assert(application_id == 1398035020 && format_version == 8);
+static_assert(application_id == 1398035020 && format_version == 9);
 
 void Journal::Closer::operator()(sqlite3* database) const {
     sqlite3_close_v2(database);
@@ -95,18 +64,38 @@ void Journal::Closer::operator()(sqlite3_stmt* statement) const {
 
 Result<std::unique_ptr<Journal>> Journal::open(const Options& options) {
     std::unique_ptr<Journal> journal(new Journal(options));
-    auto done = journal->connect()
-                    .and_then([&] { return journal->run(setup_sql); })
-                    .and_then([&] { return journal->check_version(); })
-                    .and_then([&] { return journal->empty_log(); })  // before any commit: I5
-                    .and_then([&] { return journal->run(schema_sql); })
-                    .and_then([&] { return journal->prepare(); })
-                    .and_then([&] { return journal->read_notes(); });
+    auto done = journal->open_file().and_then([&] { return journal->recover(); });
     if (!done) return tl::unexpected<Error>(std::move(done.error()));
     return journal;
 }
 
-Journal::~Journal() = default;
+// If that fails, the next open finds the commit log, as after a crash.
+Journal::~Journal() {
+    if (log_ && !is_broken_ && log_->newest() == recent_.newest()) std::ignore = end_commits();
+}
+
+Result<void> Journal::open_file() {
+    return connect()
+        .and_then([&] { return run(setup_sql); })
+        .and_then([&] { return check_version(); })
+        .and_then([&] { return empty_log(); })  // before any commit: I5
+        .and_then([&] { return run(schema_sql); })
+        .and_then([&] { return prepare(); });
+}
+
+// The copy has the recent records too, so folding them again changes nothing.
+Result<bool> Journal::replace_file(const std::string& path) {
+    if (auto emptied = empty_log(); !emptied) return tl::unexpected<Error>(emptied.error());
+    if (std::rename(path.c_str(), options_.path.c_str()) != 0) return false;
+    sync_directory_of(options_.path);
+    records_ = {};
+    bulk_ = {};
+    database_.reset();
+    space_ = {};
+    auto opened = open_file();
+    is_broken_ = !opened;
+    return opened.map([] { return true; });
+}
 
 Result<void> Journal::connect() {
     constexpr int flags =
@@ -162,18 +151,6 @@ tl::unexpected<Error> Journal::other_format(int version) const {
 Result<void> Journal::prepare() {
     // After the setup: switching automatic checkpoints off also takes the hook away.
     sqlite3_wal_hook(database_.get(), keep_page_count, &log_pages_);
-    const std::pair<Statement*, const char*> statements[] = {
-        {&begin_, "BEGIN IMMEDIATE"},
-        {&commit_, "COMMIT"},
-        {&keep_, "INSERT INTO recent (number, records) VALUES (?1, ?2)"},
-        {&drop_, "DELETE FROM recent WHERE number <= ?1"},
-        {&recall_, "SELECT number, records FROM recent ORDER BY number"},
-    };
-    for (const auto& [slot, sql] : statements) {
-        auto statement = compile(sql);
-        if (!statement) return tl::unexpected<Error>(std::move(statement.error()));
-        *slot = std::move(*statement);
-    }
     // Damage to the roots of `bulk` and its index shows at the start, even while both are empty.
     constexpr const char* roots_sql = "SELECT max(rowid) FROM bulk; SELECT max(place) FROM bulk;";
     return prepare(records_, "records")
@@ -202,9 +179,9 @@ Result<void> Journal::prepare(Access& access, const std::string& table) {
     return {};
 }
 
-Result<void> Journal::run(const char* sql) {
+Result<void> Journal::run(const char* sql, const char* doing) {
     if (sqlite3_exec(database_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK) return {};
-    auto error = broken("prepare");
+    auto error = broken(doing);
     if (sqlite3_get_autocommit(database_.get()) == 0) {
         sqlite3_exec(database_.get(), "ROLLBACK", nullptr, nullptr, nullptr);
     }
@@ -217,14 +194,6 @@ Result<Journal::Statement> Journal::compile(const char* sql) {
                                         &statement, nullptr);
     if (code != SQLITE_OK) return broken("prepare");
     return Statement(statement);
-}
-
-Result<void> Journal::step(sqlite3_stmt* statement, const char* doing) {
-    const bool done = sqlite3_step(statement) == SQLITE_DONE;
-    Result<void> result;
-    if (!done) result = broken(doing);
-    sqlite3_reset(statement);
-    return result;
 }
 
 Result<void> Journal::checkpoint() {
@@ -266,35 +235,13 @@ Result<void> Journal::measure() {
     return {};
 }
 
-std::uint64_t Journal::free_bytes() const {
-    return options_.free_bytes(directory_of(options_.path));
-}
-
 tl::unexpected<Error> Journal::broken(const char* doing) const {
-    const int code = sqlite3_extended_errcode(database_.get());
-    const int system = sqlite3_system_errno(database_.get());
-    const std::uint64_t free = free_bytes();
-    std::string text = "journal " + options_.path + ": cannot " + doing + ": ";
-    // What SQLite and the system say of a page that was refused is not what happened.
-    const bool refused = code == SQLITE_IOERR_DATA;
-    text += refused ? "its data does not match its checksum" : sqlite3_errmsg(database_.get());
-    text += " (SQLite " + std::to_string(code);
-    if (system != 0 && !refused)
-        text += ", errno " + std::to_string(system) + " " + std::strerror(system);
-    text += free == free_bytes_unknown ? ")" : "), " + std::to_string(free) + " bytes free";
-    return starling::failure(ErrorCode::failed, name_for(code), std::move(text),
-                             hint_for(code, free), Changed::unknown);
+    is_broken_ = true;
+    return error_of(options_, doing, cause_in(database_.get()));
 }
 
 void Journal::remember(const char* doing) const {
     if (!read_failure_) read_failure_ = broken(doing).value();
-}
-
-std::uint64_t free_bytes_at(const std::string& path) {
-    struct statvfs status {};
-
-    if (statvfs(path.c_str(), &status) != 0 || status.f_blocks == 0) return free_bytes_unknown;
-    return static_cast<std::uint64_t>(status.f_bavail) * status.f_frsize;
 }
 
 }  // namespace starling::journal

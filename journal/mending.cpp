@@ -3,6 +3,7 @@
 #include "base/bytes.hpp"
 
 #include "journal/checked_vfs.hpp"
+#include "journal/commit_log.hpp"
 #include "journal/log_check.hpp"
 #include "journal/permissions.hpp"
 #include <sqlite3.h>
@@ -101,6 +102,9 @@ Result<Checked> check_file(const std::string& path, Mend mend) {
     if (found != "ok") {
         return failure(ErrorCode::failed, "journal_damaged", "journal " + path + ": " + found,
                        "restore the file from a backup made with starling backup");
+    }
+    if (const auto commits = read_commits(opened, {path, {}}); !commits) {
+        return tl::unexpected<Error>(commits.error());
     }
     // I2: into the main file, with sums.
     if (sqlite3_wal_checkpoint_v2(opened, nullptr, SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr) !=

@@ -4,8 +4,7 @@
 //
 // Invariants:
 //   I1  Nothing is summed that SQLite's own check finds wrong, and nothing without being asked.
-//   I2  What was committed and is still in the write-ahead log is kept; a log that lost a commit is
-//       refused as ever.
+//   I2  What was committed and is still in a log is kept; a log that lost a commit is refused.
 //
 // Bits that rotted inside a value pass SQLite's check: nobody finds them after this.
 // Thread safe: a function of the file system.

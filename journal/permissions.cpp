@@ -16,7 +16,7 @@ void create_private(const std::string& path) {
 void restrict_to_owner(sqlite3* database) {
     const char* name = sqlite3_db_filename(database, "main");  // with symbolic links resolved
     if (name == nullptr || *name == '\0') return;
-    for (const char* suffix : {"", "-wal", "-shm", "-journal"}) {
+    for (const char* suffix : {"", "-log0", "-log1", "-wal", "-shm", "-journal"}) {
         const std::string path = std::string(name) + suffix;
 
         struct stat status {};

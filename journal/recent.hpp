@@ -1,33 +1,28 @@
-// What was committed of late and does not stand in its table yet.
+// The records that are durable in the commit log, and not yet in their tables.
 //
-//   turns ──row_of──> one row: all their records, written at one place ──> add
-//                                                                           │
-//   reads look here first <─────────────────────────────────────────────────┤
-//   tables <── in the order of their keys, some at a time ── a pass ────────┘ ──> row dropped
+//   rows ──add──> the newest record of each key <── reads look here first
+//                   └─ a pass: in key order, some at a time ──> tables
 //
 // A record by itself costs a page of its table.  Here most are overwritten before a pass comes to
 // them, and the others share pages.
 //
 // Invariants:
 //   I1  Of two records for one key the later one counts.
-//   I2  A pass takes every record up to the row that was the newest when it began; then those rows
-//       are not needed any more.
+//   I2  A pass takes every record up to the row that was the newest when it began, unless a later
+//       row has replaced it. Then those rows are not needed any more.
 //
 // Not thread safe.
 #pragma once
 
 #include "base/bytes.hpp"
-#include "base/effects.hpp"
 #include "base/tables.hpp"
 
-#include <algorithm>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <optional>
-#include <span>
 #include <utility>
 
 namespace starling::journal {
@@ -36,7 +31,9 @@ class Recent {
 public:
     struct Key {
         Table table{};
-        ByteView key;
+        mutable ByteView key;  // moves to the equal bytes in a newer row
+
+        friend bool operator<(const Key& a, const Key& b) { return (a <=> b) < 0; }
 
         friend std::strong_ordering operator<=>(const Key& a, const Key& b) {
             if (a.table != b.table) return a.table <=> b.table;
@@ -51,17 +48,18 @@ public:
         std::uint64_t row = 0;
     };
 
+    // Keys that nobody reads or writes any more.
+    struct Trim {
+        Table table{};
+        Bytes first;
+        Bytes last;
+    };
+
     using Records = std::map<Key, Record>;
     using Place = Records::const_iterator;
 
-    // The records of turns, as add() reads them; empty when there are none.
-    [[nodiscard]] static Bytes row_of(std::span<const Effects* const> turns);
-
-    // REQUIRES: numbers ascend.
-    void add(std::uint64_t number, Bytes row);
-
-    // Records of this range are not needed any more.
-    void drop(Table table, ByteView first, ByteView last);
+    // Appends the ranges that the row trims to `trims`. REQUIRES: numbers ascend.
+    void add(std::uint64_t number, Bytes row, std::deque<Trim>& trims);
 
     [[nodiscard]] const Record* find(Table table, ByteView key) const;
 
@@ -73,32 +71,32 @@ public:
 
     [[nodiscard]] std::uint64_t newest() const { return newest_; }
 
-    // Of all rows.
-    [[nodiscard]] std::size_t bytes() const { return bytes_; }
+    // The last row of the last complete pass.
+    [[nodiscard]] std::uint64_t passed() const { return passed_; }
 
-    [[nodiscard]] bool has_pass() const { return through_ > 0; }
+    // Whether a record was erased since the last pass began.
+    [[nodiscard]] bool has_erased() const { return has_erased_; }
 
+    [[nodiscard]] bool has_pass() const { return through_ > passed_; }
+
+    // Starts again if a pass is under way.
     void begin_pass();
 
-    // The next record of the pass, which put(key, record) writes into its table; false: all stand
-    // there.
+    // Gives the next records of the pass to put(key, record), until that returns false.
     template <class Put>
-    [[nodiscard]] bool pass_one(const Put& put) {
-        if (passed_all_) return false;
-        auto place =
-            next_ ? records_.lower_bound(Key{next_->first, next_->second}) : records_.begin();
-        while (place != records_.end() && place->second.row > through_) ++place;
-        passed_all_ = place == records_.end();
-        if (passed_all_) return false;
-        put(place->first, place->second);
-        next_.emplace(place->first.table, copy_of(place->first.key));
-        records_.erase(place);
-        return true;
+    void pass_some(const Put& put) {
+        auto place = from(next_.first, next_.second);
+        for (bool wants_more = true; wants_more && place != records_.end();) {
+            if (place->second.row > through_) {
+                ++place;
+                continue;
+            }
+            wants_more = put(place->first, place->second);
+            place = records_.erase(place);
+        }
+        if (place == records_.end()) return end_pass();
+        next_ = {place->first.table, copy_of(place->first.key)};
     }
-
-    // The number of a row that is not needed any more, the oldest first; nothing: the pass is over.
-    // REQUIRES: pass_one() gave false.
-    std::optional<std::uint64_t> drop_row();
 
 private:
     struct Row {
@@ -106,13 +104,15 @@ private:
         Bytes bytes;
     };
 
+    void end_pass();
+
     std::deque<Row> rows_;  // records point into them
     Records records_;
-    std::size_t bytes_ = 0;
     std::uint64_t newest_ = 0;
-    std::uint64_t through_ = 0;  // of the pass; 0: there is none
-    std::optional<std::pair<Table, Bytes>> next_;
-    bool passed_all_ = false;
+    std::uint64_t through_ = 0;  // the last row of the pass
+    std::uint64_t passed_ = 0;
+    std::pair<Table, Bytes> next_;
+    bool has_erased_ = false;
 };
 
 }  // namespace starling::journal

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <string>
 #include <utility>
 
@@ -29,28 +28,24 @@ bool Shrinking::is_due(const Journal& journal) const {
     return space.unused >= std::max({least_, space.used, 2 * failed_at_}) && !journal.has_chores();
 }
 
-Result<void> Shrinking::step(std::unique_ptr<Journal>& journal) {
-    const std::string path = compact_path_of(*journal);
+Result<void> Shrinking::step(Journal& journal) {
+    const std::string path = compact_path_of(journal);
     if (!copy_) {
         // The copy must not make the node refuse writes for lack of space.
-        const std::uint64_t needed = journal->space().used + limits::disk_low_bytes;
-        if (journal->free_bytes() < needed) return give_up(*journal);
-        auto begun = journal->begin_backup(path);
-        if (!begun) return give_up(*journal);
+        const std::uint64_t needed = journal.space().used + limits::disk_low_bytes;
+        if (journal.free_bytes() < needed) return give_up(journal);
+        auto begun = journal.begin_backup(path);
+        if (!begun) return give_up(journal);
         copy_ = std::move(*begun);
+        copy_->keep_log();
     }
     const auto done = copy_->step();
-    if (!done) return give_up(*journal);
+    if (!done) return give_up(journal);
     if (!*done) return {};
     copy_.reset();
-    if (auto emptied = journal->empty_log(); !emptied) return emptied;  // I1
-    const Options options = journal->options();
-    if (std::rename(path.c_str(), options.path.c_str()) != 0) return give_up(*journal);
-    sync_directory_of(options.path);
-    journal.reset();
-    auto opened = Journal::open(options);
-    if (!opened) return tl::unexpected<Error>(std::move(opened.error()));
-    journal = std::move(*opened);
+    const auto replaced = journal.replace_file(path);
+    if (!replaced) return tl::unexpected<Error>(replaced.error());
+    if (!*replaced) return give_up(journal);
     failed_at_ = 0;
     return {};
 }

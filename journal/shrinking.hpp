@@ -31,9 +31,9 @@ public:
     // Whether step() has something to do.
     [[nodiscard]] bool is_due(const Journal& journal) const;
 
-    // The last step replaces `journal`. REQUIRES: is_due(), and no backup is under way.
+    // The last step replaces the file. REQUIRES: is_due(), and no backup is under way.
     // Errors: those of Journal::open() and checkpoint(); the journal must not be used any more.
-    [[nodiscard]] Result<void> step(std::unique_ptr<Journal>& journal);
+    [[nodiscard]] Result<void> step(Journal& journal);
 
     // Call it before a backup begins, and before the journal is closed.
     void stop() { copy_.reset(); }

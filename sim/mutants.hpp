@@ -139,7 +139,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "bids_are_answered"},
     {76, "journal/checked_vfs.cpp", "a page that rotted is taken for what was written",
      "values_were_written"},
-    {77, "journal/checked_vfs.cpp", "a log that lost more than its last commit is taken as it is",
+    {77, "journal/commit_log.cpp", "a log that lost more than its last commit is taken as it is",
      "votes_are_remembered"},
     {78, "auction/custodian.cpp", "a custodian that missed the end of a task does not ask for it",
      "tasks_are_listed"},
@@ -485,6 +485,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {488, "auction/announcer_steps.cpp", "a woken task stays suspended", "node_test"},
     {489, "auction/announcer_steps.cpp", "a lost head is stored for ever", "node_test"},
     {490, "auction/custodian_steps.cpp", "a copy lacks the steps", "auction"},
+    {491, "journal/commit_log.cpp", "the checksum of a commit is ignored", "journal"},
+    {492, "journal/commit_log.cpp", "a log file is reused before it is folded", "journal"},
 });
 
 }  // namespace starling::sim

@@ -59,7 +59,7 @@ std::set<std::string> replaced_journals(const std::string& directory) {
     std::error_code ignored;
     for (const auto& entry : std::filesystem::directory_iterator(directory, ignored)) {
         const std::string name = entry.path().filename().string();
-        if (name.starts_with("journal.db.replaced") && !name.ends_with("-wal")) {
+        if (name.starts_with("journal.db.replaced") && name.find('-') == std::string::npos) {
             paths.insert(entry.path().string());
         }
     }

@@ -40,8 +40,9 @@ std::vector<std::string> dev_data_files(const std::string& directory,
                                         const std::vector<std::string>& nodes) {
     std::vector<std::string> files;
     for (const std::string& node : nodes) {
-        for (const char* name : {"/journal.db-wal", "/journal.db-shm", "/journal.db-journal",
-                                 "/journal.db", "/mesh.json", ".log"}) {
+        for (const char* name :
+             {"/journal.db-wal", "/journal.db-shm", "/journal.db-journal", "/journal.db",
+              "/journal.db-log0", "/journal.db-log1", "/mesh.json", ".log"}) {
             files.push_back(node + name);
         }
     }

@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <memory>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 namespace starling {
@@ -37,7 +38,14 @@ BackupInfo backup_info_of(const node::BackupMark& mark) {
 
 void remove_journal_files(const std::string& path) {
     std::error_code ignored;
-    for (const char* suffix : {"", "-wal"}) std::filesystem::remove(path + suffix, ignored);
+    std::filesystem::remove(path, ignored);
+    for (const char* suffix : journal::log_suffixes)
+        std::filesystem::remove(path + suffix, ignored);
+}
+
+bool has_journal_files(const std::string& path) {
+    const auto exists = [&](const char* suffix) { return io::file_exists(path + suffix); };
+    return exists("") || std::ranges::any_of(journal::log_suffixes, exists);
 }
 
 // The node's own checks come too late: its journal would have been replaced by then.
@@ -66,8 +74,9 @@ Result<void> stage_backup(const std::string& file, const std::string& staged,
     remove_journal_files(staged);
     std::error_code error;
     fs::copy_file(file, staged, error);
-    if (!error && io::file_exists(file + "-wal")) {  // a journal from a disk snapshot
-        fs::copy_file(file + "-wal", staged + "-wal", error);
+    for (const char* suffix : journal::log_suffixes) {  // a journal from a disk snapshot has them
+        if (error || !io::file_exists(file + suffix)) continue;
+        fs::copy_file(file + suffix, staged + suffix, error);
     }
     if (!error) fs::permissions(staged, fs::perms::owner_read | fs::perms::owner_write, error);
     if (error) {
@@ -85,7 +94,7 @@ Result<void> stage_backup(const std::string& file, const std::string& staged,
     Effects marking;
     marking.persist(Table::meta, view_of(node::backup_mark_key), mark);
     const Effects* turns[] = {&marking};
-    return (*copy)->commit(turns).and_then([&] { return (*copy)->empty_log(); });
+    return (*copy)->commit(turns).and_then([&] { return (*copy)->end_commits(); });
 }
 
 Result<void> write_missing_files(const node::BackupMark& mark, const std::string& directory) {
@@ -103,8 +112,7 @@ Result<void> write_missing_files(const node::BackupMark& mark, const std::string
 // A journal that an earlier restore replaced may be the only copy of its writes.
 std::string unused_replaced_path(const std::string& path) {
     std::string replaced = path + ".replaced";
-    for (int number = 2; io::file_exists(replaced) || io::file_exists(replaced + "-wal");
-         ++number) {
+    for (int number = 2; has_journal_files(replaced); ++number) {
         replaced = path + ".replaced." + std::to_string(number);
     }
     return replaced;
@@ -118,8 +126,9 @@ Result<void> replace_journal(const std::string& staged, const std::string& path)
         std::filesystem::create_hard_link(path, replaced, error);
         if (error) std::filesystem::rename(path, replaced, error);
     }
-    if (!error && io::file_exists(path + "-wal")) {
-        std::filesystem::rename(path + "-wal", replaced + "-wal", error);
+    for (const char* suffix : journal::log_suffixes) {
+        if (error || !io::file_exists(path + suffix)) continue;
+        std::filesystem::rename(path + suffix, replaced + suffix, error);
     }
     if (!error) std::filesystem::rename(staged, path, error);
     journal::sync_directory_of(path);
@@ -150,6 +159,7 @@ Result<BackupInfo> restore_backup(const std::string& file, const std::string& da
         return failure(ErrorCode::failed, "journal_locked", "a node is running in " + data_dir,
                        "stop the node, then restore");
     }
+    if (old && *old) std::ignore = (*old)->end_commits();  // else its logs are moved with it
     const std::string staged = path + ".restoring";
     const auto done = stage_backup(file, staged, *mark, data_dir)
                           .and_then([&] { return write_missing_files(*mark, data_dir); })

@@ -3,58 +3,45 @@
 //   driver ──hand(turn, n)──> waiting ──all that wait──> one commit ──> durable = n ──┐
 //     │ ^                                                                             │
 //     │ └─────────────────────────────── wake ────────────────────────────────────────┤
-//     └─────fetch()──> answered after what was handed before ─────────────────────────┘
+//     └─────fetch()──> answered by fold_thread.hpp, after what was handed before ─────┘
 //
 // Invariants:
 //   I1  Turns are committed in the order of their numbers; durable() never falls.
 //   I2  A turn handed over is not touched here once durable() reached its number.
 //   I3  A fetch sees everything handed over before it.
 //   I4  A turn for which nobody waits may wait `lingers` for others, so that they share a commit.
-//   I5  After a failed commit nothing becomes durable any more; the handler of failures is called,
-//       then the file is closed.
+//   I5  After a failure of either thread no commit begins any more; the handler of failures is
+//       called once, then the file is closed.
+//   I6  Commits wait while folding is far behind, which bounds the commit log and the memory.
 //
 // hand(), fetch(), take_fetched() and close() by one thread; the numbers and copy_to() by any.
 #pragma once
 
 #include "base/effects.hpp"
 #include "base/moment.hpp"
-#include "base/tables.hpp"
-#include "node/core/core.hpp"
+#include "runtime/driver/fold_thread.hpp"
 #include "runtime/os/descriptor.hpp"
 #include <starling/error.hpp>
 
 #include "journal/journal.hpp"
-#include "journal/shrinking.hpp"
 
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace starling::io {
 
-struct FetchOrder {
-    std::uint64_t tag = 0;
-    Table table{};
-    Bytes first;
-    Bytes last;
-};
-
-struct Fetched {
-    std::uint64_t tag = 0;
-    std::vector<node::FetchedRecord> records;
-};
-
 class JournalThread {
 public:
-    // Called on the journal's thread.
+    // Called on one of the journal's threads.
     using OnFailure = std::function<void(const Error&)>;
 
     JournalThread(std::unique_ptr<journal::Journal> journal, OnFailure on_failure);
@@ -71,8 +58,11 @@ public:
 
     // Copies the journal while it is written; any thread may ask.  `done` hears once, on the
     // journal's thread.  `mark`, unless empty, is stored in the copy alone: see node::BackupMark.
-    using OnCopied = std::function<void(const Result<void>&)>;
-    void copy_to(std::string path, OnCopied done, Bytes mark = {});
+    using OnCopied = FoldThread::OnCopied;
+
+    void copy_to(std::string path, OnCopied done, Bytes mark = {}) {
+        folding_.copy_to(std::move(path), std::move(done), std::move(mark));
+    }
 
     // Readable after progress, until take_fetched().
     [[nodiscard]] int fd() const { return wake_.fd(); }
@@ -87,38 +77,29 @@ public:
     // How long there was something to do, from handing it over on, until all was done.
     [[nodiscard]] Duration busy() const { return Duration{busy_ns_.load()}; }
 
-    [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_.load(); }
+    [[nodiscard]] std::uint64_t file_bytes() const { return folding_.file_bytes(); }
 
     // Makes durable what was handed over, then ends the thread and closes the file.
     void close();
 
 private:
     struct Work {
-        std::vector<const Effects*> turns;
+        std::vector<const Effects*> turns{};
         std::uint64_t last = 0;  // number of the last turn
-        std::vector<FetchOrder> fetches;
+        std::vector<FetchOrder> fetches{};
         bool is_awaited = false;
 
         [[nodiscard]] bool empty() const { return turns.empty() && fetches.empty(); }
     };
 
-    struct Copy {
-        std::string path;
-        OnCopied done;
-        Bytes mark;
-    };
-
+    [[nodiscard]] FoldThread::Handlers fold_handlers();
     [[nodiscard]] bool may_linger() const;
-    void copy_some();
-    [[nodiscard]] Result<void> shrink_some();
-    void end_copy(const Result<void>& result);
-    void await_work(std::unique_lock<std::mutex>& lock);
+    [[nodiscard]] std::optional<Work> await_work();
     void begin_work();
     void end_work();
     void run();
-    [[nodiscard]] Result<void> carry_out(Work& work);
-    [[nodiscard]] Result<void> commit(const Work& work);
-    [[nodiscard]] Result<Fetched> read(const FetchOrder& order) const;
+    [[nodiscard]] bool commit(const Work& work);
+    void fail(const Error& why);
 
     std::unique_ptr<journal::Journal> journal_;
     OnFailure on_failure_;
@@ -126,20 +107,15 @@ private:
     std::atomic<std::uint64_t> durable_{0};
     std::atomic<std::uint64_t> commits_{0};
     std::atomic<std::int64_t> busy_ns_{0};
-    std::atomic<std::uint64_t> file_bytes_{0};
 
     std::mutex mutex_;
     std::condition_variable changed_;
     Work waiting_;
     std::optional<BootTime> busy_since_;
-    std::vector<Fetched> fetched_;
-    std::deque<Copy> copies_;  // that were asked for, oldest first
     bool closing_ = false;
+    bool failed_ = false;
 
-    std::unique_ptr<journal::Backup> copying_;  // the first of them
-    journal::Shrinking shrinking_;
-    bool is_measured_ = false;  // since the last chore, which alone frees space
-
+    FoldThread folding_;
     std::thread thread_;  // last: it uses all of the above
 };
 

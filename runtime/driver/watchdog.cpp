@@ -2,7 +2,7 @@
 
 #include "runtime/os/thread.hpp"
 
-#include "journal/journal.hpp"
+#include "journal/options.hpp"
 
 #include <utility>
 

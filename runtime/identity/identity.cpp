@@ -50,7 +50,7 @@ std::string other_than(const std::string& self, ByteView owner) {
 // A process that was killed holds its lock until its last write has ended.
 Result<std::unique_ptr<journal::Journal>> open_unlocked(journal::Options options) {
     // Nodes that write the same at the same time should not all be busy with their logs at once.
-    options.checkpoint_pages -= randombytes_uniform(1024);
+    options.log_file_bytes -= randombytes_uniform(1024 * 1024);
     constexpr int tries = 20;
     constexpr std::chrono::milliseconds rest{50};
     for (int i = 1;; ++i) {

@@ -2,6 +2,7 @@
 
 #include "base/rng.hpp"
 
+#include "journal/options.hpp"
 #include <sqlite3.h>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace starling::sim {
 namespace {
@@ -23,9 +25,19 @@ constexpr std::uint64_t log_stream = ~std::uint64_t{0};  // no sector has this n
 struct File {
     sqlite3_file base;
     PlatterVfs* vfs;
-    bool is_log;
+    PlatterFile kind;
     char path[path_bytes];
+
+    [[nodiscard]] bool is_log() const { return kind == PlatterFile::log; }
+
+    [[nodiscard]] bool is_commit_log() const { return kind > PlatterFile::log; }
 };
+
+PlatterFile platter_file_at(std::string_view path) {
+    if (path.ends_with(journal::log_suffixes[0])) return PlatterFile::commit_log_0;
+    if (path.ends_with(journal::log_suffixes[1])) return PlatterFile::commit_log_1;
+    return path.ends_with(journal::log_suffixes[2]) ? PlatterFile::log : PlatterFile::main;
+}
 
 File& our(sqlite3_file* file) {
     return *reinterpret_cast<File*>(file);
@@ -41,7 +53,7 @@ int read_file(sqlite3_file* file, void* to, int count, sqlite3_int64 offset) {
     const std::span bytes(static_cast<std::uint8_t*>(to), static_cast<std::size_t>(count));
     const std::size_t got =
         ours.vfs->platter().read(ours.path, static_cast<std::uint64_t>(offset), bytes);
-    ours.vfs->spoil(ours.is_log, static_cast<std::uint64_t>(offset), bytes.first(got));
+    ours.vfs->spoil(ours.kind, static_cast<std::uint64_t>(offset), bytes.first(got));
     if (got == bytes.size()) return SQLITE_OK;
     std::ranges::fill(bytes.subspan(got), std::uint8_t{0});
     return SQLITE_IOERR_SHORT_READ;
@@ -53,8 +65,10 @@ int write_file(sqlite3_file* file, const void* from, int count, sqlite3_int64 of
     if (ours.vfs->errors().full) return SQLITE_FULL;
     const ByteView bytes(static_cast<const std::uint8_t*>(from), static_cast<std::size_t>(count));
     ours.vfs->platter().write(ours.path, static_cast<std::uint64_t>(offset), bytes);
-    if (ours.is_log && offset == 0) ours.vfs->on_log_emptied();  // it begins anew
-    if (ours.is_log) ours.vfs->on_log_written(static_cast<std::uint64_t>(offset) + bytes.size());
+    const auto begin = static_cast<std::uint64_t>(offset);
+    if (ours.is_log() && offset == 0) ours.vfs->on_log_emptied();  // it begins anew
+    if (ours.is_log()) ours.vfs->on_log_written(begin + bytes.size());
+    if (ours.is_commit_log()) ours.vfs->on_commit_written(ours.kind, begin, begin + bytes.size());
     return SQLITE_OK;
 }
 
@@ -62,13 +76,14 @@ int truncate_file(sqlite3_file* file, sqlite3_int64 size) {
     const bool refuses = our(file).vfs->is_off() || our(file).vfs->errors().read_only;
     if (refuses) return SQLITE_IOERR_TRUNCATE;
     our(file).vfs->platter().truncate(our(file).path, static_cast<std::uint64_t>(size));
-    if (our(file).is_log) our(file).vfs->on_log_emptied();
+    if (our(file).is_log()) our(file).vfs->on_log_emptied();
     return SQLITE_OK;
 }
 
 int sync_file(sqlite3_file* file, int /*flags*/) {
     if (our(file).vfs->syncs_fail()) return SQLITE_IOERR_FSYNC;
-    if (our(file).is_log) our(file).vfs->on_log_synced();
+    if (our(file).is_log()) our(file).vfs->on_log_synced();
+    if (our(file).is_commit_log()) our(file).vfs->on_commit_synced();
     if (!our(file).vfs->syncs_lie()) our(file).vfs->platter().sync(our(file).path);
     return SQLITE_OK;
 }
@@ -136,7 +151,7 @@ int open_file(sqlite3_vfs* vfs, const char* path, sqlite3_file* file, int flags,
         if ((flags & SQLITE_OPEN_CREATE) == 0) return SQLITE_CANTOPEN;
         platter.truncate(path, 0);
     }
-    File* ours = new (file) File{{&methods}, &vfs_of(vfs), (flags & SQLITE_OPEN_WAL) != 0, {}};
+    File* ours = new (file) File{{&methods}, &vfs_of(vfs), platter_file_at(path), {}};
     std::memcpy(ours->path, path, std::strlen(path) + 1);
     if (flags_out != nullptr) *flags_out = flags;
     return SQLITE_OK;
@@ -146,7 +161,7 @@ int remove_file(sqlite3_vfs* vfs, const char* path, int /*sync_directory*/) {
     if (vfs_of(vfs).is_off()) return SQLITE_IOERR_DELETE;
     if (!vfs_of(vfs).platter().contains(path)) return SQLITE_IOERR_DELETE_NOENT;
     vfs_of(vfs).platter().remove(path);
-    vfs_of(vfs).on_log_emptied();  // nothing else is ever removed
+    if (platter_file_at(path) == PlatterFile::log) vfs_of(vfs).on_log_emptied();
     return SQLITE_OK;
 }
 
@@ -231,19 +246,35 @@ std::uint64_t PlatterVfs::rotten_log_sector() const {
     return Rng(errors_.rot_seed, log_stream).below(1 + 2'000'000 / errors_.rot);
 }
 
-void PlatterVfs::spoil(bool is_log, std::uint64_t offset, std::span<std::uint8_t> bytes) const {
-    if (errors_.rot == 0 || (is_log && !errors_.log_rots)) return;
+void PlatterVfs::on_commit_written(PlatterFile file, std::uint64_t begin, std::uint64_t end) {
+    if (!std::exchange(is_commit_open_, true))
+        last_commits_ = {last_commits_[1], {file, begin, end}};
+    last_commits_[1].end = end;
+}
+
+bool PlatterVfs::may_rot(PlatterFile file, std::uint64_t byte) const {
+    if (file == PlatterFile::main) return true;
+    if (file == PlatterFile::log) return byte < log_ends_[1];  // two commits follow
+    const auto holds = [&](const Extent& commit) {
+        return commit.file == file && byte >= commit.begin && byte < commit.end;
+    };
+    return last_commits_[1].file != PlatterFile::main && std::ranges::none_of(last_commits_, holds);
+}
+
+void PlatterVfs::spoil(PlatterFile file, std::uint64_t offset,
+                       std::span<std::uint8_t> bytes) const {
+    if (errors_.rot == 0 || (file != PlatterFile::main && !errors_.log_rots)) return;
+    const bool is_log = file == PlatterFile::log;
     const std::uint64_t end = offset + bytes.size();
-    const std::uint64_t rots_to = is_log ? log_ends_[1] : end;  // two commits follow
     for (std::uint64_t sector = offset / Platter::sector_bytes;
          sector * Platter::sector_bytes < end; ++sector) {
-        Rng rng(errors_.rot_seed, sector << 1U | std::uint64_t{is_log});
+        Rng rng(errors_.rot_seed, sector << 2U | static_cast<std::uint64_t>(file));
         const bool rots =
             is_log ? sector == rotten_log_sector() : rng.below(1'000'000) < errors_.rot;
         if (!rots) continue;
         const std::uint64_t bit = rng.below(Platter::sector_bytes * 8);
         const std::uint64_t byte = sector * Platter::sector_bytes + bit / 8;
-        if (byte < offset || byte >= std::min(end, rots_to)) continue;
+        if (byte < offset || byte >= end || !may_rot(file, byte)) continue;
         bytes[static_cast<std::size_t>(byte - offset)] ^= static_cast<std::uint8_t>(1U << bit % 8);
     }
 }

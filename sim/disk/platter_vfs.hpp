@@ -2,9 +2,9 @@
 //
 //      journal::Journal ──> SQLite ──> PlatterVfs ──> Platter
 //
-// Bits rot in what the disk has kept for a while: of the log not in its last two commits, which a
-// reader cannot tell from what a crash tore (journal/log_check.hpp).  The platter itself stays as
-// it is: when the fault ends all is there.
+// Bits rot in what the disk has kept for a while: of each log not in its last two commits, which a
+// reader cannot tell from what a crash tore (journal/log_check.hpp, journal/commit_log.hpp).  The
+// platter itself stays as it is: when the fault ends all is there.
 //
 // Invariants:
 //   I1  Equal uses give equal bytes: SQLite draws its random numbers from a fixed seed.
@@ -36,6 +36,9 @@ struct DiskErrors {
 
     [[nodiscard]] bool in_commits() const { return full || read_only || syncs; }
 };
+
+// `log` is SQLite's write-ahead log.
+enum class PlatterFile : std::uint8_t { main, log, commit_log_0, commit_log_1 };
 
 class PlatterVfs {
 public:
@@ -75,11 +78,27 @@ public:
     // A crash may have taken the last commit back.
     void on_commit_lost();
 
-    // Spoils what was read from this offset of the log or the main file on.
-    void spoil(bool is_log, std::uint64_t offset, std::span<std::uint8_t> bytes) const;
+    // A file of the commit log was written from `begin` to `end`; it was synced.
+    void on_commit_written(PlatterFile file, std::uint64_t begin, std::uint64_t end);
+
+    void on_commit_synced() { is_commit_open_ = false; }
+
+    // Nothing in the commit log rots until it is written again.
+    void spare_commit_log() { last_commits_ = {}; }
+
+    // Spoils what was read from this offset on.
+    void spoil(PlatterFile file, std::uint64_t offset, std::span<std::uint8_t> bytes) const;
 
 private:
     struct Registration;
+
+    struct Extent {
+        PlatterFile file = PlatterFile::main;  // main: there was no such commit
+        std::uint64_t begin = 0;
+        std::uint64_t end = 0;
+    };
+
+    [[nodiscard]] bool may_rot(PlatterFile file, std::uint64_t byte) const;
 
     // Of the log one sector alone rots: where commits that follow each other do, they cannot be
     // told from one that a crash tore (journal/log_check.hpp).
@@ -92,6 +111,8 @@ private:
     bool syncs_lie_ = false;
     std::uint64_t log_end_ = 0;
     std::array<std::uint64_t, 4> log_ends_{};  // at its last syncs, the oldest first
+    std::array<Extent, 2> last_commits_{};     // the oldest first
+    bool is_commit_open_ = false;
     bool off_ = false;
 };
 

@@ -190,9 +190,9 @@ JournalShelf::~JournalShelf() {
 Result<void> JournalShelf::open() {
     journal_.reset();
     // A world is too short for what a journal usually waits for.
-    const std::size_t recent_bytes = checkpoint_pages_ * 64;
-    auto opened = journal::Journal::open(
-        {journal_path, vfs_.name(), plenty, checkpoint_pages_, recent_bytes});
+    constexpr std::size_t chore_records = 16;
+    auto opened = journal::Journal::open({journal_path, vfs_.name(), plenty, checkpoint_pages_,
+                                          checkpoint_pages_ * 64, chore_records});
     platter_.settle();
     if (!opened) return tl::unexpected<Error>(std::move(opened.error()));
     journal_ = std::move(*opened);
@@ -200,8 +200,11 @@ Result<void> JournalShelf::open() {
 }
 
 Result<void> JournalShelf::begin(std::span<const Effects* const> turns) {
-    if (auto done = journal_->commit(turns); !done) return done;
-    return journal_->checkpoint_if_due();
+    // Folding advances by one chore for each commit, so it may fall behind as its thread can.
+    auto done = journal_->commit(turns);
+    if (done && journal_->has_chores()) done = journal_->do_chores();
+    while (done && journal_->log().is_full()) done = journal_->do_chores();
+    return done.and_then([&] { return journal_->checkpoint_if_due(); });
 }
 
 void JournalShelf::finish() {
@@ -225,6 +228,7 @@ void JournalShelf::restore() {
     platter_.take_files_of(*kept_);
     kept_.reset();
     vfs_.on_log_emptied();  // nothing of the log that is there rots before it is written again
+    vfs_.spare_commit_log();
 }
 
 void JournalShelf::scan(Table table, const Visit& visit) const {

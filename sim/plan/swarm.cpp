@@ -307,7 +307,7 @@ void choose_models(Plan& plan) {
     plan.disk.sync_mean = scaled(disk, 10us, 20ms);
     plan.disk.read = scaled(disk, 10us, 5ms);
     plan.disk.journal = !disk.chance(1, 4);
-    plan.disk.log_pages = 32ULL << (2 * disk.below(4));  // 2048 are not filled in a minute
+    plan.disk.log_pages = 32ULL << (2 * disk.below(4));  // also sizes the commit log
     // Most nodes that were away for a while are behind the log of the others.
     Rng history = rng_of(plan.seed, SwarmDraw::history);
     if (!history.chance(1, 4)) plan.disk.history = 4096ULL << history.below(8);

@@ -31,7 +31,8 @@ class FileModes(unittest.TestCase):
         data.mkdir(0o755)
         self.start_and_write("--tcp", "127.0.0.1:0", "--log-file", "logs/a/node.log", log="info")
         names = {path.name for path in data.iterdir()}
-        self.assertLessEqual({"journal.db", "journal.db-wal", "http.token", "mesh.json"}, names)
+        journal = {"journal.db", "journal.db-wal", "journal.db-log0", "journal.db-log1"}
+        self.assertLessEqual(journal | {"http.token", "mesh.json"}, names)
         logs = self.root / "logs"
         self.assertEqual(open_to_others(*data.rglob("*"), logs, *logs.rglob("*")), {})
         self.assertEqual(data.stat().st_mode & 0o777, 0o755)

@@ -1,4 +1,5 @@
 starling_test(journal
-  SOURCES backup_test.cpp journal_test.cpp recent_test.cpp damage_test.cpp faulty_disk.cpp
+  SOURCES backup_test.cpp commit_log_test.cpp journal_test.cpp recent_test.cpp damage_test.cpp
+    faulty_disk.cpp
   COMPONENTS journal
   LIBRARIES SQLite::SQLite3)

@@ -65,13 +65,15 @@ void look_with_sqlite(const std::string& path) {
     REQUIRE(sqlite3_close(database) == SQLITE_OK);
 }
 
-// A journal whose process died with records in the log.
+// A journal whose process died with records in both logs.
 void write_and_die(const std::string& path, int count) {
     const pid_t child = ::fork();
     if (child == 0) {
         const auto journal = Journal::open({path, {}});
         bool fine = journal.has_value();
         for (int i = 0; fine && i < count; ++i) fine = commit(**journal, i);
+        if (fine) (*journal)->begin_pass();
+        if (fine) fine = (*journal)->do_chores() && commit(**journal, 0);
         ::_exit(fine ? 0 : 1);
     }
     int status = -1;
@@ -173,6 +175,36 @@ TEST_CASE("a journal without the bulk table gains it", "[journal][backup]") {
     CHECK(records_in(path) == 1);
 }
 
+TEST_CASE("the recent rows and pending trims of format 8 are migrated", "[journal][backup]") {
+    const Scratch scratch;
+    const std::string path = scratch.file("journal.db");
+    {
+        const auto journal = opened(path);
+        for (int i = 1; i <= 5; ++i) REQUIRE(commit(*journal, i));
+    }
+    static_assert(static_cast<int>(Table::values) < 10);
+    const std::string table = "0" + std::to_string(static_cast<int>(Table::values));
+    const std::string trim_1_to_2 = table + "0001" + "31" + "32";
+    const std::string erase_3 = table + "01" + "00000001" + "00000000" + "33";
+    const std::string put_4 = table + "00" + "00000001" + "00000001" + "34" + "21";
+    const std::string sql =
+        "DROP TABLE log; PRAGMA user_version = 8;"
+        "CREATE TABLE recent (number INTEGER PRIMARY KEY, records BLOB NOT NULL) STRICT;"
+        "INSERT INTO records VALUES (0, x'01', x'" +
+        trim_1_to_2 +
+        "');"
+        "INSERT INTO recent VALUES (7, x'" +
+        erase_3 + "'), (8, x'" + put_4 + "')";
+    sqlite3* database = nullptr;
+    REQUIRE(sqlite3_open(path.c_str(), &database) == SQLITE_OK);
+    CHECK(sqlite3_exec(database, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK);
+    REQUIRE(sqlite3_close(database) == SQLITE_OK);
+    REQUIRE(check_file(path, Mend::yes));
+    CHECK(records_in(path) == 2);
+    CHECK(opened(path)->read(Table::values, view_of("4")) == copy_of(view_of("!")));
+    CHECK_FALSE(opened(path)->read(Table{0}, Bytes{1}));
+}
+
 TEST_CASE("a mostly unused journal shrinks, and keeps its records", "[journal][backup]") {
     const Scratch scratch;
     const std::string path = scratch.file("journal.db");
@@ -184,9 +216,15 @@ TEST_CASE("a mostly unused journal shrinks, and keeps its records", "[journal][b
     const auto largest = std::filesystem::file_size(path);
     REQUIRE(erase(*journal, first_records - 10));
     settle_and_measure(*journal);
-    while (shrinking.is_due(*journal)) REQUIRE(shrinking.step(journal));
+    while (shrinking.is_due(*journal)) REQUIRE(shrinking.step(*journal));
     CHECK(std::filesystem::file_size(path) < largest / 10);
     REQUIRE(commit(*journal, 0));
+    const std::string crashed = scratch.file("crashed.db");
+    std::filesystem::copy_file(path, crashed);
+    for (const char* suffix : log_suffixes) {
+        std::filesystem::copy_file(path + suffix, crashed + suffix);
+    }
+    CHECK(records_in(crashed) == 11);
     journal.reset();
     CHECK(records_in(path) == 11);
 }

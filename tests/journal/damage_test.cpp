@@ -33,6 +33,14 @@ bool commit(Journal& journal, std::string_view key, std::string_view value) {
     return journal.commit(turns).has_value();
 }
 
+bool fold(Journal& journal) {
+    journal.begin_pass();
+    while (journal.has_chores()) {
+        if (!journal.do_chores()) return false;
+    }
+    return true;
+}
+
 // Commits of one record each, the last of so many bytes, by a process that ends without closing the
 // journal.
 void write_and_die(const std::string& path, bool checkpoint, std::size_t last = 900) {
@@ -41,7 +49,8 @@ void write_and_die(const std::string& path, bool checkpoint, std::size_t last = 
         const auto journal = Journal::open({path, {}});
         bool fine = journal.has_value();
         for (int i = 0; fine && i < commits; ++i) {
-            fine = commit(**journal, key_of(i), std::string(i + 1 < commits ? 900 : last, 'x'));
+            fine = commit(**journal, key_of(i), std::string(i + 1 < commits ? 900 : last, 'x')) &&
+                   fold(**journal);
         }
         if (fine && checkpoint) fine = (*journal)->checkpoint().has_value();
         _exit(fine ? 0 : 1);
@@ -78,11 +87,14 @@ int readable(const std::string& path) {
     return -1;
 }
 
-// A journal with these bytes in its main file and its log.
+// A journal with these bytes in its main file and in SQLite's log, and the commit log of written().
 int readable(const Scratch& scratch, const Bytes& main, const Bytes& log) {
     const std::string path = scratch.file("copy.db");
     replace(path, main);
     replace(path + "-wal", log);
+    for (const std::string suffix : {"-log0", "-log1"}) {
+        replace(path + suffix, content_of(scratch.file("journal.db" + suffix)));
+    }
     const int found = readable(path);
     std::filesystem::remove(path);
     std::filesystem::remove(path + "-wal");
@@ -141,9 +153,8 @@ TEST_CASE("a page in the place of another is told", "[journal][damage]") {
     CHECK(readable(scratch, main, {}) == -1);
 }
 
-// What is lost with a commit is its record.
-TEST_CASE("a bit that rots in the log is told, unless only the last two commits are lost",
-          "[journal][damage]") {
+// The commit log restores the last transactions, whose corruption looks like a crash.
+TEST_CASE("a flipped bit in SQLite's log is reported or loses nothing", "[journal][damage]") {
     const Scratch scratch;
     const auto [main, log] = written(scratch, false);
     REQUIRE(readable(scratch, main, log) == commits);
@@ -154,7 +165,7 @@ TEST_CASE("a bit that rots in the log is told, unless only the last two commits 
         if (!in_header && byte % 131 != 0) continue;
         INFO("byte " << byte << " of " << log.size());
         const int found = readable(scratch, main, flipped(log, byte));
-        CHECK((found == -1 || found >= commits - 2));
+        CHECK((found == -1 || found == commits));
         if (found == -1) ++damaged;
     }
     CHECK(damaged > 50);
@@ -172,7 +183,7 @@ TEST_CASE("a header torn in the last commit is not damage", "[journal][damage]")
         const std::size_t header = log_header_bytes + frame * log_frame_bytes;
         torn.at(header + 7) = 9;                            // the end of a commit of nine pages
         torn.at(header + log_frame_header_bytes) ^= 0xFFU;  // and of the old page
-        CHECK(readable(scratch, main, torn) == commits - 1);
+        CHECK(readable(scratch, main, torn) == commits);
     }
 }
 
@@ -180,23 +191,21 @@ TEST_CASE("a header torn in the last commit is not damage", "[journal][damage]")
 TEST_CASE("a torn header among frames of the log before is not damage", "[journal][damage]") {
     const Scratch scratch;
     const auto [main, log] = written(scratch, false, 20'000);
-    CHECK(readable(scratch, main, torn_among_old(log, 2, 0, 1)) == commits - 1);
+    CHECK(readable(scratch, main, torn_among_old(log, 2, 0, 1)) == commits);
 }
 
 TEST_CASE("a torn header before frames of the log before is not damage", "[journal][damage]") {
     const Scratch scratch;
     const auto [main, log] = written(scratch, false, 20'000);
-    CHECK(readable(scratch, main, torn_among_old(log, 4, 1, 4)) == commits - 1);
+    CHECK(readable(scratch, main, torn_among_old(log, 4, 1, 4)) == commits);
 }
 
-TEST_CASE("a log that ends early, as a crash leaves it, is read up to there", "[journal][damage]") {
+TEST_CASE("the commit log restores what a short SQLite log lacks", "[journal][damage]") {
     const Scratch scratch;
     const auto [main, log] = written(scratch, false);
-    int before = 0;
     for (std::ptrdiff_t size = 0; size <= std::ssize(log); size += 1009) {
-        const int found = readable(scratch, main, Bytes(log.begin(), std::next(log.begin(), size)));
-        CHECK(found >= before);
-        before = found;
+        const Bytes start(log.begin(), std::next(log.begin(), size));
+        CHECK(readable(scratch, main, start) == commits);
     }
 }
 
@@ -222,6 +231,7 @@ TEST_CASE("a page of the log that rots while the journal is open is told", "[jou
     }
     const Effects* turns[] = {&effects};
     REQUIRE((*journal)->commit(turns));
+    REQUIRE(fold(**journal));
     std::fstream log(path + "-wal", std::ios::binary | std::ios::in | std::ios::out);
     const std::size_t bytes = content_of(path + "-wal").size();
     for (std::size_t at = log_header_bytes + 2000; at < bytes; at += log_frame_bytes) {

@@ -36,6 +36,11 @@ Result<void> commit(Journal& journal, const Effects& effects) {
     return journal.commit(turns);
 }
 
+void fold(Journal& journal) {
+    journal.begin_pass();
+    while (journal.has_chores()) REQUIRE(journal.do_chores());
+}
+
 std::string value_of(const Journal& journal, std::string_view key) {
     const auto value = journal.read(Table::values, view_of(key));
     return value ? std::string(text_of(*value)) : "(none)";
@@ -59,12 +64,8 @@ TEST_CASE("what one large commit held goes into the tables without another one",
     for (int i = 0; i < 5'000; ++i) {
         large.persist(Table::values, view_of(std::to_string(i)), view_of(value));
     }
-    {
-        const auto journal = opened(scratch);
-        REQUIRE(commit(*journal, large));
-        REQUIRE(journal->has_chores());
-    }
     const auto journal = opened(scratch);
+    REQUIRE(commit(*journal, large));
     REQUIRE(journal->has_chores());
     while (journal->has_chores()) REQUIRE(journal->do_chores());
     CHECK(value_of(*journal, "4999") == value);
@@ -241,19 +242,20 @@ TEST_CASE("a failed sync fails the commit", "[journal]") {
     disk.fail_syncs(false);
 }
 
-TEST_CASE("every commit syncs", "[journal]") {
+TEST_CASE("a commit takes exactly one sync", "[journal]") {
     FaultyDisk disk("counted");
     const Scratch scratch;
     const auto journal = opened(scratch, disk.name());
     const std::uint64_t before = disk.syncs();
     for (const char* key : {"a", "b", "c"}) REQUIRE(commit(*journal, putting(key, "v")));
-    CHECK(disk.syncs() >= before + 3);
+    CHECK(disk.syncs() == before + 3);
 }
 
 TEST_CASE("a checkpoint empties the log into the file", "[journal]") {
     const Scratch scratch;
     const auto journal = opened(scratch);
     REQUIRE(commit(*journal, putting("a", std::string(100'000, 'x'))));
+    fold(*journal);
     const std::uint64_t before = journal->file_bytes();
     REQUIRE(journal->log_pages() > 0);
     REQUIRE(journal->checkpoint());
@@ -272,9 +274,11 @@ TEST_CASE("a log that one huge commit made long gives its room back", "[journal]
         options.checkpoint_pages = 16;
         const auto journal = Journal::open(options).value();
         REQUIRE(commit(*journal, putting("huge", huge)));
+        fold(*journal);
         REQUIRE(log_bytes() > huge.size());
         REQUIRE(journal->checkpoint_if_due());
         REQUIRE(commit(*journal, putting("small", "x")));
+        fold(*journal);
         CHECK(log_bytes() < huge.size() / 10);
     }
     const auto journal = opened(scratch);

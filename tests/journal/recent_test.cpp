@@ -21,7 +21,8 @@ using Records = std::map<std::pair<Table, std::string>, std::string>;
 // A journal whose records hardly rest, and what should be in it.
 class Pair {
 public:
-    Pair(std::uint64_t seed, std::size_t recent_bytes) : rng_(seed), recent_bytes_(recent_bytes) {
+    Pair(std::uint64_t seed, std::size_t log_file_bytes)
+        : rng_(seed), log_file_bytes_(log_file_bytes) {
         open();
     }
 
@@ -70,7 +71,7 @@ private:
         journal_.reset();
         Options options;
         options.path = scratch_.file("journal.db");
-        options.recent_bytes = recent_bytes_;
+        options.log_file_bytes = log_file_bytes_;
         auto journal = Journal::open(options);
         REQUIRE(journal);
         journal_ = std::move(*journal);
@@ -106,7 +107,7 @@ private:
 
     tests::Scratch scratch_;
     Rng rng_;
-    std::size_t recent_bytes_;
+    std::size_t log_file_bytes_;
     std::unique_ptr<Journal> journal_;
     Records records_;
     int trims_ = 0;
@@ -115,10 +116,10 @@ private:
 }  // namespace
 
 TEST_CASE("a journal holds what a map would, wherever its records are", "[journal]") {
-    for (const std::size_t recent_bytes : {0U, 2'000U, 20'000U}) {
+    for (const std::size_t log_file_bytes : {0U, 2'000U, 20'000U}) {
         for (std::uint64_t seed = 1; seed <= 4; ++seed) {
-            INFO("seed " << seed << ", " << recent_bytes << " bytes");
-            Pair pair(seed, recent_bytes);
+            INFO("seed " << seed << ", " << log_file_bytes << " bytes");
+            Pair pair(seed, log_file_bytes);
             for (int i = 0; i < 150; ++i) {
                 pair.commit();
                 if (i % 5 == 0) pair.check();

@@ -177,8 +177,9 @@ TEST_CASE("a long log is folded into the main file while the node runs", "[io][j
         thread.hand(*turns.back(), i);
     }
     REQUIRE(durable(thread, 100));
-    thread.close();
-    CHECK(thread.file_bytes() > before + 5'000'000);
+    const auto has_grown = [&] { return thread.file_bytes() > before + 5'000'000; };
+    for (int i = 0; i < 6000 && !has_grown(); ++i) std::this_thread::sleep_for(10ms);
+    CHECK(has_grown());
 }
 
 }  // namespace starling::io::journal_thread_test

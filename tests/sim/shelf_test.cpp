@@ -127,7 +127,7 @@ private:
 
 TEST_CASE("the journal keeps what it told through crashes that tear its writes", "[sim][shelf]") {
     std::uint64_t torn = 0;
-    for (std::uint64_t seed = 0; seed < 40; ++seed) {
+    for (std::uint64_t seed = 0; seed < 80; ++seed) {
         INFO("seed " << seed);
         Story story(seed);
         for (int round = 0; round < 10; ++round) {
@@ -182,8 +182,8 @@ TEST_CASE("equal uses leave equal journals", "[sim][shelf]") {
     for (int i = 0; i < 20; ++i) other.commit();
     const auto bytes_of = [](const Story& story) {
         const Platter& platter = story.shelf.platter();
-        Bytes bytes(static_cast<std::size_t>(platter.size("/disk/journal.db-wal")));
-        platter.read("/disk/journal.db-wal", 0, bytes);
+        Bytes bytes(static_cast<std::size_t>(platter.size("/disk/journal.db-log0")));
+        platter.read("/disk/journal.db-log0", 0, bytes);
         return bytes;
     };
     CHECK_FALSE(bytes_of(one).empty());
@@ -232,7 +232,7 @@ TEST_CASE("what rots is not taken for what was written, and is there when it rot
         Story story(seed);
         for (int i = 0; i < 40; ++i) story.commit();
         story.crash();
-        if (!story.is_all_there_while({.rot = 500, .rot_seed = seed})) ++noticed;
+        if (!story.is_all_there_while({.rot = 2'000, .rot_seed = seed})) ++noticed;
         CHECK(story.is_all_there_while({}));
     }
     CHECK(noticed > 10);

@@ -1,0 +1,178 @@
+#include "runtime/driver/fold_thread.hpp"
+
+#include "base/limits.hpp"
+#include "node/calls/recovery.hpp"
+#include "runtime/os/thread.hpp"
+
+#include <chrono>
+#include <utility>
+
+namespace starling::io {
+namespace {
+
+// Commits that nobody reads are collected, so that this thread seldom wakes.
+constexpr std::chrono::milliseconds collects_commits{200};
+constexpr std::size_t collected_bytes_max = 64 * 1024;
+constexpr std::chrono::seconds idle_before_pass{1};
+
+tl::unexpected<Error> closed_before_backup() {
+    return failure(ErrorCode::failed, "node_closed",
+                   "the node was closed before the backup finished",
+                   "retry, or copy the data directory while the node is stopped");
+}
+
+}  // namespace
+
+FoldThread::FoldThread(journal::Journal& journal, Handlers handlers)
+    : journal_(journal), handlers_(std::move(handlers)), file_bytes_(journal.file_bytes()) {
+    journal::remove_partial_copies(journal_);
+    thread_ = start_thread("starling-fold", [this] { run(); });
+}
+
+void FoldThread::hand(journal::Commit commit) {
+    {
+        const std::scoped_lock lock(mutex_);
+        waiting_.bytes += commit.row.size();
+        waiting_.is_urgent =
+            waiting_.is_urgent || commit.is_fold_due || waiting_.bytes >= collected_bytes_max;
+        waiting_.commits.push_back(std::move(commit));
+        if (!waiting_.is_urgent && waiting_.commits.size() > 1) return;
+    }
+    changed_.notify_one();
+}
+
+void FoldThread::hand(std::vector<FetchOrder> fetches) {
+    {
+        const std::scoped_lock lock(mutex_);
+        for (FetchOrder& order : fetches) waiting_.fetches.push_back(std::move(order));
+        waiting_.is_urgent = true;
+    }
+    changed_.notify_one();
+}
+
+void FoldThread::copy_to(std::string path, OnCopied done, Bytes mark) {
+    {
+        const std::scoped_lock lock(mutex_);
+        if (!closing_) {
+            copies_.push_back({std::move(path), std::move(done), std::move(mark)});
+            changed_.notify_one();
+            return;
+        }
+    }
+    done(closed_before_backup());
+}
+
+std::vector<Fetched> FoldThread::take_fetched() {
+    const std::scoped_lock lock(mutex_);
+    return std::exchange(fetched_, {});
+}
+
+void FoldThread::close() {
+    if (!thread_.joinable()) return;
+    {
+        const std::scoped_lock lock(mutex_);
+        closing_ = true;
+    }
+    changed_.notify_one();
+    thread_.join();
+}
+
+void FoldThread::await_work(std::unique_lock<std::mutex>& lock) {
+    const auto is_urgent = [this] { return closing_ || waiting_.is_urgent || !copies_.empty(); };
+    const auto has_work = [&] { return is_urgent() || !waiting_.commits.empty(); };
+    const bool may_shrink =
+        journal_.may_free_space() && file_bytes_ >= journal::Shrinking::waste_min;
+    if (may_shrink && !changed_.wait_for(lock, idle_before_pass, has_work)) {
+        return journal_.begin_pass();
+    }
+    changed_.wait(lock, has_work);
+    changed_.wait_for(lock, collects_commits, is_urgent);
+}
+
+void FoldThread::run() {
+    for (bool is_last = false; !is_last;) {
+        std::unique_lock lock(mutex_);
+        const bool has_own_work =
+            journal_.has_chores() || !is_measured_ || shrinking_.is_due(journal_);
+        if (!has_own_work) await_work(lock);
+        Work work = std::exchange(waiting_, {});
+        const Copy* copy = copies_.empty() ? nullptr : &copies_.front();
+        is_last = closing_;
+        lock.unlock();
+        auto done = carry_out(work);
+        if (done && !is_last) done = do_chore().and_then([this] { return shrink_some(); });
+        if (!done) {
+            handlers_.on_failure(done.error());
+            break;
+        }
+        if (copy != nullptr) copy_some(*copy);
+    }
+    copying_.reset();
+    shrinking_.stop();
+    std::unique_lock lock(mutex_);
+    closing_ = true;  // I2
+    const std::deque<Copy> left = std::exchange(copies_, {});
+    lock.unlock();
+    for (const Copy& copy : left) copy.done(closed_before_backup());
+}
+
+Result<void> FoldThread::carry_out(Work& work) {
+    for (journal::Commit& commit : work.commits) journal_.apply(std::move(commit));
+    for (const FetchOrder& order : work.fetches) {
+        auto entries = journal_.range(order.table, order.first, order.last, limits::fetch_bytes);
+        if (!entries) return tl::unexpected<Error>(std::move(entries.error()));
+        Fetched fetched{order.tag, {}};
+        for (journal::Entry& entry : *entries) {
+            fetched.records.push_back({std::move(entry.key), std::move(entry.value)});
+        }
+        const std::scoped_lock lock(mutex_);
+        fetched_.push_back(std::move(fetched));
+    }
+    if (!work.fetches.empty()) handlers_.on_fetched();
+    return {};
+}
+
+Result<void> FoldThread::do_chore() {
+    if (!journal_.has_chores()) return {};
+    is_measured_ = false;
+    auto done = journal_.do_chores().map(handlers_.on_chore).and_then([this] {
+        return journal_.checkpoint_if_due();
+    });
+    file_bytes_ = journal_.file_bytes();
+    return done;
+}
+
+Result<void> FoldThread::shrink_some() {
+    if (!is_measured_ && !journal_.has_chores()) {
+        if (auto measured = journal_.measure(); !measured) return measured;
+        is_measured_ = true;
+    }
+    if (copying_ || !shrinking_.is_due(journal_)) return {};
+    auto done = shrinking_.step(journal_);
+    if (done) file_bytes_ = journal_.file_bytes();
+    return done;
+}
+
+void FoldThread::copy_some(const Copy& copy) {
+    if (!copying_) {
+        shrinking_.stop();
+        auto begun = journal_.begin_backup(copy.path);
+        if (!begun) return end_copy(tl::unexpected<Error>(std::move(begun.error())));
+        copying_ = std::move(*begun);
+        if (!copy.mark.empty()) copying_->add_mark(view_of(node::backup_mark_key), copy.mark);
+    }
+    const auto done = copying_->step();
+    if (done && !*done) return;
+    copying_.reset();
+    end_copy(done ? Result<void>() : tl::unexpected<Error>(done.error()));
+}
+
+void FoldThread::end_copy(const Result<void>& result) {
+    std::unique_lock lock(mutex_);
+    const Copy copy = std::move(copies_.front());
+    copies_.pop_front();
+    lock.unlock();
+    copy.done(result);
+}
+
+}  // namespace starling::io
