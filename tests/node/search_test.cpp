@@ -218,6 +218,25 @@ TEST_CASE("search: exact search equals a plain scan, with filters, prefixes and 
     }
 }
 
+TEST_CASE("search: exact search looks beyond its shortlist for ties and for unreadable keys") {
+    Rng rng(9);
+    Indexed all({.prefix = "m/", .dimensions = 8});
+    const NearestKeys::Query query{"m/", random_vector(rng, 8), 5};
+    const auto check = [&] {
+        NearestKeys search(all.index, query);
+        CHECK(all.finish(search) == all.expected(query));
+    };
+    for (int i = 0; i < 2000; ++i) all.put("m/" + std::to_string(i), random_vector(rng, 8));
+    check();
+    CHECK(all.reads < 100);
+    for (int i = 1000; i > 0; --i) all.put("m/tie/" + std::to_string(i), query.vector);
+    check();
+    // These keys stay in the index, as expired ones do.
+    std::erase_if(all.stored, [](const auto& each) { return each.first.starts_with("m/tie/"); });
+    std::erase_if(all.vectors, [](const auto& each) { return each.first.starts_with("m/tie/"); });
+    check();
+}
+
 TEST_CASE(
     "search: keys that are deleted or changed during a search are not returned as they were") {
     Rng rng(5);

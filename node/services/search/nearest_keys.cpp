@@ -14,6 +14,10 @@ namespace {
 // bound. An approximate search allows for so many standard deviations.
 constexpr double approximate_deviations = 3;
 
+constexpr std::size_t shortlist_spare_rows = 256;  // beyond twice k
+constexpr std::uint32_t rows_prefetched = 8;
+constexpr double no_bound = -std::numeric_limits<double>::infinity();
+
 std::size_t unlinked_max(const VectorIndex& index) {
     return std::min<std::size_t>(index.keys().size() / 2, 20'000);
 }
@@ -25,6 +29,7 @@ NearestKeys::NearestKeys(const VectorIndex& index, Query query)
     // The graph cannot filter, and is of little use while it lacks many rows.
     query_.exact = query_.exact || query_.where || query_.prefix != index.rule().prefix ||
                    index.graph() == nullptr || index.unlinked().size() > unlinked_max(index);
+    keeps_all_ = query_.where.has_value();
     begin();
 }
 
@@ -33,6 +38,8 @@ void NearestKeys::begin() {
     next_row_ = 0;
     next_key_ = query_.prefix;
     caution_ = 1;
+    candidates_.clear();
+    dropped_bound_ = no_bound;
     if (query_.exact) return;
     unlinked_.assign(index_.unlinked().begin(), index_.unlinked().end());
     const VectorRule& rule = index_.rule();
@@ -49,8 +56,27 @@ double NearestKeys::consider(std::uint32_t row) {
     if (index_.key_at(row) == nullptr) return std::numeric_limits<double>::infinity();
     const double bound =
         index_.sketcher().score_bound(index_.sketch_at(row), sketch_.data(), caution_);
-    candidates_.emplace(bound, row);
+    if (bound <= dropped_bound_) return bound;
+    candidates_.emplace_back(bound, row);
+    std::ranges::push_heap(candidates_);
+    if (!keeps_all_) shorten_candidates();
     return bound;
+}
+
+void NearestKeys::shorten_candidates() {
+    const std::size_t kept = 2 * query_.k + shortlist_spare_rows;
+    if (candidates_.size() < 2 * kept) return;
+    const auto first_dropped = std::next(candidates_.begin(), static_cast<std::ptrdiff_t>(kept));
+    std::ranges::nth_element(candidates_, first_dropped, std::greater());
+    dropped_bound_ = first_dropped->first;
+    candidates_.resize(kept);
+    std::ranges::make_heap(candidates_);
+}
+
+bool NearestKeys::has_found_all() const {
+    if (best_.size() < query_.k) return query_.exact && dropped_bound_ == no_bound;
+    const double last = best_.rbegin()->score;
+    return dropped_bound_ < last && (query_.exact || worst_proposal_ < last);
 }
 
 bool NearestKeys::scan(SearchBudget& budget) {
@@ -63,6 +89,9 @@ bool NearestKeys::scan(SearchBudget& budget) {
     } else if (query_.prefix == index_.rule().prefix) {
         for (; next_row_ < index_.rows(); ++next_row_) {
             if (!budget.spend(cost)) return false;
+            if (next_row_ + rows_prefetched < index_.rows()) {
+                index_.sketcher().prefetch(index_.sketch_at(next_row_ + rows_prefetched));
+            }
             consider(next_row_);
         }
     } else {
@@ -96,10 +125,11 @@ void NearestKeys::add(Scored scored) {
 
 bool NearestKeys::score_candidates(const Read& read, SearchBudget& budget) {
     while (!candidates_.empty()) {
-        const auto [bound, row] = candidates_.top();
+        const auto [bound, row] = candidates_.front();
         if (best_.size() == query_.k && bound < best_.rbegin()->score) break;
         if (!budget.spend(2000)) return false;
-        candidates_.pop();
+        std::ranges::pop_heap(candidates_);
+        candidates_.pop_back();
         const std::string* key = index_.key_at(row);
         if (key == nullptr || !key->starts_with(query_.prefix)) continue;  // the row was reused
         const Bytes stored = read(*key);
@@ -128,9 +158,8 @@ std::optional<std::vector<NearestKeys::Scored>> NearestKeys::step(const Read& re
         is_scanned_ = is_scanned_ || scan(budget);
         if (!is_scanned_ || !score_candidates(read, budget)) return std::nullopt;
         if (has_old_scores && !confirm_best(read)) continue;
-        if (query_.exact || (best_.size() == query_.k && worst_proposal_ < best_.rbegin()->score)) {
-            return std::vector<Scored>(best_.begin(), best_.end());
-        }
+        if (has_found_all()) return std::vector<Scored>(best_.begin(), best_.end());
+        keeps_all_ = keeps_all_ || query_.exact;
         query_.exact = true;
         has_old_scores = false;
         best_.clear();

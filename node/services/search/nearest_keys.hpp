@@ -2,7 +2,8 @@
 //
 //   sketches ──scan──> rows, highest bound first ──read, filter, score──> the best k
 //
-// It ends when the next bound is below the k-th score, so an exact search misses nothing. An
+// It ends when the next bound is below the k-th score, so an exact search misses nothing. A scan
+// keeps only a shortlist of the highest bounds, and is repeated in full if that is too short. An
 // approximate search scans only the rows that the graph proposes and those that it still lacks.
 // It starts again as an exact one if they give fewer than k hits, or if even the worst proposal
 // might be a hit: then the sketches are too coarse to rank these vectors, and so is the graph.
@@ -19,7 +20,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <queue>
 #include <set>
 #include <string>
 #include <utility>
@@ -72,6 +72,8 @@ public:
 private:
     void begin();
     double consider(std::uint32_t row);  // returns its bound; infinity if the row is free
+    void shorten_candidates();
+    [[nodiscard]] bool has_found_all() const;
     [[nodiscard]] bool scan(SearchBudget& budget);
     [[nodiscard]] bool score_candidates(const Read& read, SearchBudget& budget);
     [[nodiscard]] std::optional<double> score_of(const Bytes& stored) const;
@@ -88,9 +90,11 @@ private:
     // Copied, because the graph may take these rows over between two steps.
     std::vector<std::uint32_t> unlinked_;
     std::string next_key_;  // if the prefix is longer than that of the index
-    std::priority_queue<std::pair<double, std::uint32_t>> candidates_;  // bound, row
-    std::set<Scored> best_;                                             // at most k
-    std::set<Scored> spare_;  // they move up if one of the best changes meanwhile
+    std::vector<std::pair<double, std::uint32_t>> candidates_;  // a heap of bound and row
+    bool keeps_all_ = false;                                    // or only a shortlist
+    double dropped_bound_ = 0;  // the highest bound among the rows that are not on the shortlist
+    std::set<Scored> best_;     // at most k
+    std::set<Scored> spare_;    // they move up if one of the best changes meanwhile
 };
 
 }  // namespace starling::node

@@ -117,10 +117,14 @@ double Sketcher::score_bound(const std::uint8_t* a, const std::uint8_t* b, doubl
     return -std::sqrt(std::max(0.0, squares - 2 * dot));
 }
 
+void Sketcher::prefetch(const std::uint8_t* sketch) const {
+    for (std::size_t at = 0; at < sketch_bytes(); at += sketch_line_bytes) {
+        __builtin_prefetch(sketch + at);
+    }
+}
+
 double Sketcher::distance(const std::uint8_t* a, const std::uint8_t* b) const {
-    // A walk through the graph jumps between sketches, so all of `b` is requested at once.
-    for (std::size_t at = 0; at < sketch_bytes(); at += sketch_line_bytes)
-        __builtin_prefetch(b + at);
+    prefetch(b);  // a walk through the graph jumps between sketches
     const SketchHead x = head_of_sketch(a);
     const SketchHead y = head_of_sketch(b);
     const double dot = x.scale * y.scale * dot_of_sketches(a, b, sketch_bytes());

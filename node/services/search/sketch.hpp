@@ -38,6 +38,9 @@ struct Sketcher {
     [[nodiscard]] double score_bound(const std::uint8_t* a, const std::uint8_t* b,
                                      double caution = 1) const;
 
+    // Starts to load the sketch into the CPU's cache.
+    void prefetch(const std::uint8_t* sketch) const;
+
     // An estimate that is lower for more similar vectors.
     [[nodiscard]] double distance(const std::uint8_t* a, const std::uint8_t* b) const;
 };
