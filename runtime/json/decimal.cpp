@@ -71,4 +71,19 @@ bool is_shortest(double value, std::string_view text) {
     return error == std::errc{} && decimal_of({buffer.data(), end}) == decimal_of(text);
 }
 
+std::optional<LeadingDouble> leading_shortest_double(std::string_view text) {
+    double value = 0;
+    const auto read = std::from_chars(text.data(), text.data() + text.size(), value);
+    const std::string_view written(text.data(), read.ptr);
+    if (read.ec != std::errc{} || written.find('.') == std::string_view::npos) return std::nullopt;
+    const bool is_fixed = written.find('e') == std::string_view::npos;
+    std::array<char, 32> buffer{};
+    const auto [end, error] =
+        std::to_chars(buffer.data(), buffer.data() + buffer.size(), value,
+                      is_fixed ? std::chars_format::fixed : std::chars_format::scientific);
+    if (error != std::errc{} || std::string_view(buffer.data(), end) != written)
+        return std::nullopt;
+    return LeadingDouble{value, written.size()};
+}
+
 }  // namespace starling::io

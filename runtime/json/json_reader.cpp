@@ -15,7 +15,8 @@ namespace {
 
 constexpr std::size_t levels_max = 64;  // a value has 15, each takes up to 3 in a $map
 
-// Goes through a text and tells how far it came: the library places only its own errors.
+// An iterator whose position the Builder shares: the library places only its own errors, and the
+// Builder reads some parts of the text itself.
 class Tracked {
 public:
     using iterator_category = std::input_iterator_tag;
@@ -24,26 +25,21 @@ public:
     using pointer = const char*;
     using reference = const char&;
 
-    Tracked(const char* next, const char** reached) : next_(next), reached_(reached) {}
+    explicit Tracked(const char** position) : position_(position) {}
 
-    reference operator*() const { return *next_; }
+    reference operator*() const { return **position_; }
 
     Tracked& operator++() {
-        *reached_ = ++next_;
+        ++*position_;
         return *this;
     }
 
-    Tracked operator++(int) {
-        const Tracked before = *this;
-        ++*this;
-        return before;
+    friend bool operator==(const Tracked& a, const Tracked& b) {
+        return *a.position_ == *b.position_;
     }
 
-    friend bool operator==(const Tracked& a, const Tracked& b) { return a.next_ == b.next_; }
-
 private:
-    const char* next_;
-    const char** reached_;
+    const char** position_;
 };
 
 // The reason without what the library puts around it: "invalid literal; expected string literal".
@@ -64,9 +60,10 @@ public:
     explicit Builder(std::string_view text) : text_(text), reached_(text.data()) {}
 
     [[nodiscard]] Result<Value> build() {
-        const Tracked first(text_.data(), &reached_);
-        const Tracked last(text_.data() + text_.size(), &reached_);
-        if (nlohmann::json::sax_parse(first, last, this)) return std::move(root_);
+        const char* end = text_.data() + text_.size();
+        if (nlohmann::json::sax_parse(Tracked(&reached_), Tracked(&end), this)) {
+            return std::move(root_);
+        }
         return tl::unexpected(std::move(error_));
     }
 
@@ -88,7 +85,10 @@ public:
         // Most writers print the shortest form, and it is the quickest to check.
         const bool is_exact = is_shortest(value, written) || is_held(value, written) ||
                               nlohmann::json(value).dump() == written;
-        return is_exact ? add(value) : refuse(written);
+        if (!is_exact) return refuse(written);
+        add(value);
+        add_following_doubles();
+        return true;
     }
 
     bool string(string_t& value) override { return add(std::move(value)); }
@@ -125,7 +125,8 @@ public:
                      const nlohmann::detail::exception& error) override {
         constexpr int number_overflow = 406;
         if (error.id == number_overflow) return refuse(token);
-        return malformed(reason_in(error.what()), std::max<std::size_t>(position, 1) - 1);
+        return malformed(reason_in(error.what()),
+                         std::max<std::size_t>(position, 1) - 1 + skipped_);
     }
 
 private:
@@ -144,6 +145,22 @@ private:
                               place_text(text_, std::min(offset, text_.size())), why),
                   "check quotes, commas and brackets", Changed::no};
         return false;
+    }
+
+    // The library is four times slower at the long lists of an embedding. It has read one character
+    // past its number. If that is a comma, it stands for the one after the last double added here.
+    void add_following_doubles() {
+        auto* list = frames_.empty() ? nullptr : std::get_if<Value::List>(&frames_.back().open);
+        if (list == nullptr || text_[offset() - 1] != ',') return;
+        for (;;) {
+            const std::string_view rest = text_.substr(offset());
+            const std::size_t start = std::min(rest.find_first_not_of(" \n"), rest.size());
+            const auto number = leading_shortest_double(rest.substr(start));
+            if (!number || !rest.substr(start + number->length).starts_with(',')) return;
+            list->emplace_back(number->value);
+            reached_ += start + number->length + 1;
+            skipped_ += start + number->length + 1;
+        }
     }
 
     // An integer beyond 64 bits, which is how JavaScript writes doubles below 1e21. It becomes a
@@ -197,7 +214,8 @@ private:
     }
 
     std::string_view text_;
-    const char* reached_;  // how far the library has read
+    const char* reached_;      // how far the library has read
+    std::size_t skipped_ = 0;  // characters that the library did not see
     Value root_;
     std::vector<Frame> frames_;
     Error error_;

@@ -130,5 +130,28 @@ TEST_CASE("a text that is no JSON, and a number that nothing holds, are refused 
     CHECK(large.error().name == "number_inexact");
 }
 
+TEST_CASE("a number in a list of doubles is read as it is anywhere else", "[api][value]") {
+    const std::string number =
+        GENERATE(as<std::string>(), "0.1", "-0.25", "1.5e-07", "1.5E+3", "1.50", "2.0", "-0.0", "7",
+                 "5e-324", "0.30000000000000004", "0.10000000000000000001", "1.5e999", ".5", "5.",
+                 "01.5", "+1.5", "1.5x", "nan", "inf", "0x1.8p1", "", "[1.5, 2.5]", "\"1.5\"");
+    INFO(number);
+    const auto listed = Value::from_json("[0.5, 1.5, " + number + ", 2.5, 3.5]");
+    const auto alone = Value::from_json("[1,   null," + number + ", 2.5, 3.5]");
+    REQUIRE(listed.has_value() == alone.has_value());
+    if (!listed) {
+        CHECK(listed.error().message == alone.error().message);
+        return;
+    }
+    CHECK(listed->json() == Value(Value::List{0.5, 1.5, (*alone)[2], 2.5, 3.5}).json());
+}
+
+TEST_CASE("a list of doubles must end properly", "[api][value]") {
+    for (const char* text :
+         {"[0.5,1.5,]", "[0.5,1.5,", "[0.5,1.5", "0.5,1.5,2.5", "{\"a\":0.5,1.5,"}) {
+        CHECK_FALSE(Value::from_json(text));
+    }
+}
+
 }  // namespace
 }  // namespace starling::value_test
