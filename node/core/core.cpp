@@ -137,7 +137,8 @@ NodeFacts NodeCore::Parts::facts(BootTime now) const {
             health,
             the<StateService>().as_of(now),
             store.log_bytes(),
-            setup.history_bytes};
+            setup.history_bytes,
+            ready && withholds_vote()};
 }
 
 void NodeCore::Parts::settle_voters(Moment now, Effects& out) {

@@ -160,13 +160,13 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     gossip.on_tick(now, input, out);
     settle(now, out);
     check_ready(now, out);
+    look_for_vouchers(now);
     const bool due = are_services_due(now.boot_time);
     if (due) tick_services(now, out);
     if (due) retire_origins(now, out);
     store.seal(out);
     if (due) tell_even(now.boot_time, out);
     members.on_tick(turn(now, out));
-    look_for_vouchers(now);
     marks.on_tick(setup.key, links.linked(), now, out);
     want_receivers(now, out);
     links.on_tick(now, out);

@@ -80,8 +80,11 @@ struct NodeCore::Parts final : AddressBook {
     // Readiness for operators and probes: a mesh that needs a recovery is not ready.
     [[nodiscard]] bool seems_ready() const {
         return ready && !the<RecoveryService>().is_pending() &&
-               !quorum.registers().needs_recovery();
+               !quorum.registers().needs_recovery() && !withholds_vote();
     }
+
+    // A voter that has just started does not vote until its peers have ruled out a disk rollback.
+    [[nodiscard]] bool withholds_vote() const;
 
     // Carries the news of every core to the others, after each step.
     void settle(Moment now, Effects& out);

@@ -48,6 +48,13 @@ void NodeCore::Parts::look_for_vouchers(Moment now) {
                          await_one_of(quorum.registers().voter_nodes()) ||
                          !gossip.joined(now.boot_time);
     marks.look(!is_open, now);
+    if (marks.is_vouched_for()) touch();  // callers may be waiting for the node to be ready
+}
+
+bool NodeCore::Parts::withholds_vote() const {
+    if (marks.is_vouched_for()) return false;
+    const auto& voters = quorum.registers().voter_nodes();
+    return std::ranges::find(voters, self()) != voters.end();
 }
 
 }  // namespace starling::node

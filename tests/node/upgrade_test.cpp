@@ -67,6 +67,19 @@ TEST_CASE("a finish changes nothing if no member supports a higher level", "[nod
     CHECK(mesh.traced(Event::level_raised) == 0);
 }
 
+TEST_CASE("a restarted voter is ready only when it votes again", "[node][upgrade]") {
+    Upgrading mesh(0);
+    mesh.drops = [](std::size_t from, std::size_t, Kind kind) {
+        return from == 1 && kind == Kind::recalled;
+    };
+    REQUIRE(mesh.runs(3, new_release));
+    CHECK(mesh.node(3).ready());
+    REQUIRE(mesh.runs(0, new_release));
+    CHECK_FALSE(mesh.node(0).ready());
+    mesh.run(limits::recalled_within);
+    CHECK(mesh.node(0).ready());
+}
+
 TEST_CASE("a node that is not upgraded blocks the finish and new requests", "[node][upgrade]") {
     Upgrading mesh(3);
     for (const std::size_t index : {0U, 3U}) {

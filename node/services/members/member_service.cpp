@@ -59,12 +59,18 @@ Error certificate_malformed() {
             "create one with starling mesh admit", Changed::no};
 }
 
-Error not_ready(const gossip::Gossip& gossip, const quorum::Registers& registers) {
+Error not_ready(const NodeFacts& facts, const gossip::Gossip& gossip,
+                const quorum::Registers& registers) {
     if (registers.needs_recovery()) {
         return {ErrorCode::overloaded, "not_ready",
                 "the mesh has no quorum, because too many voters lost or restored their disks",
                 "run starling mesh recover, unless this node is already recovering the mesh",
                 Changed::no};
+    }
+    if (facts.lacks_only_vote) {
+        return {ErrorCode::overloaded, "not_ready",
+                "this voter has just started, and does not vote until its peers have responded",
+                "wait again; it takes at most 6 s", Changed::no};
     }
     if (gossip.is_unreached()) {
         return {ErrorCode::overloaded, "not_ready",
@@ -254,7 +260,7 @@ void MemberService::tell_ready(const NodeFacts& facts, const Turn& turn) {
         if (facts.ready)
             turn.out.answer(call, Ok{status(facts, turn)});
         else
-            turn.out.answer(call, Failed{not_ready(gossip_, registers_)});
+            turn.out.answer(call, Failed{not_ready(facts, gossip_, registers_)});
         wait = waiting_.erase(wait);
     }
 }

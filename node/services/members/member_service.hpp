@@ -30,6 +30,7 @@ struct NodeFacts {
     std::optional<Duration> as_of;  // StateService::as_of()
     std::uint64_t history_bytes = 0;
     std::uint64_t history_limit = 0;
+    bool lacks_only_vote = false;  // it has the state, but does not vote yet
 };
 
 class MemberService {
