@@ -20,7 +20,7 @@ public:
 
     // NOLINTNEXTLINE(misc-no-recursion): `depth` bounds it
     bool item(std::size_t depth) {
-        if (in_.empty() || depth >= limits::codec_depth) return false;
+        if (was_cut_short_ || in_.empty() || depth >= limits::codec_depth) return false;
         const auto tag = static_cast<unsigned>(number(1));
         if (tag < 0x80 || tag >= 0xe0) return integer(static_cast<std::int8_t>(tag));
         if (tag < 0x90) return map(tag - 0x80, depth);
