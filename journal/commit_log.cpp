@@ -21,7 +21,7 @@ constexpr std::size_t frame_number_at = 16;
 constexpr std::size_t frame_length_at = 24;
 constexpr std::size_t frame_head_bytes = 32;
 constexpr std::uint64_t growths_per_file = 16;
-constexpr std::uint64_t file_lengths_max = 4;  // times its usual length
+constexpr std::uint64_t file_lengths_max = 8;  // times its usual length
 
 std::uint64_t frame_sum(ByteView head, ByteView row, std::uint64_t salt) {
     return short_hash(row, short_hash(head.subspan(frame_number_at, 16), salt));
@@ -134,7 +134,7 @@ Result<Commit> CommitLog::append(Bytes row) {
     if (end_ > options_.log_file_bytes && is_other_free) {
         std::swap(files_[0], files_[1]);
         newest_in_other_ = newest_;
-        end_ = 0;
+        end_of_other_ = std::exchange(end_, 0);
     }
     ++newest_;
     int code = write_frame(row);
@@ -146,8 +146,9 @@ Result<Commit> CommitLog::append(Bytes row) {
 int CommitLog::write_frame(ByteView row) {
     LogFile& file = *files_[0];
     int code = SQLITE_OK;
-    if (end_ == 0 && file.size() > 2 * options_.log_file_bytes) {
-        code = file.truncate(options_.log_file_bytes);  // a large commit had made it long
+    if (end_ == 0 &&
+        file.size() > 2 * std::max<std::uint64_t>(end_of_other_, options_.log_file_bytes)) {
+        code = file.truncate(options_.log_file_bytes);  // a burst had made it long
     }
     frame_.resize(frame_head_bytes);
     const std::span<std::uint8_t> head(frame_);

@@ -9,8 +9,8 @@
 // Invariants:
 //   I1  A commit is synced before the next one begins, so a crash can tear only the last one.
 //   I2  A commit is overwritten only after release() has named its number.
-//   I3  read_commits() gives every commit after the folded ones, or an error. Only corruption of the
-//       last commit can go unnoticed, because it looks like a crash.
+//   I3  read_commits() gives every commit after the folded ones, or an error. Only corruption of
+//       the last commit can go unnoticed, because it looks like a crash.
 //
 // Errors: journal_damaged, journal_failed. One thread appends; any thread may call release().
 #pragma once
@@ -92,6 +92,7 @@ private:
     std::array<std::unique_ptr<LogFile>, 2> files_;  // the first one receives commits
     std::uint64_t salt_ = 0;
     std::uint64_t end_ = 0;  // of the frames in the first file
+    std::uint64_t end_of_other_ = 0;
     std::uint64_t newest_ = 0;
     std::uint64_t newest_in_other_ = 0;
     std::atomic<std::uint64_t> released_{0};

@@ -89,7 +89,14 @@ public:
         return recent_.has_pass() || recent_.passed() < fold_due_ || !trims_.empty();
     }
 
-    // Does some of that, in one transaction.
+    // Whether the chores may wait for more records, which makes a pass cheaper for each of them.
+    [[nodiscard]] bool may_defer_chores() const {
+        return !recent_.has_pass() && recent_.bytes() < 3 * options_.log_file_bytes;
+    }
+
+    [[nodiscard]] bool has_pass() const { return recent_.has_pass(); }
+
+    // Does some of the chores, in one transaction.
     [[nodiscard]] Result<void> do_chores();
 
     // Moves what the write-ahead log holds into the main file.  When that is due and a huge commit

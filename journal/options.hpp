@@ -27,9 +27,9 @@ struct Options {
     std::string path;
     std::string vfs;  // name of a registered SQLite VFS; empty: the system's own
     std::uint64_t (*free_bytes)(const std::string& path) = free_bytes_at;  // of that VFS
-    // A checkpoint is due when the write-ahead log holds as many: 8 MiB, so that it takes some
-    // milliseconds and a start reads no more than that.
-    std::uint64_t checkpoint_pages = 2048;
+    // A checkpoint is due when the write-ahead log holds as many: 2 MiB, because the commits
+    // of all nodes on this disk wait while it syncs.
+    std::uint64_t checkpoint_pages = 512;
     // Commits are folded into the tables when a file of the commit log holds as many bytes. With
     // 4 MiB, most records share pages, and all of them take little memory.
     std::size_t log_file_bytes = 4U * 1024 * 1024;

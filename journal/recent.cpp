@@ -11,6 +11,7 @@ namespace starling::journal {
 void Recent::add(std::uint64_t number, Bytes row, std::deque<Trim>& trims) {
     STARLING_ASSERT(number > newest_);
     newest_ = number;
+    bytes_ += row.size();
     rows_.push_back({number, std::move(row)});
     // Many tables are logs, whose next key belongs right after the last one.
     std::array<Records::iterator, 256> hints;
@@ -46,7 +47,9 @@ void Recent::begin_pass() {
 
 void Recent::end_pass() {
     passed_ = through_;
-    while (!rows_.empty() && rows_.front().number <= passed_) rows_.pop_front();
+    for (; !rows_.empty() && rows_.front().number <= passed_; rows_.pop_front()) {
+        bytes_ -= rows_.front().bytes.size();
+    }
 }
 
 }  // namespace starling::journal

@@ -71,6 +71,9 @@ public:
 
     [[nodiscard]] std::uint64_t newest() const { return newest_; }
 
+    // The size of the rows that are still needed.
+    [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
     // The last row of the last complete pass.
     [[nodiscard]] std::uint64_t passed() const { return passed_; }
 
@@ -107,6 +110,7 @@ private:
     void end_pass();
 
     std::deque<Row> rows_;  // records point into them
+    std::size_t bytes_ = 0;
     Records records_;
     std::uint64_t newest_ = 0;
     std::uint64_t through_ = 0;  // the last row of the pass

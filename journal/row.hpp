@@ -1,6 +1,6 @@
 // A row is the records of one commit, in the order in which they were stored.
 //
-//   record   table: 1 byte   kind: 1 byte   key length: 4 bytes   value length: 4 bytes   key  value
+//   record   table, kind: 1 byte each   key length, value length: 4 bytes each   key   value
 //
 // Pure functions, thread safe.
 #pragma once

@@ -40,7 +40,8 @@ target_sources(starling_runtime PRIVATE
   driver/backups.cpp
   driver/driver.cpp
   driver/driver_loop.cpp
-  driver/fold_thread.cpp
+  driver/event_tail.cpp
+    driver/fold_thread.cpp
   driver/journal_thread.cpp
   driver/log_record.cpp
   driver/startup.cpp

@@ -32,10 +32,11 @@ bool inside_handler() {
 
 void Inbox::post(Task task) {
     if (is_in_child()) return;
-    const std::scoped_lock held(lock_);
+    std::unique_lock held(lock_);
     if (discarded_) return;
     tasks_.push_back(std::move(task));
     show();
+    held.unlock();  // or the woken thread would wait for the lock
     changed_.notify_all();
 }
 
@@ -48,14 +49,21 @@ void Inbox::deliver(Item item) {
     changed_.notify_all();
 }
 
+int Inbox::fd() {
+    if (is_in_child()) return wake_.fd();
+    const std::scoped_lock held(lock_);
+    has_given_fd_ = true;
+    show();
+    return wake_.fd();
+}
+
 void Inbox::show() {
-    const bool something = !tasks_.empty() || !items_.empty();
-    if (something == shown_) return;
-    if (something)
-        wake_.ring();
-    else
+    if (!has_given_fd_) return;
+    if (tasks_.empty() && items_.empty()) {
         wake_.quiet();
-    shown_ = something;
+    } else {
+        wake_.ring();
+    }
 }
 
 template <class Due>

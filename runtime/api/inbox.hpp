@@ -4,7 +4,7 @@
 //   driver thread ──post, deliver──> queues ──poll(), next_event()──> the program's threads
 //
 // Invariants:
-//   I1  The descriptor is readable exactly while a queue holds something.
+//   I1  Once fd() was called, the descriptor is readable exactly while a queue holds something.
 //   I2  Nothing of the program runs while the lock is held.
 //   I3  A task that throws ends run() with its exception; those behind it stay due.
 //   I4  stop() ends one wait: that which is under way, or else the next one.
@@ -61,7 +61,7 @@ public:
 
     [[nodiscard]] bool is_in_child() const { return birthplace_.is_left(); }
 
-    [[nodiscard]] int fd() const { return wake_.fd(); }
+    [[nodiscard]] int fd();
 
 private:
     void show();  // keeps I1; the lock is held
@@ -79,7 +79,7 @@ private:
     bool closed_ = false;
     bool discarded_ = false;
     io::Birthplace birthplace_;
-    bool shown_ = false;
+    bool has_given_fd_ = false;
     io::Wake wake_;
 };
 

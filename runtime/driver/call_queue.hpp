@@ -40,12 +40,13 @@ class CallQueue {
 public:
     // A zero id: closed, or too many wait.
     [[nodiscard]] CallId post(Bytes request, AnswerSink sink) {
-        const std::scoped_lock lock(mutex_);
+        std::unique_lock lock(mutex_);
         if (closed_ || calls_.size() >= calls_waiting_max) return {};
         const CallId id{++last_id_};
         calls_.push_back({id, std::move(request)});
         sinks_.emplace(id, std::make_shared<const AnswerSink>(std::move(sink)));
-        if (calls_.size() == 1) wake_.ring();
+        lock.unlock();
+        wake_.ring();
         return id;
     }
 
@@ -53,7 +54,7 @@ public:
         const std::scoped_lock lock(mutex_);
         if (closed_) return;
         calls_.push_back({id, {}, true});
-        if (calls_.size() == 1) wake_.ring();
+        wake_.ring();
     }
 
     // Everything that waits; quietens the descriptor.

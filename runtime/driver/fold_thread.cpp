@@ -14,6 +14,7 @@ namespace {
 constexpr std::chrono::milliseconds collects_commits{200};
 constexpr std::size_t collected_bytes_max = 64 * 1024;
 constexpr std::chrono::seconds idle_before_pass{1};
+constexpr std::chrono::seconds rest_after_pass{1};
 
 tl::unexpected<Error> closed_before_backup() {
     return failure(ErrorCode::failed, "node_closed",
@@ -33,21 +34,34 @@ void FoldThread::hand(journal::Commit commit) {
     {
         const std::scoped_lock lock(mutex_);
         waiting_.bytes += commit.row.size();
-        waiting_.is_urgent =
-            waiting_.is_urgent || commit.is_fold_due || waiting_.bytes >= collected_bytes_max;
+        waiting_.is_urgent = waiting_.is_urgent || waiting_.bytes >= collected_bytes_max;
         waiting_.commits.push_back(std::move(commit));
         if (!waiting_.is_urgent && waiting_.commits.size() > 1) return;
     }
     changed_.notify_one();
 }
 
-void FoldThread::hand(std::vector<FetchOrder> fetches) {
+void FoldThread::hand(FetchOrder order) {
     {
         const std::scoped_lock lock(mutex_);
-        for (FetchOrder& order : fetches) waiting_.fetches.push_back(std::move(order));
+        waiting_.fetches.emplace_back(std::move(order));
         waiting_.is_urgent = true;
+        ++unanswered_;
     }
     changed_.notify_one();
+}
+
+void FoldThread::add_fetched(Fetched fetched) {
+    std::unique_lock lock(mutex_);
+    if (unanswered_ > 0) {
+        waiting_.fetches.emplace_back(std::move(fetched));
+        waiting_.is_urgent = true;
+        ++unanswered_;
+        return;
+    }
+    fetched_.push_back(std::move(fetched));
+    lock.unlock();
+    handlers_.on_fetched();
 }
 
 void FoldThread::copy_to(std::string path, OnCopied done, Bytes mark) {
@@ -77,9 +91,18 @@ void FoldThread::close() {
     thread_.join();
 }
 
+bool FoldThread::is_chore_due() const {
+    if (!journal_.has_chores()) return false;
+    return !journal_.may_defer_chores() || std::chrono::steady_clock::now() >= rests_until_;
+}
+
 void FoldThread::await_work(std::unique_lock<std::mutex>& lock) {
     const auto is_urgent = [this] { return closing_ || waiting_.is_urgent || !copies_.empty(); };
     const auto has_work = [&] { return is_urgent() || !waiting_.commits.empty(); };
+    if (journal_.has_chores()) {
+        changed_.wait_until(lock, rests_until_, is_urgent);
+        return;
+    }
     const bool may_shrink =
         journal_.may_free_space() && file_bytes_ >= journal::Shrinking::waste_min;
     if (may_shrink && !changed_.wait_for(lock, idle_before_pass, has_work)) {
@@ -92,8 +115,8 @@ void FoldThread::await_work(std::unique_lock<std::mutex>& lock) {
 void FoldThread::run() {
     for (bool is_last = false; !is_last;) {
         std::unique_lock lock(mutex_);
-        const bool has_own_work =
-            journal_.has_chores() || !is_measured_ || shrinking_.is_due(journal_);
+        const bool may_measure = !is_measured_ && !journal_.has_chores();
+        const bool has_own_work = is_chore_due() || may_measure || shrinking_.is_due(journal_);
         if (!has_own_work) await_work(lock);
         Work work = std::exchange(waiting_, {});
         const Copy* copy = copies_.empty() ? nullptr : &copies_.front();
@@ -118,26 +141,36 @@ void FoldThread::run() {
 
 Result<void> FoldThread::carry_out(Work& work) {
     for (journal::Commit& commit : work.commits) journal_.apply(std::move(commit));
-    for (const FetchOrder& order : work.fetches) {
-        auto entries = journal_.range(order.table, order.first, order.last, limits::fetch_bytes);
-        if (!entries) return tl::unexpected<Error>(std::move(entries.error()));
-        Fetched fetched{order.tag, {}};
-        for (journal::Entry& entry : *entries) {
-            fetched.records.push_back({std::move(entry.key), std::move(entry.value)});
-        }
+    for (auto& fetch : work.fetches) {
+        const auto* order = std::get_if<FetchOrder>(&fetch);
+        Result<Fetched> fetched =
+            order != nullptr ? read(*order) : Result<Fetched>(std::get<Fetched>(std::move(fetch)));
+        if (!fetched) return tl::unexpected<Error>(std::move(fetched.error()));
         const std::scoped_lock lock(mutex_);
-        fetched_.push_back(std::move(fetched));
+        fetched_.push_back(std::move(*fetched));
+        --unanswered_;
     }
     if (!work.fetches.empty()) handlers_.on_fetched();
     return {};
 }
 
+Result<Fetched> FoldThread::read(const FetchOrder& order) const {
+    auto entries = journal_.range(order.table, order.first, order.last, limits::fetch_bytes);
+    if (!entries) return tl::unexpected<Error>(std::move(entries.error()));
+    Fetched fetched{order.tag, {}};
+    for (journal::Entry& entry : *entries) {
+        fetched.records.push_back({std::move(entry.key), std::move(entry.value)});
+    }
+    return fetched;
+}
+
 Result<void> FoldThread::do_chore() {
-    if (!journal_.has_chores()) return {};
+    if (!is_chore_due()) return {};
     is_measured_ = false;
     auto done = journal_.do_chores().map(handlers_.on_chore).and_then([this] {
         return journal_.checkpoint_if_due();
     });
+    if (journal_.has_pass()) rests_until_ = std::chrono::steady_clock::now() + rest_after_pass;
     file_bytes_ = journal_.file_bytes();
     return done;
 }

@@ -5,7 +5,8 @@
 //   copy_to() ────────────────> a backup, a step at a time
 //
 // Invariants:
-//   I1  A fetch or a copy sees every commit that was handed over before it.
+//   I1  A fetch or a copy sees every commit that was handed over before it. Fetches are answered
+//       in order.
 //   I2  After a failure the thread ends, and every copy is answered with an error.
 //
 // Thread safe, except that one thread calls close().
@@ -20,6 +21,7 @@
 #include "journal/shrinking.hpp"
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -28,6 +30,7 @@
 #include <mutex>
 #include <string>
 #include <thread>
+#include <variant>
 #include <vector>
 
 namespace starling::io {
@@ -46,7 +49,7 @@ struct Fetched {
 
 class FoldThread {
 public:
-    // They are called on this thread.
+    // They are called on this thread, or by add_fetched().
     struct Handlers {
         std::function<void()> on_fetched;
         std::function<void()> on_chore;  // the commit log may have room again
@@ -63,7 +66,10 @@ public:
     ~FoldThread() { close(); }
 
     void hand(journal::Commit commit);
-    void hand(std::vector<FetchOrder> fetches);
+    void hand(FetchOrder order);
+
+    // The answer to a fetch that needed no table. take_fetched() returns it in its turn.
+    void add_fetched(Fetched fetched);
 
     // `done` is called once. `mark`, unless empty, is stored in the copy alone.
     void copy_to(std::string path, OnCopied done, Bytes mark);
@@ -78,7 +84,7 @@ public:
 private:
     struct Work {
         std::vector<journal::Commit> commits;
-        std::vector<FetchOrder> fetches;
+        std::vector<std::variant<FetchOrder, Fetched>> fetches;
         std::size_t bytes = 0;
         bool is_urgent = false;
     };
@@ -90,8 +96,10 @@ private:
     };
 
     void run();
+    [[nodiscard]] bool is_chore_due() const;
     void await_work(std::unique_lock<std::mutex>& lock);
     [[nodiscard]] Result<void> carry_out(Work& work);
+    [[nodiscard]] Result<Fetched> read(const FetchOrder& order) const;
     [[nodiscard]] Result<void> do_chore();
     [[nodiscard]] Result<void> shrink_some();
     void copy_some(const Copy& copy);
@@ -104,12 +112,14 @@ private:
     std::mutex mutex_;
     std::condition_variable changed_;
     Work waiting_;
+    std::size_t unanswered_ = 0;  // fetches
     std::vector<Fetched> fetched_;
     std::deque<Copy> copies_;  // oldest first
     bool closing_ = false;
 
     std::unique_ptr<journal::Backup> copying_;  // the first of them
     journal::Shrinking shrinking_;
+    std::chrono::steady_clock::time_point rests_until_;  // chores may be deferred until then
     bool is_measured_ = false;  // since the last chore, which alone frees space
 
     std::thread thread_;  // last: it uses all of the above

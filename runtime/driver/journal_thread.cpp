@@ -109,7 +109,7 @@ std::optional<JournalThread::Work> JournalThread::await_work() {
 void JournalThread::run() {
     while (std::optional<Work> work = await_work()) {
         if (!work->turns.empty() && !commit(*work)) break;
-        if (!work->fetches.empty()) folding_.hand(std::move(work->fetches));
+        answer(std::move(work->fetches));
     }
     folding_.close();
     journal_.reset();
@@ -122,10 +122,21 @@ bool JournalThread::commit(const Work& work) {
         return false;
     }
     folding_.hand(std::move(*commit));  // first, so that a backup has all that was acknowledged
+    for (const Effects* turn : work.turns) tail_.follow(*turn);
     ++commits_;
     durable_.store(work.last, std::memory_order_release);  // I2: the turns are not touched below
     wake_.ring();
     return true;
+}
+
+void JournalThread::answer(std::vector<FetchOrder> fetches) {
+    for (FetchOrder& order : fetches) {
+        if (auto fetched = tail_.fetch(order)) {
+            folding_.add_fetched(std::move(*fetched));
+        } else {
+            folding_.hand(std::move(order));
+        }
+    }
 }
 
 // I5

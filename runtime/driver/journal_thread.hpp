@@ -3,7 +3,7 @@
 //   driver ──hand(turn, n)──> waiting ──all that wait──> one commit ──> durable = n ──┐
 //     │ ^                                                                             │
 //     │ └─────────────────────────────── wake ────────────────────────────────────────┤
-//     └─────fetch()──> answered by fold_thread.hpp, after what was handed before ─────┘
+//     └─────fetch()──> event_tail.hpp or fold_thread.hpp, after earlier turns ────────┘
 //
 // Invariants:
 //   I1  Turns are committed in the order of their numbers; durable() never falls.
@@ -19,6 +19,7 @@
 
 #include "base/effects.hpp"
 #include "base/moment.hpp"
+#include "runtime/driver/event_tail.hpp"
 #include "runtime/driver/fold_thread.hpp"
 #include "runtime/os/descriptor.hpp"
 #include <starling/error.hpp>
@@ -99,10 +100,12 @@ private:
     void end_work();
     void run();
     [[nodiscard]] bool commit(const Work& work);
+    void answer(std::vector<FetchOrder> fetches);
     void fail(const Error& why);
 
     std::unique_ptr<journal::Journal> journal_;
     OnFailure on_failure_;
+    EventTail tail_;
     Wake wake_;
     std::atomic<std::uint64_t> durable_{0};
     std::atomic<std::uint64_t> commits_{0};

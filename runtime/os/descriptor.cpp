@@ -15,14 +15,15 @@ Wake::Wake() : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
 }
 
 void Wake::ring() const {
-    // Fails only when the counter is full: then the loop is awake already.
+    if (is_rung_.exchange(true)) return;
     const std::uint64_t one = 1;
     [[maybe_unused]] const auto written = ::write(fd_.get(), &one, sizeof one);
 }
 
 void Wake::quiet() const {
     std::uint64_t count = 0;
-    [[maybe_unused]] const auto read = ::read(fd_.get(), &count, sizeof count);
+    // If the read fails, ring() has not written yet, and the descriptor will become readable.
+    if (is_rung_ && ::read(fd_.get(), &count, sizeof count) > 0) is_rung_ = false;
 }
 
 unsigned long descriptor_limit() {

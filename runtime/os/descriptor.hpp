@@ -5,9 +5,12 @@
 
 #include "base/descriptor.hpp"
 
+#include <atomic>
+
 namespace starling::io {
 
-// Readable from ring() until quiet().
+// Readable from ring() until quiet(). Call quiet() before looking at what was announced. Both make
+// a system call only if they change that.
 class Wake {
 public:
     Wake();  // throws std::system_error when the process has no descriptor left
@@ -19,6 +22,7 @@ public:
 
 private:
     Descriptor fd_;
+    mutable std::atomic<bool> is_rung_{false};
 };
 
 // How many descriptors the process may have.

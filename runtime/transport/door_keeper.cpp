@@ -97,7 +97,7 @@ std::optional<std::size_t> DoorKeeper::step(BootTime now) {
             opens_at_ = now + shut_for;
     }
     std::optional<std::size_t> sent;
-    for (int i = 0; i < failures_per_turn; ++i) {
+    for (int i = 0; stirred_ && i < failures_per_turn; ++i) {
         const auto error = next_failure();
         if (!error) {
             stirred_ = false;

@@ -149,7 +149,7 @@ TEST_CASE("the commit log is full until folding catches up", "[journal][commit_l
     Writer writer(4 * frame_bytes);
     writer.commit(10);
     CHECK_FALSE(writer.journal->log().is_full());
-    writer.commit(20);
+    writer.commit(30);
     CHECK(writer.journal->log().is_full());
     writer.do_chores();
     CHECK_FALSE(writer.journal->log().is_full());

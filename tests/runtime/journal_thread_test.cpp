@@ -1,5 +1,7 @@
 #include "runtime/driver/journal_thread.hpp"
 
+#include "base/limits.hpp"
+#include "base/rng.hpp"
 #include "runtime/os/clocks.hpp"
 #include "tests/journal/faulty_disk.hpp"
 #include "tests/journal/scratch.hpp"
@@ -7,7 +9,11 @@
 #include <catch2/catch.hpp>
 #include <poll.h>
 
+#include <algorithm>
+#include <array>
 #include <atomic>
+#include <deque>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -106,6 +112,48 @@ TEST_CASE("a fetch sees what was handed over before it", "[io][journal_thread]")
     CHECK(answers[0].tag == 7);
     REQUIRE(answers[0].records.size() == 1);
     CHECK(starling::text_of(answers[0].records[0].value) == "blue");
+}
+
+TEST_CASE("fetches of events return what was stored, in order, from memory or disk",
+          "[io][journal_thread]") {
+    const Scratch scratch;
+    std::deque<Effects> turns;
+    JournalThread thread(opened(scratch), fail_test);
+    std::map<Bytes, std::size_t> sizes;  // of the stored events
+    const auto key = [](std::uint64_t number) { return bytes_of(std::to_string(10'000 + number)); };
+    Rng rng(1);
+    for (std::uint64_t end = 1; end <= 300; ++end) {
+        Effects& turn = turns.emplace_back();
+        sizes[key(end)] = rng.below(40'000);
+        turn.persist(Table::events, key(end), Bytes(sizes[key(end)]));
+        const Bytes gone = key(end - rng.below(end));
+        if (rng.chance(1, 10)) {
+            turn.erase(Table::events, gone);
+            sizes.erase(gone);
+        } else if (rng.chance(1, 100)) {
+            turn.trim(Table::events, key(0), gone);
+            sizes.erase(sizes.begin(), sizes.upper_bound(gone));
+        }
+        thread.hand(turn, end);
+        const std::array firsts{key(rng.below(end)), key(end - rng.below(std::min(end, 9UL)))};
+        for (const std::size_t i : {0U, 1U})
+            thread.fetch({i, Table::events, firsts.at(i), key(end)});
+        std::vector<Fetched> answers = fetched(thread);
+        if (answers.size() == 1) answers.push_back(fetched(thread).at(0));
+        for (const std::size_t i : {0U, 1U}) {
+            REQUIRE(answers.at(i).tag == i);
+            auto expected = sizes.lower_bound(firsts.at(i));
+            std::size_t bytes = 0;
+            for (const node::FetchedRecord& record : answers[i].records) {
+                REQUIRE(expected != sizes.end());
+                REQUIRE(record.key == expected->first);
+                REQUIRE(record.value.size() == (expected++)->second);
+                bytes += record.key.size() + record.value.size();
+            }
+            CHECK(bytes <= limits::fetch_bytes);
+            CHECK((expected == sizes.end() || bytes + 5 + expected->second > limits::fetch_bytes));
+        }
+    }
 }
 
 TEST_CASE("closing makes durable what was handed over", "[io][journal_thread]") {
