@@ -1,9 +1,21 @@
 // Conversations about tasks.
+#include "auction/log_messages.hpp"
 #include "auction/messages.hpp"
+#include "auction/quote_messages.hpp"
+#include "auction/seat_messages.hpp"
+#include "auction/step_log.hpp"
 #include "tests/fuzz/wire.hpp"
 
 using namespace starling::auction;
 
+template <>
+LogWrite starling::fuzz::seed_of<LogWrite>() {
+    return {.task = {}, .head = std::make_shared<LogHead>()};
+}
+
 STARLING_FUZZ_MESSAGES(RecordTask, Recorded, Grant, Granted, StoreResult, StoredResult, Cfp,
                        Propose, Refuse, AcceptProposal, RejectProposal, Agree, Failure, Inform,
-                       Informed, Cancel, Renew, Renewed, Progress, Query, QueryAnswer, DigestNews)
+                       Informed, Cancel, Renew, Renewed, Progress, Query, QueryAnswer, DigestNews,
+                       PieceWanted, Piece, QuoteWanted, Quotes, LogWrite, LogWritten, LogWanted,
+                       LogGiven, TasksWanted, TasksGiven, TasksEnded, EndsConfirmed, LogHead,
+                       Segment)

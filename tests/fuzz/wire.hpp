@@ -25,6 +25,12 @@ struct Row {
     Bytes (*seed)();
 };
 
+// The message that becomes a seed. Specialize it for a type whose default value cannot be encoded.
+template <class Message>
+Message seed_of() {
+    return Message{};
+}
+
 template <class Message>
 Row row() {
     return {[](Decoder& decoder, ByteView bytes) {
@@ -36,7 +42,7 @@ Row row() {
                 STARLING_ASSERT(again.has_value());
                 STARLING_ASSERT(encoded(*again) == once);
             },
-            [] { return encoded(Message{}); }};
+            [] { return encoded(seed_of<Message>()); }};
 }
 
 template <class... Messages>
