@@ -27,8 +27,8 @@ std::vector<Bytes> default_requests(const std::tuple<Asks...>* /*asks*/) {
     return {request_bytes(Asks{})...};
 }
 
-// Most calls refuse an empty name, so this replaces each empty string by "a". It may also hit a byte
-// of a number, which only makes that seed less useful.
+// Most calls refuse an empty name, so this replaces each empty string by "a". It may also change a
+// byte of a number, which only makes that seed less useful.
 Bytes with_names(ByteView request) {
     constexpr std::uint8_t empty_string = 0xa0;
     Bytes named = number_bytes(number_of(request));
