@@ -109,7 +109,11 @@ target_sources(starling_sim PRIVATE
   world/faults.cpp
   checks/event_retention.cpp
   plan/deadlines.cpp
-  plan/swarm_events.cpp)
+  plan/swarm_events.cpp
+  plan/swarm_upgrade.cpp
+  world/releases.cpp
+  checks/upgrade_check.cpp
+  clients/upgrade_load.cpp)
 
 # The report uses the console's stylesheet. Plain CSS needs no bundler.
 set(report_style "")

@@ -45,6 +45,7 @@
 #include "sim/clients/task_load.hpp"
 #include "sim/clients/task_survey.hpp"
 #include "sim/clients/token_load.hpp"
+#include "sim/clients/upgrade_load.hpp"
 #include "sim/clients/vote_load.hpp"
 #include "sim/clients/watch_load.hpp"
 #include "sim/plan/deadlines.hpp"
@@ -376,6 +377,7 @@ struct Scene {
         if (std::ranges::any_of(plan.faults, ends_membership, &Fault::kind)) {
             removals = std::make_unique<RemovalScene>(world, findings);
         }
+        if (has_upgrade(plan)) upgrade = std::make_unique<UpgradeScene>(world, findings);
         if (std::ranges::count(plan.faults, FaultKind::recover, &Fault::kind) == 0) return;
         recovery = std::make_unique<RecoveryScene>(world, findings);
     }
@@ -392,6 +394,7 @@ struct Scene {
     void conclude() {
         sim::conclude(world, programs, findings);
         if (removals) removals->load.conclude(world.now());
+        if (upgrade) upgrade->load.conclude(world.now());
         if (recovery) recovery->load.conclude(world.now());
     }
 
@@ -412,6 +415,7 @@ struct Scene {
     Programs programs;
     SpinCheck spins;
     std::unique_ptr<RemovalScene> removals;
+    std::unique_ptr<UpgradeScene> upgrade;
     std::unique_ptr<RecoveryScene> recovery;  // only of a plan with a forced recovery
 };
 
@@ -435,7 +439,7 @@ Report run(const Plan& plan, std::span<Check* const> others,
            const std::function<void(World& world)>& prepare) {
     const auto probes_before = probe_hits();
     Scene scene(plan, others);
-    auto& [findings, world, onlookers, programs, spins, removals, recovery] = scene;
+    auto& [findings, world, onlookers, programs, spins, removals, upgrade, recovery] = scene;
     if (prepare) prepare(world);
     while (world.now() < plan.duration && scene.step(plan.duration)) {
     }

@@ -86,6 +86,7 @@ struct FrameSeen {
     std::size_t bytes = 0;
     Duration sent{};
     Duration arrived{};
+    std::uint8_t level = 0;  // as on the wire
 };
 
 // What a node says or hears: a frame that it lets go, itself a receiver at times, or one that its

@@ -43,6 +43,8 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::restore_disk:
         case FaultKind::move:
         case FaultKind::retire:
+        case FaultKind::upgrade:
+        case FaultKind::roll_back:
             if (begins) on_ended(fault.host, now);
             return;
         case FaultKind::remove:
@@ -89,6 +91,9 @@ void History::on_fault(const Fault& fault, Phase phase, Duration now) {
         case FaultKind::join:
         case FaultKind::recover:
         case FaultKind::voters:
+        case FaultKind::finish_upgrade:
+        case FaultKind::finish_without:
+        case FaultKind::cancel_upgrade:
             return;
     }
 }

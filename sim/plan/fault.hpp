@@ -97,6 +97,15 @@ enum class FaultKind : std::uint8_t {
     // process runs until the end, and never starts again.
     remove,
     leave_forever,
+
+    // An operator installs the new or the old release (sim/world/releases.hpp) and restarts the
+    // host, as in a crash. A host that is down or frozen gets that release at its next start.
+    upgrade,
+    roll_back,
+    // Not faults: an operator's requests at this host (sim/clients/upgrade_load.hpp).
+    finish_upgrade,
+    finish_without,  // leaves out the hosts that are down and are not voters
+    cancel_upgrade,
 };
 
 // Whom a fault strikes: one host, or what goes between two sides.
@@ -165,6 +174,11 @@ inline constexpr auto fault_rows = std::to_array<FaultRow>({
     {FaultKind::recover, "recover", Target::host, Amount::none, false},
     {FaultKind::remove, "remove", Target::host, Amount::none, true},
     {FaultKind::leave_forever, "leave-forever", Target::host, Amount::none, true},
+    {FaultKind::upgrade, "upgrade", Target::host, Amount::none, true},
+    {FaultKind::roll_back, "roll-back", Target::host, Amount::none, true},
+    {FaultKind::finish_upgrade, "finish-upgrade", Target::host, Amount::none, false},
+    {FaultKind::finish_without, "finish-without", Target::host, Amount::none, false},
+    {FaultKind::cancel_upgrade, "cancel-upgrade", Target::host, Amount::none, false},
 });
 
 static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows.size());
@@ -183,10 +197,18 @@ static_assert(static_cast<std::size_t>(fault_rows.back().kind) + 1 == fault_rows
     return kind == FaultKind::lose_disk || kind == FaultKind::restore_disk;
 }
 
+[[nodiscard]] constexpr bool changes_release(FaultKind kind) {
+    return kind == FaultKind::upgrade || kind == FaultKind::roll_back;
+}
+
+[[nodiscard]] constexpr bool is_part_of_upgrade(FaultKind kind) {
+    return kind >= FaultKind::upgrade && kind <= FaultKind::cancel_upgrade;
+}
+
 // The process ends when it begins, and another one starts when it ends.
 [[nodiscard]] constexpr bool is_crash(FaultKind kind) {
     return kind == FaultKind::crash || kind == FaultKind::move || kind == FaultKind::retire ||
-           forgets(kind);
+           forgets(kind) || changes_release(kind);
 }
 
 [[nodiscard]] constexpr bool ends_membership(FaultKind kind) {

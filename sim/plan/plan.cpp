@@ -185,6 +185,10 @@ std::vector<std::uint32_t> newcomers_of(const Plan& plan) {
     return hosts;
 }
 
+bool has_upgrade(const Plan& plan) {
+    return std::ranges::any_of(plan.faults, is_part_of_upgrade, &Fault::kind);
+}
+
 bool changes_voters(const Plan& plan) {
     return std::ranges::find(plan.faults, FaultKind::voters, &Fault::kind) != plan.faults.end();
 }

@@ -140,6 +140,9 @@ inline constexpr std::uint32_t plan_subjects_max = 1'000'000;
 // Whether an operator applies a policy about the voters.
 [[nodiscard]] bool changes_voters(const Plan& plan);
 
+// Whether an operator changes a release, or finishes or cancels an upgrade.
+[[nodiscard]] bool has_upgrade(const Plan& plan);
+
 // invalid: nodes, duration, load or faults out of range; the message names the range.
 [[nodiscard]] Result<Plan> default_plan(const Options& options);
 

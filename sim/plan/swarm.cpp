@@ -11,6 +11,7 @@
 #include "sim/plan/swarm_regions.hpp"
 #include "sim/plan/swarm_steps.hpp"
 #include "sim/plan/swarm_strobe.hpp"
+#include "sim/plan/swarm_upgrade.hpp"
 #include "sim/plan/swarm_voters.hpp"
 
 #include <algorithm>
@@ -55,6 +56,7 @@ enum class SwarmDraw : std::uint64_t {
     tokens = 377,
     steps = 480,
     fading = 500,
+    upgrade = 520,
 };
 
 Rng rng_of(std::uint64_t seed, SwarmDraw purpose) {
@@ -470,6 +472,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     if (!alone && newcomers.chance(1, 4)) let_hosts_join(plan, newcomers);
     Rng voters = rng_of(plan.seed, SwarmDraw::voters);
     if (!alone && voters.chance(options.steps_only ? 2 : 1, 3)) change_voters(plan, voters);
+    Rng upgrade = rng_of(plan.seed, SwarmDraw::upgrade);
+    if (!alone && !options.steps_only && upgrade.chance(1, 8)) upgrade_hosts(plan, upgrade);
     return plan;
 }
 

@@ -10,6 +10,7 @@
 //           ──> events: room, shared subjects and time to catch up (swarm_events.hpp)
 //           ──> in one of four: durable tasks (swarm_steps.hpp)
 //           ──> in one of five each: marks, and keys that expire (swarm_fading.hpp)
+//           ──> in one of ten: a rolling upgrade (swarm_upgrade.hpp)
 //
 //      0   faults of all kinds, by chance at once    faulty      nothing but repair  duration
 //      |────────────────────────────────────────────────|──────────────────────────────────|

@@ -69,6 +69,10 @@ bool World::strike(const Fault& fault) {
         case FaultKind::freeze:
         case FaultKind::leave:
             return strike_process(fault);
+        case FaultKind::upgrade:
+            return releases_.install(fault.host, Release::new_one) && strike_process(fault);
+        case FaultKind::roll_back:
+            return releases_.install(fault.host, Release::old_one) && strike_process(fault);
         case FaultKind::cut:
         case FaultKind::clog:
             network_.cut(fault.number, fault.left, fault.right, fault.direction);
@@ -92,15 +96,13 @@ bool World::strike(const Fault& fault) {
             return true;
         case FaultKind::remove:
         case FaultKind::leave_forever:
-        case FaultKind::recover:  // the operator is a client
-            return true;
+        case FaultKind::finish_upgrade:
+        case FaultKind::finish_without:
+        case FaultKind::cancel_upgrade:
+        case FaultKind::recover:
         case FaultKind::join:
-            newcomers_.admit(fault.host, now_);
-            schedule_acts();
-            return true;
         case FaultKind::voters:
-            voter_policy_.ask_for(fault.amount, fault.host, now_);
-            schedule_acts();
+            notify_operator(fault);
             return true;
         case FaultKind::throttle:
         case FaultKind::refuse:
@@ -127,6 +129,17 @@ bool World::strike(const Fault& fault) {
     return false;
 }
 
+// The operators of other kinds are workloads that read their lines from the plan.
+void World::notify_operator(const Fault& fault) {
+    if (fault.kind == FaultKind::join) {
+        newcomers_.admit(fault.host, now_);
+        schedule_acts();
+    } else if (fault.kind == FaultKind::voters) {
+        voter_policy_.ask_for(fault.amount, fault.host, now_);
+        schedule_acts();
+    }
+}
+
 bool World::strike_process(const Fault& fault) {
     Host& host = *hosts_.at(fault.host);
     if (is_crash(fault.kind)) {
@@ -135,6 +148,8 @@ bool World::strike_process(const Fault& fault) {
         if (fault.kind == FaultKind::lose_disk) host.lose_disk();
         if (fault.kind == FaultKind::restore_disk) host.restore_disk();
         if (fault.kind == FaultKind::move) host.move();
+        // The journal that would have refused a rollback is gone.
+        if (forgets(fault.kind) && releases_.runs_new(fault.host)) releases_.keep_new(fault.host);
         ended_by_[fault.host] = fault.number;
         return true;
     }
@@ -158,6 +173,8 @@ bool World::repair(const Fault& fault) {
         case FaultKind::pause:
         case FaultKind::freeze:
         case FaultKind::leave:
+        case FaultKind::upgrade:
+        case FaultKind::roll_back:
             return repair_process(fault);
         case FaultKind::cut:
             network_.heal(fault.number, now_);
@@ -208,6 +225,9 @@ bool World::repair(const Fault& fault) {
         case FaultKind::recover:
         case FaultKind::join:
         case FaultKind::voters:
+        case FaultKind::finish_upgrade:
+        case FaultKind::finish_without:
+        case FaultKind::cancel_upgrade:
             return false;
     }
     return false;

@@ -243,8 +243,8 @@ Duration Host::time_of(const Taken& taken, std::uint64_t signatures) const {
 // I7: what it would say contradicts what it said before.
 bool Host::gives_way() {
     const auto outbid = core_->superseded();
-    if (!outbid) return false;
-    outbid_ = outbid;
+    if (!outbid && !is_level_unsupported()) return false;  // I8
+    if (outbid) outbid_ = outbid;
     effects_.clear();
     around_.watcher.on_failed(setup_.number);
     return true;

@@ -22,6 +22,7 @@
 //   I5  Every start has a boot greater than all before on its disk, durable before its core exists.
 //   I6  Each disk has a journal with an id of its own.
 //   I7  A process that hears of a higher boot of its own ends, and leaves that boot on its disk.
+//   I8  A process with a chosen release ends when its core finds the mesh's level unsupported.
 //
 // Not thread safe.
 #pragma once
@@ -191,6 +192,9 @@ public:
 
     [[nodiscard]] bool ready() const;
 
+    // The protocol level that its process knows; 0 if it is down.
+    [[nodiscard]] std::uint8_t level() const { return core_ ? core_->level() : std::uint8_t{0}; }
+
     [[nodiscard]] Moment moment(Duration now) const { return clock_.at(now); }
 
     [[nodiscard]] const HostClock& clock() const { return clock_; }
@@ -259,6 +263,12 @@ private:
     void report_health(Duration now);
     void end_turn(Duration now);
     [[nodiscard]] bool gives_way();
+
+    [[nodiscard]] bool is_level_unsupported() const {
+        const auto why = release_ ? core_->must_stop() : std::nullopt;
+        return why && why->name == "level_unsupported";
+    }
+
     void carry_out_links(Duration now);
     void carry_out_sends(std::uint64_t gate, Duration now);
     void send(const HeldFrame& frame, Duration now);

@@ -4,6 +4,7 @@
 #include "gossip/commons.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace starling::sim {
@@ -32,6 +33,7 @@ World::World(Plan plan)
       adversary_(identities_, plan_.seed),
       newcomers_(plan_.seed, identities_, [this](std::uint32_t host) { start(host); }),
       electorates_(identities_.genesis.voters),
+      releases_(plan_.nodes),
       network_(plan_.network, plan_.seed, timetable_, bodies_, *this) {
     network_.let_lie(adversary_);
     if (plan_.buggify) buggify_.emplace(plan_.seed);
@@ -57,6 +59,11 @@ World::World(Plan plan)
         plan_.faults[line].number = line + 1;
     }
     make_hosts();
+    if (has_upgrade(plan_)) {
+        for (std::uint32_t host = 0; host < plan_.nodes; ++host) {
+            choose_release(host, std::bind_front(&Releases::start, &releases_, host));
+        }
+    }
     if (!newcomers_of(plan_).empty()) engage(newcomers_);
     if (changes_voters(plan_)) engage(voter_policy_);
 }
@@ -85,7 +92,8 @@ void World::on_arrival(std::uint32_t host, const Arrival& arrival) {
     for (Check* check : frame_checks_) {
         const std::size_t bytes = arrival.head.size() + bodies_.view(arrival.body).size();
         const Duration sent = arrival.sent > Duration{0} ? arrival.sent : now_;
-        check->on_frame({arrival.from.prefix(), host, arrival.head[kind_at], bytes, sent, now_});
+        check->on_frame({arrival.from.prefix(), host, arrival.head[kind_at], bytes, sent, now_,
+                         arrival.head[0]});
     }
     hosts_[host]->on_arrival(arrival, now_);
 }

@@ -28,6 +28,7 @@
 #include "sim/world/machine.hpp"
 #include "sim/world/memo_verifier.hpp"
 #include "sim/world/newcomers.hpp"
+#include "sim/world/releases.hpp"
 #include "sim/world/timetable.hpp"
 #include "sim/world/trace_hash.hpp"
 #include "sim/world/voter_policy.hpp"
@@ -77,6 +78,10 @@ public:
 
     [[nodiscard]] const VoterPolicy& voter_policy() const { return voter_policy_; }
 
+    [[nodiscard]] const Releases& releases() const { return releases_; }
+
+    [[nodiscard]] Releases& releases() { return releases_; }
+
     [[nodiscard]] const Network& network() const { return network_; }
 
     [[nodiscard]] const MemoVerifier& verifier() const { return verifier_; }
@@ -123,6 +128,7 @@ private:
     bool begin(const Fault& fault);
     bool end(const Fault& fault);
     bool strike(const Fault& fault);
+    void notify_operator(const Fault& fault);
     bool strike_process(const Fault& fault);
     bool repair(const Fault& fault);
     bool repair_process(const Fault& fault);
@@ -152,6 +158,7 @@ private:
     Newcomers newcomers_;
     VoterPolicy voter_policy_;
     Electorates electorates_;
+    Releases releases_;
     Network network_;
     std::optional<Machine> machine_;
     std::unique_ptr<const Surroundings> surroundings_;

@@ -5,6 +5,7 @@
 #include "sim/plan/swarm_moves.hpp"
 #include "sim/plan/swarm_outages.hpp"
 #include "sim/plan/swarm_strobe.hpp"
+#include "sim/plan/text.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -72,8 +73,25 @@ TEST_CASE("every kind of fault strikes in some plan of a swarm", "[sim][swarm]")
         if (row.kind == FaultKind::recover) continue;  // it loses data, and has its own plans
         INFO(row.word);
         // Plans in which hosts retire leave most clients out, so they are rare.
-        CHECK(plans[row.kind] >= (row.kind == FaultKind::retire ? 5U : 20U));
+        const std::size_t usual = is_part_of_upgrade(row.kind) ? 10 : 20;
+        CHECK(plans[row.kind] >= (row.kind == FaultKind::retire ? 5U : usual));
     }
+}
+
+TEST_CASE("about one swarm plan in ten has an upgrade, and survives its file format",
+          "[sim][swarm]") {
+    std::size_t plans = 0;
+    for (std::uint64_t seed = 0; seed < 800; ++seed) {
+        const Plan plan = *swarm_plan(options_of(seed));
+        if (!has_upgrade(plan)) continue;
+        ++plans;
+        INFO("seed " << seed);
+        const auto read = plan_from(text_of(plan));
+        REQUIRE(read);
+        CHECK(text_of(*read) == text_of(plan));
+    }
+    CHECK(plans >= 55);
+    CHECK(plans <= 105);
 }
 
 TEST_CASE("about one seed in eight has one habit, one in eight a pair", "[sim][swarm]") {

@@ -5,6 +5,7 @@
 #include "base/rng.hpp"
 #include "node/calls/marks.hpp"
 #include "node/kit/mesh_level.hpp"
+#include "sim/plan/swarm_upgrade.hpp"
 #include "sim/run.hpp"
 
 #include <catch2/catch.hpp>
@@ -161,6 +162,20 @@ TEST_CASE("under faults, the level rises only when no node can be rolled back", 
     CHECK(rollbacks > 0);
     CHECK(refused_rollbacks > 0);
     CHECK(refused_calls > 0);
+}
+
+TEST_CASE("a scenario with a drawn upgrade checks every invariant of the level", "[sim][upgrade]") {
+    Plan plan = default_plan({}).value();
+    upgrade_hosts(plan, Rng(1));
+    const Report report = run(plan);
+    CHECK(report.violations() == 0);
+    CHECK(report.faults.struck(FaultKind::roll_back) > 0);
+    for (const char* name : {"level_never_falls", "level_needs_a_finish", "level_precedes_data",
+                             "old_release_stays_out", "feature_follows_level",
+                             "nodes_agree_on_level", "upgrade_finishes"}) {
+        INFO(name);
+        CHECK(report.invariants.at(name).checks > 0);
+    }
 }
 
 }  // namespace
