@@ -137,9 +137,8 @@ void UpgradeLoad::on_feature_response(std::uint32_t host, const Request& request
 
 bool UpgradeLoad::must_finish() const {
     const Plan& plan = world_.plan();
-    if (finish_turns_ == 0 || plan.healed_at + upgrade_finishes_within > last_request_at_) {
-        return false;
-    }
+    if (finish_due_ == Duration::max()) return false;  // the scenario has no finish
+    if (plan.healed_at + upgrade_finishes_within > last_request_at_) return false;
     // The operator would name a removed host, which is no longer a member.
     if (std::ranges::any_of(plan.faults, ends_membership, &Fault::kind)) return false;
     for (std::uint32_t host = 0; host < plan.nodes; ++host) {
