@@ -487,6 +487,12 @@ inline constexpr auto mutants = std::to_array<Mutant>({
     {490, "auction/custodian_steps.cpp", "a copy lacks the steps", "auction"},
     {491, "journal/commit_log.cpp", "the checksum of a commit is ignored", "journal"},
     {492, "journal/commit_log.cpp", "a log file is reused before it is folded", "journal"},
+    {493, "node/kit/mesh_level.cpp", "a node that has confirmed a finish can be rolled back",
+     "old_release_stays_out"},
+    {494, "node/core/core_levels.cpp", "the level in the header of a frame is ignored",
+     "level_precedes_data"},
+    {495, "node/services/members/upgrade_service.cpp",
+     "a finish does not wait for the last confirmation", "level_needs_a_finish"},
 });
 
 }  // namespace starling::sim

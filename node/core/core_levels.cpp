@@ -1,4 +1,5 @@
 // How the node follows the level in the headers of frames, and refuses members at other levels.
+#include "base/mutant.hpp"
 #include "node/core/core.hpp"
 #include "node/core/parts.hpp"
 #include "node/links/envelope.hpp"
@@ -13,7 +14,7 @@ constexpr Duration protocol_told_period = std::chrono::seconds{60};
 
 // Only a link that began with an accepted HELLO is known to belong to this mesh.
 void NodeCore::Parts::follow_level(const NodeId& from, const FrameHeader& header, Effects& out) {
-    if (header.version <= level.current()) return;
+    if (STARLING_MUTANT(494, header.version <= level.current(), true)) return;
     if (links.check(from, header.link) != Incoming::newest) return;
     level.learn({.level = header.version}, out);
     touch();

@@ -1,5 +1,6 @@
 #include "node/kit/mesh_level.hpp"
 
+#include "base/mutant.hpp"
 #include "gossip/gossip.hpp"
 
 #include <algorithm>
@@ -47,7 +48,7 @@ MeshLevel::MeshLevel(const Levels& release, std::uint8_t of_mesh_file, const Rec
     record_ = merged_levels(stored_.record, {.level = of_mesh_file});
     if (current() > release_.max) {
         refuse_release("the mesh is at", current(), install_newer_release);
-    } else if (required() > release_.max) {
+    } else if (STARLING_MUTANT(493, required() > release_.max, false)) {
         refuse_release("this node has confirmed an upgrade to", required(),
                        "start the newer release; to roll back, run starling upgrade finish "
                        "--cancel while it is running");

@@ -1,5 +1,6 @@
 #include "node/services/members/upgrade_service.hpp"
 
+#include "base/mutant.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -199,7 +200,8 @@ bool UpgradeService::advance(CallId call, Finish& finish, const Turn& turn) {
     MemberViews awaited = participants(finish.without);
     std::erase_if(awaited, [&](const auto& each) { return finish.confirmed.contains(each.id); });
     const LevelRecord& record = level_.record();
-    if (awaited.empty() || record.attempt != finish.attempt || record.next != finish.next) {
+    const bool is_confirmed = STARLING_MUTANT(495, awaited.empty(), awaited.size() <= 1);
+    if (is_confirmed || record.attempt != finish.attempt || record.next != finish.next) {
         commit(call, finish, turn);  // which reports how an attempt has ended
         return true;
     }
