@@ -274,6 +274,7 @@ void Announcer::decline(Work& work, Moment now, Effects& out) {
     const bool too_short = work.round->was_too_short();
     close_round(work);
     if (work.intent == Intent::resume) work.intent = Intent::award;
+    if (only_busy) work.queued += now.boot_time - work.since;  // no worker was free meanwhile
     enter(work, Stage::open, now.boot_time);
     if (only_busy) {
         queues_[work.record.spec.skill].emplace(work.order, work.record.id);

@@ -108,6 +108,17 @@ TEST_CASE("the wait for a free worker is reported apart from the auction", "[auc
     for (const Awarded& each : world.awarded) CHECK(each.after - each.queued < 20ms);
 }
 
+TEST_CASE("a round that finds every worker busy counts as waiting for one", "[auction]") {
+    World world({.latency_min = 10ms, .latency_max = 10ms});
+    world.serve(bob, "quote", 1, 1s);
+    world.run(1s);
+    for (const std::size_t node : {ann, eve}) world.offer(node, quote());
+    world.run(5s);
+    REQUIRE(world.awarded.size() == 2);
+    CHECK(world.awarded.front().after - world.awarded.front().queued >= 20ms);
+    CHECK(world.awarded.back().after - world.awarded.back().queued < 20ms);
+}
+
 TEST_CASE("a task costs at most 24 messages", "[auction]") {
     World world({});
     for (const std::size_t node : {ann, bob, eve, dan, fay}) world.serve(node, "quote", 4, 10ms);
