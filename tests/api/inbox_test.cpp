@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-bool readable(const Inbox& inbox) {
+bool readable(Inbox& inbox) {
     pollfd polled{inbox.fd(), POLLIN, 0};
     return ::poll(&polled, 1, 0) == 1;
 }
