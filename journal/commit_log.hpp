@@ -1,7 +1,8 @@
 // The log that makes a commit durable with one write and one sync. It has two files, which take
 // turns: one receives commits while those of the other are folded into the tables.
 //
-//   frame   salt   checksum of the rest   number   length: 8 bytes each   row (row.hpp)
+//   file    a frame with the number 0 and no row, alone in its page; then the frames of commits
+//   frame   salt, checksum of the rest, number, length, file size: 8 bytes each; row (row.hpp)
 //
 // A file is overwritten in place and grows in steps, so most syncs change no metadata of the file
 // system. Every open of the journal draws a new salt, which makes all older frames invalid.
@@ -59,7 +60,7 @@ class LogFile;
 
 class CommitLog {
 public:
-    // Creates the files if they are missing, and leaves their contents as they are.
+    // Creates or restarts the files. REQUIRES: the database has no LogPosition.
     [[nodiscard]] static Result<std::unique_ptr<CommitLog>> open(sqlite3* database,
                                                                  const Options& options);
     CommitLog(const CommitLog&) = delete;
@@ -86,12 +87,14 @@ public:
 private:
     explicit CommitLog(Options options);
 
-    [[nodiscard]] int write_frame(ByteView row);
+    [[nodiscard]] int restart(LogFile& file);
+    [[nodiscard]] int write_commit(ByteView row);
+    void begin_frame(std::uint64_t number, ByteView row, std::uint64_t file_size);
 
     Options options_;
     std::array<std::unique_ptr<LogFile>, 2> files_;  // the first one receives commits
     std::uint64_t salt_ = 0;
-    std::uint64_t end_ = 0;  // of the frames in the first file
+    std::uint64_t end_ = 0;  // the bytes of the commits in the first file
     std::uint64_t end_of_other_ = 0;
     std::uint64_t newest_ = 0;
     std::uint64_t newest_in_other_ = 0;

@@ -6,6 +6,7 @@
 #include "journal/log_check.hpp"
 #include "journal/permissions.hpp"
 #include <sqlite3.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <tuple>
@@ -34,6 +35,14 @@ constexpr const char* setup_sql =
 int keep_page_count(void* count, sqlite3* /*database*/, const char* /*schema*/, int pages) {
     *static_cast<std::uint64_t*>(count) = static_cast<std::uint64_t>(pages);
     return SQLITE_OK;
+}
+
+// Somebody has moved a journal away without its commit log, which a new journal would overwrite.
+void set_orphaned_logs_aside(const std::string& path) {
+    if (::access(path.c_str(), F_OK) == 0) return;
+    for (const char* suffix : log_suffixes) {
+        std::ignore = std::rename((path + suffix).c_str(), (path + ".orphaned" + suffix).c_str());
+    }
 }
 
 }  // namespace
@@ -101,6 +110,7 @@ Result<void> Journal::connect() {
     constexpr int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     const bool is_on_disk = options_.vfs.empty();
+    if (is_on_disk) set_orphaned_logs_aside(options_.path);
     if (is_on_disk) create_private(options_.path);
     sqlite3* database = nullptr;
     const int code = sqlite3_open_v2(options_.path.c_str(), &database, flags, vfs_.name().c_str());

@@ -193,6 +193,7 @@ private:
     [[nodiscard]] Result<void> recover();
     [[nodiscard]] Result<void> fold_old_rows();
     [[nodiscard]] Result<void> fold_all();
+    [[nodiscard]] Result<void> fold_and_forget_log();
     [[nodiscard]] Result<void> fold_some();
     [[nodiscard]] Result<void> trim_some();
 

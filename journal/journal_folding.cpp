@@ -138,31 +138,37 @@ Result<void> Journal::fold_old_rows() {
     return fold_all().and_then([&] { return run("DROP TABLE recent", "write"); });
 }
 
-// One transaction folds all that the last process left, and stores the salt of the new log. The
-// checkpoint is needed because corruption can silently take back the last commit of SQLite's log.
+// One transaction folds all that the last process left, and another stores the salt of the new log.
+// Each needs a checkpoint, because corruption can silently take back the end of SQLite's log.
 Result<void> Journal::recover() {
     auto commits = read_commits(database_.get(), options_);
     if (!commits) return tl::unexpected<Error>(std::move(commits.error()));
-    auto log = CommitLog::open(database_.get(), options_);
-    if (!log) return tl::unexpected<Error>(std::move(log.error()));
     auto done = run("BEGIN IMMEDIATE", "write").and_then([&] { return fold_old_rows(); });
     recent_ = {};
     for (Commit& commit : *commits) apply(std::move(commit));
-    if (done) done = fold_all();
+    auto log = done.and_then([&] { return fold_and_forget_log(); }).and_then([&] {
+        return CommitLog::open(database_.get(), options_);
+    });
+    if (!log) return tl::unexpected<Error>(std::move(log.error()));
     recent_ = {};
-    const std::string sql = LogPosition{.salt = (*log)->salt()}.sql() + "COMMIT";
-    return done.and_then([&] { return run(sql.c_str(), "write"); })
+    fold_due_ = 0;
+    return run(LogPosition{.salt = (*log)->salt()}.sql().c_str(), "write")
         .and_then([&] { return empty_log(); })
         .map([&] { log_ = std::move(*log); });
 }
 
+// REQUIRES: a transaction.
+Result<void> Journal::fold_and_forget_log() {
+    return fold_all()
+        .and_then([&] { return run("DELETE FROM log; COMMIT", "write"); })
+        .and_then([&] { return empty_log(); });
+}
+
 Result<void> Journal::end_commits() {
     const std::unique_ptr<CommitLog> log = std::move(log_);
-    return run("BEGIN IMMEDIATE", "write")
-        .and_then([&] { return fold_all(); })
-        .and_then([&] { return run("DELETE FROM log; COMMIT", "write"); })
-        .and_then([&] { return empty_log(); })
-        .map([&] { log->remove(); });
+    return run("BEGIN IMMEDIATE", "write").and_then([&] { return fold_and_forget_log(); }).map([&] {
+        log->remove();
+    });
 }
 
 }  // namespace starling::journal

@@ -86,12 +86,12 @@ const Fixture& fixture() {
     return shared;
 }
 
-// One byte each for `folded`, `seen` and the size of the first file, and then both files.
+// One byte each for `folded`, `seen` and the size of the second file, then it and the first one.
 void check_files(std::string_view input) {
     if (input.size() < 3) return;
     const ByteView head = view_of(input);
-    const std::string_view first = input.substr(3, head[2]);
-    const LogFiles files{std::string(first), std::string(input.substr(3 + first.size()))};
+    const std::string_view second = input.substr(3, head[2]);
+    const LogFiles files{std::string(input.substr(3 + second.size())), std::string(second)};
     ignore(fixture().read(files, {load_u64(view_of("SALTSALT")), head[0], head[1]}));
 }
 

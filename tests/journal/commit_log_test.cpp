@@ -17,7 +17,8 @@ namespace {
 
 constexpr int damaged = -1;
 constexpr std::size_t value_bytes = 100;
-constexpr std::size_t frame_bytes = 32 + 10 + 4 + value_bytes;  // heads of frame and record, key
+constexpr std::size_t frame_bytes = 40 + 10 + 4 + value_bytes;  // heads of frame and record, key
+constexpr std::size_t first_frame_at = 4096;
 
 // The contents of a journal's files, by suffix.
 using Files = std::map<std::string, std::string>;
@@ -102,7 +103,7 @@ TEST_CASE("a flipped bit in any commit but the last is reported", "[journal][com
     for (std::size_t byte = 0; byte < 3 * frame_bytes; byte += 5) {
         INFO("byte " << byte);
         Files flipped = files;
-        flipped.at("-log0").at(byte) ^= 0x10;
+        flipped.at("-log0").at(first_frame_at + byte) ^= 0x10;
         CHECK(records_in(flipped) == (byte < 2 * frame_bytes ? damaged : 2));
     }
 }
@@ -111,8 +112,25 @@ TEST_CASE("a commit that a crash cut short is left out", "[journal][commit_log]"
     Writer writer(64 * frame_bytes);
     writer.commit(3);
     Files files = writer.files();
-    files.at("-log0").resize(2 * frame_bytes + GENERATE(0U, 4U, 31U, 32U, 100U));
+    const std::size_t written = GENERATE(0U, 4U, 39U, 40U, 100U);
+    files.at("-log0").replace(first_frame_at + 2 * frame_bytes + written, frame_bytes, frame_bytes,
+                              '\0');
     CHECK(records_in(files) == 2);
+}
+
+TEST_CASE("a truncated file of the commit log is reported", "[journal][commit_log]") {
+    Writer writer(64 * frame_bytes);
+    writer.commit(12);
+    Files files = writer.files();
+    files.at("-log0").resize(GENERATE(0U, 100U, 4096U, 4200U, 4096U + 7 * frame_bytes));
+    CHECK(records_in(files) == damaged);
+}
+
+TEST_CASE("a new journal keeps the commit log of one that was moved", "[journal][commit_log]") {
+    const tests::Scratch scratch;
+    std::ofstream(scratch.file("journal.db-log0")) << "commits";
+    REQUIRE(Journal::open({scratch.file("journal.db"), {}}));
+    CHECK(std::filesystem::file_size(scratch.file("journal.db.orphaned-log0")) == 7);
 }
 
 TEST_CASE("a missing file of the commit log is reported", "[journal][commit_log]") {
@@ -123,7 +141,8 @@ TEST_CASE("a missing file of the commit log is reported", "[journal][commit_log]
     CHECK(records_in(files) == damaged);
 }
 
-TEST_CASE("the commit log of an earlier process is not replayed", "[journal][commit_log]") {
+TEST_CASE("the commit log of an earlier process is reported, not replayed",
+          "[journal][commit_log]") {
     Writer writer(64 * frame_bytes);
     writer.commit(3);
     const std::string old_log = writer.files().at("-log0");
@@ -133,8 +152,9 @@ TEST_CASE("the commit log of an earlier process is not replayed", "[journal][com
     const Effects* turns[] = {&effects};
     REQUIRE(writer.journal->commit(turns));
     Files files = writer.files();
-    files.at("-log1") = old_log;
     CHECK(records_in(files) == 2);
+    files.at("-log0") = old_log;
+    CHECK(records_in(files) == damaged);
 }
 
 TEST_CASE("a closed journal is complete in one file", "[journal][commit_log]") {
@@ -163,7 +183,7 @@ TEST_CASE("a log file that a huge commit made long shrinks again", "[journal][co
         writer.do_chores();
         writer.commit(1);
     }
-    CHECK(writer.files().at("-log0").size() < 10 * frame_bytes);
+    CHECK(writer.files().at("-log0").size() < first_frame_at + 10 * frame_bytes);
     CHECK(records_in(writer.files()) == 21);
 }
 
