@@ -47,7 +47,8 @@ MeshLevel::MeshLevel(const Levels& release, std::uint8_t of_mesh_file, const Rec
     }
     record_ = merged_levels(stored_.record, {.level = of_mesh_file});
     if (current() > release_.max) {
-        refuse_release("the mesh is at", current(), install_newer_release);
+        refuse_release(of_mesh_file > release_.max ? "the mesh file is at" : "the mesh is at",
+                       current(), install_newer_release);
     } else if (STARLING_MUTANT(493, required() > release_.max, false)) {
         refuse_release("this node has confirmed an upgrade to", required(),
                        "start the newer release; to roll back, run starling upgrade finish "
@@ -78,10 +79,24 @@ void MeshLevel::learn(const LevelRecord& record, Effects& out) {
 }
 
 void MeshLevel::on_level_above(const NodeId& from, std::uint8_t level, bool is_sole_voter) {
-    above_.insert(from);
+    above_[from] = level;
     if (above_.size() > 1 || is_sole_voter) {
         refuse_release("the mesh is at", level, install_newer_release);
     }
+}
+
+std::optional<Error> MeshLevel::recovery_refusal(bool stops) {
+    if (above_.empty()) return std::nullopt;
+    const auto& [member, level] = *above_.begin();
+    const Error error{ErrorCode::invalid, "level_unsupported",
+                      "cannot recover the mesh without the data of node " + member.brief() +
+                          ", which runs at level " + std::to_string(level) +
+                          "; this release supports at most level " + std::to_string(release_.max),
+                      "recover with the newer release, or stop that node, erase its journal and "
+                      "restart this one",
+                      Changed::no};
+    if (stops && !fault_) fault_ = error;
+    return error;
 }
 
 std::optional<Error> MeshLevel::refusal(std::uint8_t level, const gossip::Gossip& gossip) const {

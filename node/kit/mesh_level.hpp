@@ -20,8 +20,8 @@
 #include <starling/error.hpp>
 
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -67,6 +67,10 @@ public:
     // mesh, so this becomes a fault() only with a second member, or with the only voter.
     void on_level_above(const NodeId& from, std::uint8_t level, bool is_sole_voter);
 
+    // A recovery needs the data of every running member, so one with a higher level prevents it.
+    // With `stops`, that is also a fault().
+    [[nodiscard]] std::optional<Error> recovery_refusal(bool stops);
+
     // Why this release must not run the node.
     [[nodiscard]] const std::optional<Error>& fault() const { return fault_; }
 
@@ -88,7 +92,7 @@ private:
     Levels release_;
     StoredLevel stored_;
     LevelRecord record_;
-    std::set<NodeId> above_;
+    std::map<NodeId, std::uint8_t> above_;  // members with a level above the range
     std::optional<Error> fault_;
 };
 

@@ -21,7 +21,7 @@ void post_upgrade_finish(Node& node, const HttpRequest& request, const Exchange&
     const UpgradeOptions options{in.texts("without"),
                                  in.duration("timeout_ms", std::chrono::seconds{10})};
     if (const auto error = in.error()) return exchange.fail(*error);
-    answer_with(node.ask(calls::finish_upgrade(options)), exchange, upgrade_document);
+    answer_while_connected(node, calls::finish_upgrade(options), exchange, upgrade_document);
 }
 
 void post_upgrade_cancel(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -39,7 +39,8 @@ const std::vector<Route> upgrade_route_table{
      "raises the level of the mesh to the highest one that all members support",
      post_upgrade_finish,
      {{"without", "the names or ids of members that need not confirm", Field::texts},
-      {"timeout_ms", "how long to wait for the members, at most a minute", Field::duration}},
+      {"timeout_ms", "how long to wait for the members; more than a minute counts as a minute",
+       Field::duration}},
      Answer::late},
     {"POST",
      "/v1/upgrade/cancel",

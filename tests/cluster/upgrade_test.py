@@ -5,15 +5,17 @@ The argument is starling_next, the program with a second level (tests/nemesis/ne
 
 import json
 import os
+import signal
 import sys
+import time
 import unittest
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, closing
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 from dev import Dev
-from mesh import PATIENCE, Mesh, Node, await_true, must, starling
+from mesh import PATIENCE, Mesh, Node, UnixConnection, await_true, must, starling
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python"))
 
@@ -69,6 +71,30 @@ class Upgrade(unittest.TestCase):
             await_true(lambda: spare.get("/v1/upgrade")["level"] == level + 1, "the new level")
             # An invitation and `mesh admit` pass on this file.
             self.assertEqual(json.loads(spare.get("/v1/mesh")["mesh_file"])["level"], level + 1)
+
+    def test_a_finish_ends_when_its_client_disconnects(self) -> None:
+        level = level_of_program()
+        with Mesh(4) as mesh:
+            for node in mesh.nodes:
+                upgrade(node)
+            first, spare = mesh.nodes[0], mesh.nodes[-1]
+            with connect_sync(node=f"unix:{first.socket}") as client:
+                # The finish is refused if the paused node is declared dead before it begins.
+                for _ in range(5):
+                    mesh.wait_alive()
+                    os.kill(spare.pid, signal.SIGSTOP)
+                    with closing(UnixConnection(first.socket)) as caller:
+                        caller.request("POST", "/v1/upgrade/finish", '{"timeout_ms": 60000}')
+                        time.sleep(1)
+                    has_begun = client.upgrade_status().next is not None
+                    time.sleep(1)
+                    os.kill(spare.pid, signal.SIGCONT)
+                    if has_begun:
+                        break
+                self.assertTrue(has_begun)
+                mesh.wait_alive()
+                time.sleep(1)
+                self.assertEqual(client.cancel_upgrade().level, level)
 
     def test_a_new_mesh_starts_at_the_highest_level(self) -> None:
         with next_release():

@@ -1,7 +1,9 @@
 // The level of a mesh rises in two phases, and releases that do not support it stay out.
 #include "node/calls/upgrade.hpp"
 
+#include "node/calls/diagnosis.hpp"
 #include "node/calls/marks.hpp"
+#include "node/calls/recovery.hpp"
 #include "node/calls/state.hpp"
 #include "node/links/envelope.hpp"
 #include "tests/node/calling_village.hpp"
@@ -186,6 +188,32 @@ TEST_CASE("a running node of the old release stops if it is left out", "[node][u
     Upgrading mesh(3);
     CHECK(mesh.value(0, finish_without("house-3")).level == next_level);
     CHECK(mesh.run_until([&] { return mesh.node(3).must_stop().has_value(); }));
+}
+
+TEST_CASE("an old release does not recover a mesh beside a newer survivor", "[node][upgrade]") {
+    Upgrading mesh(3);
+    mesh.kill(3);
+    mesh.run(2s);
+    CHECK(mesh.value(0, finish_without("house-3")).level == next_level);
+    mesh.run(1s);
+    mesh.kill(1);
+    mesh.kill(2);
+    REQUIRE(mesh.runs(3, old_release));
+    const Error refusal = mesh.error(3, RecoverAsk{.force = true});
+    CHECK(refusal.name == "level_unsupported");
+    CHECK_THAT(refusal.message, Contains(mesh.id(0).brief()));
+}
+
+TEST_CASE("the doctor reports a finish that has not ended", "[node][upgrade]") {
+    Upgrading mesh(4);
+    const auto is_reported = [&] {
+        return std::ranges::any_of(mesh.value(1, DiagnoseAsk{}).findings, [](const auto& finding) {
+            return finding.name == "upgrade_unfinished";
+        });
+    };
+    CHECK_FALSE(is_reported());
+    static_cast<void>(mesh.begin_stuck_finish());
+    CHECK(is_reported());
 }
 
 TEST_CASE("one member cannot stop a node, or raise its level without a link", "[node][upgrade]") {

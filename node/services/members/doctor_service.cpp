@@ -116,7 +116,8 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
                             vitals_of(status, turn.now),
                             acceptor == nullptr ? 0 : acceptor->bytes(),
                             {},
-                            round.unprobed};
+                            round.unprobed,
+                            level_.record().next};
     for (auto& [id, peer] : round.peers) {
         const auto member = gossip_.member(id);
         const auto heard = member ? member->heard : std::nullopt;

@@ -13,6 +13,7 @@
 
 #include "base/kinds.hpp"
 #include "node/calls/diagnosis.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 #include "node/services/members/findings.hpp"
 
@@ -51,7 +52,7 @@ public:
     static constexpr Duration probe_pause = std::chrono::milliseconds{500};
 
     explicit DoctorService(const Cores& cores)
-        : gossip_(cores.gossip), quorum_(cores.quorum), calls_(cores.calls) {}
+        : gossip_(cores.gossip), quorum_(cores.quorum), calls_(cores.calls), level_(cores.level) {}
 
     void diagnose(CallId call, const ProtocolRefusals& refusals, const Turn& turn);
     void on(const NodeId& from, const Checkup& checkup, const Turn& turn);
@@ -75,6 +76,7 @@ private:
     const gossip::Gossip& gossip_;
     const quorum::Quorum& quorum_;
     ServiceCalls& calls_;
+    const MeshLevel& level_;
     std::map<std::uint64_t, Round> rounds_;
     std::uint64_t last_round_ = 0;
 };

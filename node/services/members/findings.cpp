@@ -250,6 +250,13 @@ Findings check_versions(const Examination& exam) {
                 "has both numbers"));
         }
     }
+    if (exam.next_level != 0) {
+        found.push_back(
+            finding_about(exam.status.id, Severity::warning, "upgrade_unfinished",
+                          "a finish to level " + std::to_string(exam.next_level) +
+                              " has begun, so nodes may refuse to start with the earlier release",
+                          "run starling upgrade finish again, or with --cancel"));
+    }
     return or_passed(std::move(found),
                      "version " + exam.own.version + " runs on " + respondents_text(exam));
 }

@@ -47,7 +47,8 @@ struct Examination {
     Vitals own;
     std::uint64_t register_bytes = 0;
     std::vector<ProbedPeer> peers;
-    std::size_t unprobed = 0;  // further members
+    std::size_t unprobed = 0;     // further members
+    std::uint8_t next_level = 0;  // of a finish that has begun
 };
 
 // The least difference between the clocks that fits a response which arrived at `now` (I2).

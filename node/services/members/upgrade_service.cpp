@@ -148,7 +148,8 @@ Result<std::uint8_t> UpgradeService::target(const std::set<NodeId>& without) con
     }
     if (offline.empty()) return lowest;
     return upgrade_blocked("these members are offline: " + member_labels(offline),
-                           "start them with the new release, remove them, or pass --without");
+                           "start them with the new release, remove them, or pass --without for "
+                           "those that are not voters");
 }
 
 void UpgradeService::on(CallId call, const UpgradeFinishAsk& ask, const Turn& turn) {

@@ -52,6 +52,7 @@ void merge_strict_replicas(quorum::StoredRegisters& registers, crdt::Store& stor
 
 void RecoveryService::recover(const Turn& turn) {
     if (recoverers_.empty() && !is_pending_) return recovery_.reset();
+    if (auto error = level_.recovery_refusal(is_pending_)) return refuse_recovery(*error, turn);
     const BootTime now = turn.now.boot_time;
     Gathering& gathering = gather_from_voters(recovery_, turn);
     for (const NodeId& node : turn.links) {

@@ -30,6 +30,7 @@ RecoveryService::RecoveryService(const Cores& cores)
       quorum_(cores.quorum),
       auctions_(cores.auctions),
       calls_(cores.calls),
+      level_(cores.level),
       salvage_(cores),
       requests_(cores.setup.boot.value << 20U),
       is_pending_(cores.records.read(Table::meta, view_of(recovery_pending_key)).has_value()) {}

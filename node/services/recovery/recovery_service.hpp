@@ -14,6 +14,7 @@
 #pragma once
 
 #include "node/calls/recovery.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
 #include "node/services/recovery/gathering.hpp"
 #include "node/services/recovery/recovery_frames.hpp"
@@ -86,6 +87,7 @@ private:
     quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
+    MeshLevel& level_;
     Salvage salvage_;
     std::uint64_t requests_;  // above those of earlier boots, whose responses may still arrive
 
