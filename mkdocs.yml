@@ -94,6 +94,7 @@ nav:
       - reference/metrics.md
       - reference/scenario-files.md
       - benchmarks.md
+      - comparisons.md
   - Internals:
       - internals/architecture.md
       - internals/protocol.md

@@ -44,6 +44,11 @@ def all_invented(peer: float = 500) -> dict[str, figures.Result]:
 
 
 class Page(unittest.TestCase):
+    def test_the_published_page_matches_the_stored_figures(self) -> None:
+        docs = ROOT / "docs"
+        for name, text in page.render(figures.load(docs / page.FIGURES)).items():
+            self.assertEqual((docs / name).read_text(encoding="utf-8"), text, name)
+
     def test_a_ratio_is_above_one_for_a_higher_rate_and_below_for_a_longer_time(self) -> None:
         text = page.render(all_invented())[page.PAGE]
         self.assertIn("| Tasks, 64 in flight | 2,000/s | 500/s | **4.00** |", text)

@@ -97,7 +97,8 @@ def machine() -> str:
 def commit() -> str:
     """Names the checkout. Changes to the manual do not count, because each run makes some."""
     name = output_of(["git", "rev-parse", "--short=8", "HEAD"])
-    changed = output_of(["git", "diff", "--name-only", "HEAD", "--", ":!docs", ":!*.md"])
+    manual = [":!docs", ":!*.md", ":!mkdocs.yml"]
+    changed = output_of(["git", "diff", "--name-only", "HEAD", "--", *manual])
     return f"{name} with local changes" if changed else name
 
 
