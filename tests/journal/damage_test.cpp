@@ -22,6 +22,11 @@ using tests::Scratch;
 
 constexpr int commits = 12;
 
+// Short files, because the tests copy them thousands of times. All their commits fit into one.
+Options small_logs_at(const std::string& path) {
+    return {.path = path, .vfs = {}, .log_file_bytes = 40'000};
+}
+
 std::string key_of(int i) {
     return "key " + std::to_string(100 + i);
 }
@@ -46,7 +51,7 @@ bool fold(Journal& journal) {
 void write_and_die(const std::string& path, bool checkpoint, std::size_t last = 900) {
     const pid_t child = fork();
     if (child == 0) {
-        const auto journal = Journal::open({path, {}});
+        const auto journal = Journal::open(small_logs_at(path));
         bool fine = journal.has_value();
         for (int i = 0; fine && i < commits; ++i) {
             fine = commit(**journal, key_of(i), std::string(i + 1 < commits ? 900 : last, 'x')) &&
@@ -73,7 +78,7 @@ void replace(const std::string& path, const Bytes& bytes) {
 
 // How many of the records a journal at this path reads; -1 when it says that it is damaged.
 int readable(const std::string& path) {
-    const auto journal = Journal::open({path, {}});
+    const auto journal = Journal::open(small_logs_at(path));
     if (!journal) {
         CHECK(journal.error().name == "journal_damaged");
         CHECK_THAT(journal.error().message, Catch::Contains(path));
@@ -93,7 +98,8 @@ int readable(const Scratch& scratch, const Bytes& main, const Bytes& log) {
     replace(path, main);
     replace(path + "-wal", log);
     for (const std::string suffix : {"-log0", "-log1"}) {
-        replace(path + suffix, content_of(scratch.file("journal.db" + suffix)));
+        std::filesystem::copy_file(scratch.file("journal.db" + suffix), path + suffix,
+                                   std::filesystem::copy_options::overwrite_existing);
     }
     const int found = readable(path);
     std::filesystem::remove(path);
