@@ -160,7 +160,7 @@ void NodeCore::Parts::tick_all(Moment now, gossip::Input input, Effects& out) {
     gossip.on_tick(now, input, out);
     settle(now, out);
     check_ready(now, out);
-    look_for_vouchers(now);
+    look_for_vouchers(now, out);
     const bool due = are_services_due(now.boot_time);
     if (due) tick_services(now, out);
     if (due) retire_origins(now, out);

@@ -101,7 +101,7 @@ struct NodeCore::Parts final : AddressBook {
     void greet(const NodeId& peer, Effects& out);
     void on_recalled(const NodeId& peer, const Recalled& recalled, Effects& out);
     void discard_votes(Effects& out);  // and grants: the disk counts as a lost one
-    void look_for_vouchers(Moment now);
+    void look_for_vouchers(Moment now, Effects& out);
     // Dials whoever this turn's frames are for.
     void want_receivers(Moment now, Effects& out);
     // core_levels.cpp

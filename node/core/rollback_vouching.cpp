@@ -33,7 +33,7 @@ void NodeCore::Parts::discard_votes(Effects& out) {
 }
 
 // All voters and neighbours that seem to be there, once this node has met them again.
-void NodeCore::Parts::look_for_vouchers(Moment now) {
+void NodeCore::Parts::look_for_vouchers(Moment now, Effects& out) {
     if (marks.is_vouched_for()) return;
     const auto owes = [&](const NodeId& id) {
         return id != self() && !marks.has_told(id) && gossip.is_alive(id);
@@ -43,6 +43,11 @@ void NodeCore::Parts::look_for_vouchers(Moment now) {
         if (found != nodes.end()) awaited = *found;
         return found != nodes.end();
     };
+    if (withholds_vote()) {  // a voter that is not a neighbour responds only if it is dialled
+        for (const NodeId& voter : quorum.registers().voter_nodes()) {
+            if (owes(voter)) links.want(voter, now, out);
+        }
+    }
     // As long as one has not told, it does not matter whether others have.
     const bool is_open = (awaited && owes(*awaited)) || await_one_of(kept) ||
                          await_one_of(quorum.registers().voter_nodes()) ||
