@@ -41,7 +41,7 @@ class FileModes(unittest.TestCase):
         self.start_and_write()
         self.home.close()
         files = list((self.root / "ann").glob("journal.db*"))
-        self.assertEqual(len(files), 2)
+        self.assertEqual(len(files), 4)
         for path in files:
             path.chmod(0o644)
         self.home.start("ann", "--bind", "127.0.0.1:0")

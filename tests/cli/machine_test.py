@@ -138,13 +138,13 @@ class BackupTest(MachineTest):
         self.assertEqual(len(self.home.told("get", "doc/29")), 60001)
         self.assertEqual(len(json.loads(self.home.told("ls", "doc/", "--json"))["items"]), 30)
 
-    def test_a_journal_that_sqlite3_has_read_is_accepted_when_asked(self):
+    def test_a_journal_that_sqlite3_has_written_to_is_accepted_when_asked(self):
         self.home.start("ann")
         for number in range(20):
             self.home.told("set", f"doc/{number}", str(number))
         self.end()
         with sqlite3.connect(self.journal()) as database:
-            database.execute("SELECT count(*) FROM records").fetchone()
+            database.execute("CREATE TABLE notes (note)")
         database.close()
 
         directory = os.path.join(self.home.path, "ann")

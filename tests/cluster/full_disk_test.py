@@ -48,9 +48,8 @@ class FullDisk(unittest.TestCase):
                 mesh.start(mesh.nodes)
                 boot = node.status()["boot"]
                 ballast = sandbox.fill(disk)
-                for _ in range(20):          # each start is news that ann must keep
-                    other.kill()
-                    other.start().wait_ready()
+                for number in range(100):    # more than the commit log has allocated
+                    must("set", f"doc/{number}", "x" * 30_000, "--node", f"unix:{other.socket}")
                     if node.process.poll() is not None:
                         break
                 code = node.process.wait(10)
