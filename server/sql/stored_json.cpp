@@ -4,6 +4,7 @@
 #include "base/limits.hpp"
 #include "base/value_codec.hpp"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <charconv>
@@ -13,10 +14,17 @@
 namespace starling::cli {
 namespace {
 
+// The most that one byte of msgpack becomes: "\u0000", or "false" and a comma.
+constexpr std::size_t json_per_stored_byte = 6;
+
 // Reads the msgpack that has a plain form in JSON. A method returns false for anything else.
 class PlainJsonWriter {
 public:
-    PlainJsonWriter(ByteView in, std::string& out) : in_(in), out_(out) {}
+    // A scan spends most of its time here, so there is no check for room at `out`. REQUIRES: it has
+    // json_per_stored_byte for each byte of `in`.
+    PlainJsonWriter(ByteView in, char* out) : in_(in), out_(out) {}
+
+    [[nodiscard]] const char* end() const { return out_; }
 
     // NOLINTNEXTLINE(misc-no-recursion): `depth` bounds it
     bool item(std::size_t depth) {
@@ -57,7 +65,7 @@ private:
     }
 
     bool word(std::string_view plain) {
-        out_ += plain;
+        for (const char letter : plain) *out_++ = letter;
         return true;
     }
 
@@ -74,7 +82,7 @@ private:
         if (size >= 1e15 || (size < 1e-4 && size > 0)) {
             return word(digits(value, std::chars_format::scientific));
         }
-        out_ += digits(value, std::chars_format::fixed);
+        word(digits(value, std::chars_format::fixed));
         return value != std::trunc(value) || word(".0");
     }
 
@@ -83,59 +91,62 @@ private:
         const std::string_view contents = starling::text_of(in_.first(size));
         in_ = in_.subspan(size);
         unsigned all_bits = 0;
-        std::size_t written = 0;
-        out_ += '"';
-        for (std::size_t i = 0; i < size; ++i) {
-            const auto byte = static_cast<unsigned char>(contents[i]);
+        char* out = out_;  // a local variable stays in a register
+        *out++ = '"';
+        for (const char letter : contents) {
+            const auto byte = static_cast<unsigned char>(letter);
             all_bits |= byte;
-            if (byte >= 0x20 && byte != '"' && byte != '\\') continue;
-            out_ += contents.substr(written, i - written);
-            escape(byte);
-            written = i + 1;
+            if (byte >= 0x20 && byte != '"' && byte != '\\') {
+                *out++ = letter;
+            } else {
+                out = escape(byte, out);
+            }
         }
-        out_ += contents.substr(written);
-        out_ += '"';
+        *out++ = '"';
+        out_ = out;
         return all_bits < 0x80 || first_broken(contents) == std::string_view::npos;
     }
 
-    void escape(unsigned char byte) {
+    static char* escape(unsigned char byte, char* out) {
         const std::size_t named = std::string_view("\"\\\b\f\n\r\t").find(static_cast<char>(byte));
+        *out++ = '\\';
         if (named != std::string_view::npos) {
-            out_ += {'\\', "\"\\bfnrt"[named]};
+            *out++ = "\"\\bfnrt"[named];
         } else {
-            out_ += byte < 0x10 ? "\\u000" : "\\u001";
-            out_ += "0123456789abcdef"[byte % 0x10];
+            out = std::copy_n(byte < 0x10 ? "u000" : "u001", 4, out);
+            *out++ = "0123456789abcdef"[byte % 0x10];
         }
+        return out;
     }
 
     // NOLINTNEXTLINE(misc-no-recursion)
     bool list(std::uint64_t count, std::size_t depth) {
-        out_ += '[';
+        *out_++ = '[';
         for (std::uint64_t i = 0; i < count; ++i) {
-            if (i > 0) out_ += ',';
+            if (i > 0) *out_++ = ',';
             if (!item(depth + 1)) return false;
         }
-        out_ += ']';
+        *out_++ = ']';
         return true;
     }
 
     // NOLINTNEXTLINE(misc-no-recursion)
     bool map(std::uint64_t count, std::size_t depth) {
-        out_ += '{';
+        *out_++ = '{';
         for (std::uint64_t i = 0; i < count; ++i) {
-            if (i > 0) out_ += ',';
-            const std::size_t key = out_.size();
-            if (!item(depth + 1) || out_[key] != '"') return false;
-            if (count == 1 && out_[key + 1] == '$') return false;  // it may look like {"$map": ..}
-            out_ += ':';
+            if (i > 0) *out_++ = ',';
+            const char* key = out_;
+            if (!item(depth + 1) || key[0] != '"') return false;
+            if (count == 1 && key[1] == '$') return false;  // it may look like {"$map": ..}
+            *out_++ = ':';
             if (!item(depth + 1)) return false;
         }
-        out_ += '}';
+        *out_++ = '}';
         return true;
     }
 
     ByteView in_;
-    std::string& out_;
+    char* out_;
     std::array<char, 32> digits_{};
     bool was_cut_short_ = false;
 };
@@ -144,10 +155,12 @@ private:
 
 void write_stored_json(ByteView stored, std::string& json) {
     constexpr std::uint8_t list_of_one = 0x91;
-    json.clear();
     if (has_trailer(stored) || (!stored.empty() && stored.front() == list_of_one)) {
-        PlainJsonWriter writer(stored.subspan(1), json);
-        if (writer.item(0) && !writer.was_cut_short()) return;
+        json.resize(json_per_stored_byte * stored.size());
+        PlainJsonWriter writer(stored.subspan(1), json.data());
+        if (writer.item(0) && !writer.was_cut_short()) {
+            return json.resize(static_cast<std::size_t>(writer.end() - json.data()));
+        }
     }
     const auto value = value_from(stored);
     json = value ? value->json() : Value(copy_of(stored)).json();

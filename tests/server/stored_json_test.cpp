@@ -1,5 +1,7 @@
 #include "server/sql/stored_json.hpp"
 
+#include "base/value_codec.hpp"
+
 #include <catch2/catch.hpp>
 
 #include <string>
@@ -10,6 +12,14 @@ TEST_CASE("a huge list that ends inside a number is shown as bytes", "[server][s
     std::string json;
     write_stored_json(Bytes{0x91, 0xdd, 0xff, 0xff, 0xff, 0xff, 0xcb, 0x00}, json);
     CHECK_THAT(json, Catch::Contains("$base64"));
+}
+
+TEST_CASE("values that grow most as JSON are written whole", "[server][sql]") {
+    const Value value = GENERATE(Value(std::string(1000, '\1')), Value(Value::List(1000, false)),
+                                 Value(Value::List(1000, -0.00012345678901234567)), Value(false));
+    std::string json;
+    write_stored_json(value_bytes(value), json);
+    CHECK(Value::from_json(json).value() == value);
 }
 
 }  // namespace starling::cli::stored_json_test
