@@ -35,10 +35,33 @@ struct Backlog : group_mesh::Mesh {
         }
     }
 
+    void publish_other(int pages) {
+        const WriteAsk other{std::vector(
+            2, WriteStep::publish({.type = "other", .data = std::string(50'000, 'x')}))};
+        for (int i = 0; i < 2 * pages; ++i) REQUIRE(ask<Written>(0, other));
+    }
+
     void restart(std::size_t index) {
         kill(index);
         start(index);
         REQUIRE(is_ready_soon(index));
+    }
+
+    // The node misses some events, and gets them only after so many later ones, and after so many
+    // pages of events of another type.
+    void miss_events_at(std::size_t index, std::size_t later, int other_pages = 0) {
+        kill(index);
+        publish_many(at_once);
+        const WriteAsk much{std::vector(100, WriteStep::set("key", std::string(900, 'x')))};
+        for (int i = 0; i < 200; ++i) REQUIRE(ask<Written>(0, much));
+        lost = {Kind::events_given};
+        start(index);
+        REQUIRE(run_until([&] { return traced(Event::events_missed) == 1; }));
+        publish_many(later);
+        publish_other(other_pages);
+        run(100ms);
+        lost.clear();
+        REQUIRE(run_until([&] { return traced(Event::events_came) > 0; }));
     }
 
     Program join_from_start(std::size_t index, std::uint32_t batch) {
@@ -50,7 +73,11 @@ struct Backlog : group_mesh::Mesh {
         Numbers numbers;
         while (std::ssize(numbers) < count) {
             const GroupWork work = next(program);
-            for (const auto& event : work.events) numbers.push_back(*event.data.as<std::int64_t>());
+            for (const auto& event : work.events) {
+                INFO(event.type);
+                REQUIRE(event.data.as<std::int64_t>());
+                numbers.push_back(*event.data.as<std::int64_t>());
+            }
             finish(program, work);
         }
         return numbers;
@@ -66,23 +93,30 @@ TEST_CASE("events that a node missed keep their place in a full slot", "[node][g
     for (const std::size_t node : {0U, 1U, 2U}) mesh.restart(node);
     mesh.publish_many(GENERATE_COPY(std::size_t{0}, full));
     mesh.run(100ms);
-    mesh.kill(2);
-    mesh.publish_many(at_once);
-    const WriteAsk much{std::vector(100, WriteStep::set("key", std::string(900, 'x')))};
-    for (int i = 0; i < 200; ++i) REQUIRE(mesh.ask<Written>(0, much));
-    mesh.lost = {Kind::events_given};
-    mesh.start(2);
-    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_missed) == 1; }));
-    mesh.publish_many(full);
-    mesh.run(100ms);
-    mesh.lost.clear();
-    REQUIRE(mesh.run_until([&] { return mesh.traced(Event::events_came) > 0; }));
+    mesh.miss_events_at(2, full);
     if (GENERATE(false, true)) mesh.restart(2);
     Program ann = mesh.join_from_start(2, at_once);
     Numbers wanted(static_cast<std::size_t>(mesh.published));
     std::iota(wanted.begin(), wanted.end(), 0);
     const bool is_in_order = mesh.handle(ann, mesh.published) == wanted;
     CHECK(is_in_order);
+}
+
+TEST_CASE("a member that takes over first finds the events that its node missed",
+          "[node][groups]") {
+    Backlog mesh;
+    mesh.history_bytes = 12UL * 1024 * 1024;
+    for (const std::size_t node : {0U, 1U, 2U}) mesh.restart(node);
+    mesh.publish_many(at_once);
+    Program ann = mesh.join_from_start(0, at_once);
+    mesh.handle(ann, at_once);
+    mesh.run(300ms);
+    mesh.end_call(0, ann.call);
+    mesh.run(1s);
+    mesh.miss_events_at(2, at_once, 12);
+    mesh.run(1s);
+    Program bob = mesh.join_from_start(2, 1);
+    CHECK(mesh.handle(bob, 1) == Numbers{at_once});
 }
 
 TEST_CASE("a slot that is behind gathers its commits, and the last one is prompt",
@@ -125,10 +159,8 @@ TEST_CASE("a member that takes over gets events before its node has read the who
           "[node][groups]") {
     Backlog mesh;
     mesh.publish_many(at_once);
-    const WriteAsk other{
-        std::vector(2, WriteStep::publish({.type = "other", .data = std::string(50'000, 'x')}))};
     constexpr int pages = 100;
-    for (int i = 0; i < 2 * pages; ++i) REQUIRE(mesh.ask<Written>(0, other));
+    mesh.publish_other(pages);
     Program ann = mesh.join_from_start(0, 1);
     mesh.handle(ann, 1);
     mesh.end_call(0, ann.call);

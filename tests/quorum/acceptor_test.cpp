@@ -1,5 +1,7 @@
 #include "quorum/acceptor.hpp"
 
+#include "quorum/names.hpp"
+#include "quorum/record.hpp"
 #include "tests/quorum/world.hpp"
 
 #include <catch2/catch.hpp>
@@ -296,6 +298,24 @@ TEST_CASE("the last name for which there are bytes is taken and the next is refu
     CHECK(write("r/a", 192, bytes_of("longer")) == VoterVerdict::refused);
     CHECK(write("r/a", 256, {}) == VoterVerdict::accepted);
     CHECK(acceptor.size() == 2);
+}
+
+TEST_CASE("a voter refuses a new record that an older policy allowed", "[quorum][acceptor]") {
+    Voting voting;
+    const auto accept = [&](const std::string& name, std::uint64_t round, const State& state) {
+        return voting.acceptor.on_accept(ann, {name, {round, ann, {1}}, 0, state}, {}, voting.out);
+    };
+    const auto allowed_by = [](std::uint64_t policy, std::uint64_t written_in_round) {
+        State state;
+        state.snapshot.version = 1;
+        state.snapshot.contents = Record{"value", "ann", {}, {}, {}, policy}.bytes();
+        state.window.push_back({.id = {}, .version = 1, .round = written_in_round});
+        return state;
+    };
+    REQUIRE(accept(plain_name(rules_key), 64, state_of(2, "policy")) == VoterVerdict::accepted);
+    CHECK(accept("r/older", 128, allowed_by(1, 128)) == VoterVerdict::refused);
+    CHECK(accept("r/current", 128, allowed_by(2, 128)) == VoterVerdict::accepted);
+    CHECK(accept("r/written before", 128, allowed_by(1, 64)) == VoterVerdict::accepted);
 }
 
 }  // namespace

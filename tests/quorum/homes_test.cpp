@@ -87,6 +87,21 @@ TEST_CASE("the node where edits meet may die", "[quorum][homes]") {
     CHECK(changes_between(*versions.begin(), *versions.rbegin()) <= versions.size());
 }
 
+TEST_CASE("an edit happens once if its home dies before it replies", "[quorum][homes]") {
+    const std::size_t dead = GENERATE(range(std::size_t{0}, std::size_t{5}));
+    const int crash_after_ms = GENERATE(range(1, 8));
+    Mesh mesh(5);
+    const std::uint64_t before = *versions_of(mesh, edit_at_once(mesh, 10)).rbegin();
+    std::vector<CallId> calls;
+    for (std::size_t node = 0; node < 5; ++node) {
+        if (node != dead) calls.push_back(edit(mesh, node, 100 + static_cast<std::int64_t>(node)));
+    }
+    mesh.run(1ms * crash_after_ms);
+    mesh.crash(dead);
+    const std::uint64_t after = *versions_of(mesh, calls).rbegin();
+    CHECK(changes_between(before, after) == calls.size());
+}
+
 TEST_CASE("an edit that lost several times goes before others", "[quorum][homes]") {
     Mesh mesh(5);
     const std::uint64_t version = mesh.end_of(edit(mesh, 0, 1)).version;
