@@ -287,6 +287,24 @@ TEST_CASE("nobody reports under an epoch that was awarded to another", "[auction
     CHECK(world.show(dan, task)->refused == 0);
 }
 
+TEST_CASE("a repeated failure of an earlier run does not end the next one", "[auction][faults]") {
+    World world({});
+    world.serve(bob, "quote", 1, 10ms);
+    world.set_handler([](World& w, std::size_t node, const Assignment& assignment) {
+        if (w.executed.size() == 1) w.fail(node, assignment, {"not yet", true});
+    });
+    world.run(200ms);
+    const TaskId task = world.offer(ann, quote());
+    REQUIRE(world.run_until([&] { return world.executed.size() == 2; }, 10s));
+    world.run(5ms);
+    world.step(ann, [&](Auctions& core, Moment now, Effects& out) {
+        const Failure old{task, world.executed[0].epoch, FailureReason::failed, false, {}, {}};
+        CHECK(core.on_failure(world.id(bob), old, now, out) == Verdict::stale);
+    });
+    world.run(1s);
+    CHECK_FALSE(world.outcome(task));
+}
+
 TEST_CASE("an announcer cut off from everybody accepts nothing", "[auction][faults]") {
     Story story(1s, {.seed = GENERATE(1U, 2U, 3U), .detect = 300ms});
     story.start(ann, {});

@@ -162,11 +162,15 @@ TEST_CASE("a snapshot with two rows of one origin in a slot is refused", "[crdt]
 
 // Ann's state takes several parts; bob asks for them while both write on.
 struct Transfer : World {
-    Transfer() : World(2, budget) {
+    explicit Transfer(int small_writes = 0) : World(2, budget) {
         for (std::size_t i = 0; i < 30; ++i)
             must_write(bob, Operation::assign(key_of(i), large(i)));
         REQUIRE(settle());
+        must_write(ann, Operation::assign("deleted", text("old")));
+        overtaken = std::exchange(flying(), {});
         cut(ann, bob);
+        must_write(ann, Operation::clear("deleted"));
+        for (int i = 0; i < small_writes; ++i) must_write(ann, Operation::increment("count", 1));
         for (std::size_t i = 0; i < 30; i += 2) {
             must_write(ann, Operation::assign(key_of(i), large(100 + i)));
         }
@@ -185,7 +189,31 @@ struct Transfer : World {
             if (is_part) --count;
         }
     }
+
+    std::vector<Flight> overtaken;  // a write of a key that the snapshot no longer has
 };
+
+TEST_CASE("a late batch that a running snapshot covers has no effect", "[crdt][snapshot]") {
+    Transfer world(200);  // enough writes to push that batch out of ann's log
+    world.take_parts(3);
+    REQUIRE(world.overtaken.size() == 1);
+    world.flying().insert(world.flying().begin(), world.overtaken.front());
+    REQUIRE(world.settle());
+    CHECK(value_at(world, bob, "deleted").empty());
+}
+
+TEST_CASE("a write depends on what its node got from a snapshot", "[crdt][snapshot]") {
+    World world(3, budget);
+    cut_off(world, ann);
+    write_much(world, ann);
+    world.heal();
+    cut_off(world, eve);
+    REQUIRE_FALSE(world.settle());
+    REQUIRE(world.traced(bob, Event::snapshot_came) == 1);
+    const Dot reply = world.must_write(bob, Operation::assign("reply", text("seen")));
+    world.receive(eve, bob, world.stored(bob, reply));
+    CHECK(value_at(world, eve, "reply").empty());
+}
 
 TEST_CASE("both write on while a snapshot goes from one to the other", "[crdt][snapshot]") {
     Transfer world;

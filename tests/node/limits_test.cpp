@@ -200,6 +200,21 @@ TEST_CASE("a reservation at a dead node is settled once that node is back", "[no
     CHECK(shown(village).spent == LimitAmount::whole(1));
 }
 
+TEST_CASE("an id that two nodes granted counts once if their reports cross", "[node][limits]") {
+    Village village(3);
+    set_limit(village, 100);
+    village.delays = [](std::size_t, std::size_t, Kind kind) {
+        return kind == Kind::limit_ids ? 500ms : 0ms;
+    };
+    for (const std::size_t node : {1U, 2U}) REQUIRE(reserve(village, node, 1) == "granted");
+    village.run(1s);
+    const ReserveAsk order{"credit", {2 * unit}, {.id = "order"}};
+    for (const std::size_t node : {1U, 2U}) REQUIRE(village.ask<ReserveOutcome>(node, order));
+    CHECK(shown(village).held == LimitAmount::whole(6));
+    village.run(5s);
+    CHECK(shown(village).held == LimitAmount::whole(4));
+}
+
 TEST_CASE("a node without a quorum grants from its share until the period ends", "[node][limits]") {
     Village village(3);
     set_limit(village, 100, 1h);

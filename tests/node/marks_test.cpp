@@ -84,6 +84,17 @@ TEST_CASE("a voter whose disk was put back has no vote while another one is gone
     CHECK(changes(village, 0, "after"));
 }
 
+TEST_CASE("a restarted voter does not vote before its peers have vouched for its disk",
+          "[node][marks]") {
+    Village village(3);
+    vote_before_and_after(village);
+    village.lost = {Kind::recalled};
+    restart(village, 1);
+    village.run(1s);
+    village.kill(2);
+    CHECK_FALSE(changes(village, 0, "after"));
+}
+
 TEST_CASE("a voter that starts again with its own disk votes at once when all are there",
           "[node][marks]") {
     Village village(3);

@@ -113,6 +113,22 @@ TEST_CASE("a lease that is renewed in time is not taken over", "[quorum][lease]"
     CHECK(story.end_of(waiting).outcome == Outcome::applied);
 }
 
+TEST_CASE("a voter that missed the renewals does not make a lease look expired",
+          "[quorum][lease]") {
+    constexpr std::size_t eve = 2;
+    Story story;
+    const std::uint64_t fence = fence_of(story.acquire(ann, 2s));
+    story.run(10ms);
+    story.cut(eve);
+    for (int i = 0; i < 5; ++i) {
+        story.run(1s);
+        REQUIRE(story.renew(ann, fence).outcome == Outcome::applied);
+    }
+    story.heal();
+    story.cut(ann);
+    CHECK(story.acquire(bob, 2s).reason == Reason::held);
+}
+
 TEST_CASE("a waiting challenger that runs out of time is told who holds it", "[quorum][lease]") {
     Story story;
     story.acquire(ann, 60s);
