@@ -215,7 +215,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "crdt_store"},
     {155, "quorum/record.cpp", "an act whose agent died is forgotten", "broken_acts_are_told"},
     {156, "quorum/record.cpp", "an act ends that others took for dead", "acts_end_in_turn"},
-    {157, "quorum/acceptor.cpp", "a voter takes what older rules allow", "node_test"},
+    {157, "quorum/acceptor.cpp", "a voter takes what older rules allow", "quorum_test"},
     {158, "node/policy/standing_rules.cpp", "nobody waits for whose turn it is", "node_test"},
     {159, "node/policy/standing_rules.cpp", "anybody changes what has an owner", "node_test"},
     {160, "auction/long_results.cpp", "a piece of a result is believed whatever its hash",
