@@ -115,7 +115,9 @@ private:
         if (!rest().starts_with('.')) return std::nullopt;
         while (at_ < text_.size() && text_[at_] == '.') {
             ++at_;
+            const bool is_quoted = text_.substr(at_).starts_with('"');
             auto name = take_name();
+            if (!name && is_quoted) return std::nullopt;
             if (!name) break;
             if (term.path.size() == path_max) return std::nullopt;
             term.path.push_back(std::move(*name));

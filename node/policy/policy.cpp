@@ -29,6 +29,19 @@ bool is_prefix(std::string_view text) {
     return crdt::is_key(text);
 }
 
+// 6ab1d7b ignored a last field name that lacks its closing quote. A policy that it stored keeps
+// that meaning, and policy_warnings() refuses such a condition in a new one.
+Result<Condition> deferral_condition(std::string_view text) {
+    auto condition = Condition::parse(text);
+    const std::size_t dot = text.rfind(".\"");
+    if (condition || dot == std::string_view::npos) return condition;
+    const std::size_t next = text.find_first_of("\"\\", dot + 2);
+    if (next != std::string_view::npos && text[next] == '"') return condition;
+    auto shorter = Condition::parse(text.substr(0, dot + 1));  // the name was the whole path
+    if (!shorter) shorter = Condition::parse(text.substr(0, dot));
+    return shorter ? shorter : condition;
+}
+
 const Value& field_of(const Value& value, const std::string& field) {
     static const Value none;
     if (field.empty()) return value;
@@ -314,7 +327,7 @@ private:
                     rule.to = name_at(where, what);
                 } else if (field == "while") {
                     const auto* text = what.as<std::string>();
-                    const auto condition = Condition::parse(text == nullptr ? "" : *text);
+                    const auto condition = deferral_condition(text == nullptr ? "" : *text);
                     if (!condition) return fault(where, condition.error().message);
                     rule.text = *text;
                     rule.condition = *condition;

@@ -1,5 +1,6 @@
 // Finds policy rules that have no effect. This is separate from Policy::parse, which must keep
 // accepting every document that an earlier release stored, with the same meaning.
+#include "base/condition.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/reserved.hpp"
 #include <starling/policy.hpp>
@@ -175,6 +176,10 @@ private:
 
     void check_deferral(const std::string& path, const Value& rule) {
         check_names(field_path(path, "to"), rule["to"], "agent");
+        if (const auto* text = rule["while"].as<std::string>()) {
+            const auto condition = Condition::parse(*text);
+            if (!condition) reject(field_path(path, "while"), condition.error().message);
+        }
         const Value& agents = rule["agents"];
         if (agents.is_null() || agents == Value("*")) return;
         const std::string place = field_path(path, "agents");

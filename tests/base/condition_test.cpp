@@ -77,6 +77,13 @@ TEST_CASE("what is no condition is refused and the place is named", "[condition]
     }
 }
 
+TEST_CASE("a field name without its closing quote is refused", "[condition]") {
+    for (const char* text : {R"(."a)", R"(.a."b == 1)", R"(.a and ."b\")", R"(."a\ == 1)"}) {
+        INFO(text);
+        CHECK_FALSE(Condition::parse(text));
+    }
+}
+
 TEST_CASE("a merge patch does what RFC 7396 says", "[merge_patch]") {
     const Value null;
 

@@ -3,6 +3,7 @@
 #include "node/calls/state.hpp"
 #include "node/policy/policy.hpp"
 #include "tests/node/ruled_mesh.hpp"
+#include <starling/policy.hpp>
 
 #include <catch2/catch.hpp>
 
@@ -108,6 +109,18 @@ TEST_CASE("a node with older rules does not replace the newer ones", "[node][rul
     REQUIRE_FALSE(written);
     CHECK(written.error().name == "conflict");
     mesh.check_stands(policy, tight_rules);
+}
+
+TEST_CASE("a stored condition without a closing quote keeps its meaning", "[node][rules]") {
+    const auto text = GENERATE(as<std::string>(), R"(.ticket."by hand == 1)", R"(.ticket and ."a)");
+    const Value rules =
+        Map{{"strict", true}, {"defer", List{Map{{"to", "support"}, {"while", text}}}}};
+    const Value document = Map{{"records", Map{{"customer/", rules}}}};
+    const auto stored = Policy::parse(document);
+    REQUIRE(stored);
+    CHECK(stored->deferral(acme, "sales", Map{{"ticket", 7}}) != nullptr);
+    CHECK(stored->deferral(acme, "sales", won) == nullptr);
+    CHECK(policy_warnings(document).at(0).blocks_apply);
 }
 
 TEST_CASE("the root key changes the policy, once for each signature", "[node][rules]") {
