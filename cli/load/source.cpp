@@ -83,6 +83,8 @@ std::optional<nanoseconds> parse_timestamp(std::string_view text) {
     const auto seconds = std::chrono::seconds(digits.number(2));
     const auto fraction = digits.fraction();
     const auto date = year / month / day;
+    // The nanoseconds of other years would overflow.
+    if (year < std::chrono::year(1970) || year > std::chrono::year(2261)) return std::nullopt;
     if (!digits.good() || !date.ok() || hours >= 24h || minutes >= 60min || seconds > 60s)
         return std::nullopt;
     return std::chrono::sys_days(date).time_since_epoch() + hours + minutes + seconds + fraction;

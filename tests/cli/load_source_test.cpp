@@ -48,6 +48,11 @@ TEST_CASE("a line of a trace that cannot be read is named with file, line and ca
     CHECK(error_of("") == "trace_malformed trace.csv:1: there are no requests");
 }
 
+TEST_CASE("a time whose nanoseconds would overflow is refused", "[cli][load]") {
+    const auto year = GENERATE(as<std::string>(), "1015", "9999");
+    CHECK_THAT(error_of(year + "-01-15 10:00:00,1,1\n"), Catch::Contains("expected a time"));
+}
+
 TEST_CASE("a file that is no such trace is refused at its first line", "[cli][load]") {
     const auto read = azure_requests("a,b\n", "other.csv");
     REQUIRE_FALSE(read);
