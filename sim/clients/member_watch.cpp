@@ -7,6 +7,8 @@ namespace {
 
 constexpr const char* member_events_suffice = "member_events_suffice";
 constexpr Duration member_round = std::chrono::milliseconds{700};
+// A list is as long as the mesh is large, so the hosts of a larger mesh take turns.
+constexpr std::uint32_t lists_per_round = 100;
 
 }  // namespace
 
@@ -23,13 +25,15 @@ std::optional<Duration> MemberWatch::next_time() const {
 void MemberWatch::act(Duration now, Clients& clients) {
     if (now < next_round_) return;
     next_round_ = now + member_round;
+    const std::uint32_t turns = (clients.hosts() + lists_per_round - 1) / lists_per_round;
+    ++rounds_;
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) {
         if (clients.state_of(host) != ProcessState::running) continue;
         const auto listener = listeners_.find(host);
         if (listener == listeners_.end()) {
             const auto events = clients.call(host, node::request_bytes(node::MemberEventsAsk{}));
             if (events) listeners_[host].events = *events;
-        } else if (!listener->second.list) {
+        } else if (!listener->second.list && host % turns == rounds_ % turns) {
             listener->second.list = clients.call(host, node::request_bytes(node::MembersAsk{}));
         }
     }
@@ -43,7 +47,7 @@ void MemberWatch::on_answer(std::uint32_t host, CallId call, ByteView body, bool
     if (listener.list == call) {
         listener.list.reset();
         const auto page = node::answer_from<MemberPage>(decoder_, body);
-        if (page && !page->more) on_list(host, listener, *page, now);
+        if (page) on_list(host, listener, *page, now);
     } else if (listener.events == call) {
         const auto news = node::answer_from<MemberEvent>(decoder_, body);
         if (!news) return;
@@ -66,8 +70,12 @@ void MemberWatch::on_list(std::uint32_t host, Listener& listener, const MemberPa
     for (const Member& each : page.members) {
         said[each.id] = {each.state, each.mode, each.boot};
     }
-    if (said == listener.picture) return;
-    const auto differs = std::ranges::mismatch(said, listener.picture).in1;
+    // The first page of a longer list ends with the member `last`.
+    const Picture& heard = listener.picture;
+    const auto end = page.more ? heard.upper_bound(page.last) : heard.end();
+    const auto [differs, heard_differs] =
+        std::mismatch(said.begin(), said.end(), heard.begin(), end);
+    if (differs == said.end() && heard_differs == end) return;
     const std::string who =
         differs == said.end() ? "a member too many" : differs->first.substr(0, 8);
     findings_.violated(member_events_suffice, {now, host, who});

@@ -57,6 +57,7 @@ private:
     Findings& findings_;
     Decoder decoder_;
     Duration next_round_;
+    std::uint32_t rounds_ = 0;
     std::map<std::uint32_t, Listener> listeners_;
 };
 

@@ -67,7 +67,7 @@ TEST_CASE("a node without an answer is found", "[sim][survey]") {
 }
 
 // Told by events that the second member is in this state; the list calls it alive.
-Names heard_of(MemberState state) {
+Names heard_of(MemberState state, const MemberPage& list = page_of(MemberState::alive)) {
     Findings findings;
     MemberWatch watch(setup_of(1000, 2s), findings);
     Desk desk;
@@ -78,13 +78,37 @@ Names heard_of(MemberState state) {
     }
     answer(watch, events, MemberEvent{starling::Phase::caught_up, {}, {}, {}}, false);
     run(watch, desk, 2s);
-    answer(watch, desk.all_of<node::MembersAsk>().at(0), page_of(MemberState::alive));
+    answer(watch, desk.all_of<node::MembersAsk>().at(0), list);
     return broken(findings);
 }
 
 TEST_CASE("events and the list of members say the same, or it is found", "[sim][member_watch]") {
     CHECK(heard_of(MemberState::alive).empty());
     CHECK(heard_of(MemberState::dead) == Names{"member_events_suffice"});
+}
+
+TEST_CASE("the first page of a long list of members is compared too", "[sim][member_watch]") {
+    MemberPage page = page_of(MemberState::alive);
+    page.more = true;
+    page.last = page.members.back().id;
+    CHECK(heard_of(MemberState::dead, page) == Names{"member_events_suffice"});
+    page.members.pop_back();
+    page.last = page.members.back().id;
+    CHECK(heard_of(MemberState::dead, page).empty());
+    page.more = false;
+    CHECK(heard_of(MemberState::alive, page) == Names{"member_events_suffice"});
+}
+
+TEST_CASE("the hosts of a large mesh take turns to list its members", "[sim][member_watch]") {
+    Findings findings;
+    MemberWatch watch(setup_of(1000, 10s), findings);
+    Desk desk;
+    desk.host_count = 1000;
+    watch.act(0s, desk);
+    for (std::size_t round = 1; round <= 10; ++round) {
+        watch.act(round * 1s, desk);
+        CHECK(desk.all_of<node::MembersAsk>().size() == round * 100);
+    }
 }
 
 // ---- state

@@ -37,7 +37,7 @@ public:
         return ProcessState::running;
     }
 
-    [[nodiscard]] std::uint32_t hosts() const override { return 2; }
+    [[nodiscard]] std::uint32_t hosts() const override { return host_count; }
 
     // The calls of one kind, oldest first.
     template <class Request>
@@ -55,6 +55,7 @@ public:
 
     std::vector<Asked> asked;
     std::vector<std::uint32_t> killed;
+    std::uint32_t host_count = 2;
     BootTime clock{};  // what both show
     WallTime wall{};
 };
