@@ -179,7 +179,8 @@ std::string missing_json(const Report& report) {
 
 std::string rate(const Plan& plan, Duration cpu) {
     if (cpu < std::chrono::milliseconds{1}) return "";
-    return fmt::format(", {} times as fast as real time", plan.duration / cpu);
+    const double factor = std::chrono::duration<double>(plan.duration) / cpu;
+    return fmt::format(", {:.{}f} times as fast as real time", factor, factor < 10 ? 2 : 0);
 }
 
 std::string_view word_for(const InvariantResult& result) {

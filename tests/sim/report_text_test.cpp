@@ -48,6 +48,13 @@ TEST_CASE("a broken invariant is shown with its first violation", "[sim][report_
     CHECK(contains(text, "1 times, first at 1.000 s on node 1: planted"));
 }
 
+TEST_CASE("a run that is slower than real time shows its speed", "[sim][report_text]") {
+    Plan plan;
+    plan.duration = 20s;
+    CHECK(contains(head_of(plan, 80s), ", 0.25 times as fast"));
+    CHECK(contains(head_of(plan, 1s), ", 20 times as fast"));
+}
+
 TEST_CASE("an invariant that was never looked at is not called ok", "[sim][report_text]") {
     Report report;
     report.invariants["members_agree"] = {};
