@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 
 namespace starling::cli {
@@ -22,6 +23,16 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::uint64_t pause_max_ms = 3'600'000;
+
+// A node that cannot start prints the error as the last line of its log.
+std::string logged_cause(const std::string& log) {
+    std::ifstream file(log);
+    std::string last;
+    for (std::string line; std::getline(file, line);) last = std::move(line);
+    const auto error = json_value(last);
+    if (!error || text_at(*error, "name").empty()) return {};
+    return ": " + text_at(*error, "message");
+}
 
 }  // namespace
 
@@ -79,7 +90,8 @@ Result<void> Supervisor::wait_until_ready(Member& member, Clock::time_point dead
         const auto status = client.probe("/readyz");
         if (status && *status == 200) return {};
         if (const auto end = member.child.reap()) {
-            return tl::unexpected(not_ready(member, "exited with " + *end));
+            return tl::unexpected(
+                not_ready(member, "exited with " + *end + logged_cause(member.log)));
         }
         std::this_thread::sleep_for(5ms);
     }

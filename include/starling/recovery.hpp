@@ -41,7 +41,7 @@ struct BackupInfo {
 // missing. An existing journal is renamed to journal.db.replaced. With `recover`, the node recovers
 // the mesh when it starts, unless a quorum of the voters responds. Errors: those above,
 // key_missing, journal_foreign (the directory is another node's), journal_locked, journal_newer,
-// file_unwritable.
+// level_unsupported, file_unwritable.
 [[nodiscard]] STARLING_EXPORT Result<BackupInfo> restore_backup(const std::string& file,
                                                                 const std::string& data_dir,
                                                                 bool recover = false);

@@ -1,5 +1,6 @@
 // Reading a backup, and making it the journal of a data directory.
 #include "node/calls/recovery.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "runtime/identity/identity.hpp"
 #include "runtime/identity/key_file.hpp"
 #include <starling/recovery.hpp>
@@ -67,6 +68,17 @@ Result<void> check_backup_owner(const journal::Journal& copy, const node::Backup
                    "restore it into an empty directory, or into that of its own node");
 }
 
+Result<void> check_backup_level(const journal::Journal& copy) {
+    const Levels release = release_levels();
+    const std::uint8_t required = node::MeshLevel(release, first_level, copy).required();
+    if (required <= release.max) return {};
+    return failure(ErrorCode::invalid, "level_unsupported",
+                   "the backup requires level " + std::to_string(required) +
+                       ", but this release supports at most level " + std::to_string(release.max),
+                   "restore it with the newer release, or use a backup from before "
+                   "starling upgrade finish");
+}
+
 // Copies the backup beside the journal, and reads every page, so that damage shows now.
 Result<void> stage_backup(const std::string& file, const std::string& staged,
                           const node::BackupMark& mark, const std::string& directory) {
@@ -91,6 +103,7 @@ Result<void> stage_backup(const std::string& file, const std::string& staged,
     }
     if (const auto& damage = (*copy)->read_failure()) return tl::unexpected<Error>(*damage);
     if (auto owned = check_backup_owner(**copy, mark, directory); !owned) return owned;
+    if (auto supported = check_backup_level(**copy); !supported) return supported;
     Effects marking;
     marking.persist(Table::meta, view_of(node::backup_mark_key), mark);
     const Effects* turns[] = {&marking};

@@ -122,6 +122,26 @@ class Upgrade(unittest.TestCase):
             with next_release():
                 dev.start()
             self.assertEqual(json.loads(dev.must("upgrade", "--json"))["level"], level + 1)
+            dev.must("dev", "stop")
+            dev.process.communicate(timeout=PATIENCE)
+            code, _, err = starling("dev", "-n", "3", env=dev.environment)
+            self.assertNotEqual(code, 0)
+            self.assertIn(f"but this release supports at most level {level}", err)
+
+    def test_a_backup_of_a_higher_level_does_not_replace_the_journal(self) -> None:
+        with Mesh(1) as mesh:
+            upgrade(node := mesh.nodes[0])
+            where, backups = f"--node=unix:{node.socket}", Path(node.directory).parent
+            must("backup", str(backups / "before.db"), where)
+            must("upgrade", "finish", where)
+            must("backup", str(backups / "after.db"), where)
+            node.kill()
+            code, _, err = starling("restore", str(backups / "after.db"), "--dir", node.directory)
+            self.assertEqual(code, NOT_PERMITTED)
+            self.assertIn("the backup requires level", err)
+            self.assertEqual(list(Path(node.directory).glob("journal.db.re*")), [])
+            must("restore", str(backups / "before.db"), "--dir", node.directory)
+            node.start().wait_ready()
 
 
 if __name__ == "__main__":
