@@ -13,6 +13,8 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <functional>
+#include <optional>
 
 namespace starling::cli {
 namespace {
@@ -56,10 +58,17 @@ bool over_limit(std::size_t before, std::string_view input) {
     return before + (end == std::string_view::npos ? input.size() : end + 4) > http_header_bytes;
 }
 
+// Beast 1.74 asserts that it has all five bytes when it resumes the parsing of the last chunk.
+bool may_begin_last_chunk(std::string_view input) {
+    return input.size() < 5 && input.starts_with('0');
+}
+
 // `headers` counts the bytes of the headers that the parser took so far.
 template <class Parser>
 Reading put(Parser& parser, std::size_t& headers, std::string& input) {
     if (!parser.is_header_done() && over_limit(headers, input)) return Reading::headers_too_large;
+    const bool is_in_chunks = parser.is_header_done() && parser.chunked();
+    if (is_in_chunks && may_begin_last_chunk(input)) return Reading::more;
     std::size_t taken = 0;
     boost::system::error_code error;
     while (!error && !parser.is_done() && taken < input.size()) {
@@ -68,7 +77,9 @@ Reading put(Parser& parser, std::size_t& headers, std::string& input) {
     input.erase(0, taken);
     headers += taken;
     if (error && error != http::error::need_more) return reading_of(error);
-    return parser.is_done() ? Reading::complete : Reading::more;
+    if (parser.is_done()) return Reading::complete;
+    // The parser has no limit for the size line of a chunk or for the trailer, which it leaves here.
+    return input.size() > http_header_bytes ? Reading::headers_too_large : Reading::more;
 }
 
 int hex_value(char letter) {
@@ -165,6 +176,7 @@ struct RequestReader::Parser : http::request_parser<http::string_body> {
         header_limit(static_cast<std::uint32_t>(http_header_bytes));
         body_limit(http_result_bytes);
         eager(true);
+        on_chunk_header(on_chunk);
     }
 
     // Most requests have a lower limit than the parser, which has to know it before it reads them.
@@ -176,6 +188,12 @@ struct RequestReader::Parser : http::request_parser<http::string_body> {
     }
 
     std::size_t headers = 0;
+    // The parser adds the fields of a trailer to the headers, which RFC 9110 forbids.
+    std::optional<http::request_header<>> head_without_trailer;
+    std::function<void(std::uint64_t, boost::beast::string_view, boost::system::error_code&)>
+        on_chunk = [this](std::uint64_t size, auto, auto&) {
+            if (size == 0) head_without_trailer = get().base();
+        };
 };
 
 RequestReader::RequestReader() : parser_(std::make_unique<Parser>()) {}
@@ -200,6 +218,7 @@ bool RequestReader::is_asked_to_go_ahead(const std::string& input) const {
 
 HttpRequest RequestReader::take() {
     auto message = parser_->release();
+    if (parser_->head_without_trailer) message.base() = std::move(*parser_->head_without_trailer);
     parser_ = std::make_unique<Parser>();
     HttpRequest request;
     request.method = std::string(message.method_string());

@@ -80,6 +80,33 @@ TEST_CASE("a body in chunks is put together", "[cli][http]") {
     CHECK(request.body == "abc");
 }
 
+const std::string chunked_head = "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n";
+
+TEST_CASE("a body without chunks may arrive byte by byte", "[cli][http]") {
+    RequestReader reader;
+    std::string input;
+    for (const char byte : chunked_head + "0\r\n\r") {
+        input += byte;
+        REQUIRE(reader.feed(input) == Reading::more);
+    }
+    input += '\n';
+    CHECK(reader.feed(input) == Reading::complete);
+}
+
+TEST_CASE("a chunk's size line and the trailer have the limit of the headers", "[cli][http]") {
+    const std::string endless(2 * http_header_bytes, 'a');
+    CHECK(fed(chunked_head + "1;" + endless) == Reading::headers_too_large);
+    CHECK(fed(chunked_head + "0\r\nX: " + endless) == Reading::headers_too_large);
+    CHECK(fed(chunked_head + "fffff\r\n" + endless) == Reading::more);
+}
+
+TEST_CASE("fields in the trailer do not count as headers", "[cli][http]") {
+    const auto request = request_of(chunked_head + "1\r\na\r\n0\r\nHost: b\r\nIf-Match: 1\r\n\r\n");
+    CHECK(request.body == "a");
+    CHECK(request.headers.at("host") == "h");
+    CHECK_FALSE(request.headers.contains("if-match"));
+}
+
 TEST_CASE("a request of a web page is recognized", "[cli][http]") {
     CHECK(request_of("GET / HTTP/1.1\r\nHost: h\r\nOrigin: http://evil\r\n\r\n").from_web_page);
     CHECK_FALSE(request_of("GET / HTTP/1.1\r\nHost: h\r\n\r\n").from_web_page);
