@@ -78,7 +78,7 @@ Reading put(Parser& parser, std::size_t& headers, std::string& input) {
     headers += taken;
     if (error && error != http::error::need_more) return reading_of(error);
     if (parser.is_done()) return Reading::complete;
-    // The parser has no limit for the size line of a chunk or for the trailer, which it leaves here.
+    // The parser does not limit the size line of a chunk or the trailer, which stay in the input.
     return input.size() > http_header_bytes ? Reading::headers_too_large : Reading::more;
 }
 

@@ -179,8 +179,9 @@ std::string missing_json(const Report& report) {
 
 std::string rate(const Plan& plan, Duration cpu) {
     if (cpu < std::chrono::milliseconds{1}) return "";
-    const double factor = std::chrono::duration<double>(plan.duration) / cpu;
-    return fmt::format(", {:.{}f} times as fast as real time", factor, factor < 10 ? 2 : 0);
+    std::string factor = std::to_string(plan.duration / cpu);
+    if (plan.duration < 10 * cpu) factor += fmt::format(".{:02}", plan.duration % cpu * 100 / cpu);
+    return ", " + factor + " times as fast as real time";
 }
 
 std::string_view word_for(const InvariantResult& result) {
