@@ -7,6 +7,7 @@
 #include "base/probes.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace starling::auction {
 namespace {
@@ -256,8 +257,12 @@ Verdict LongResults::on_piece(const NodeId& from, const Piece& message, BootTime
     Kept& kept = kept_.at(key);
     const auto& sources = collection.sources;
     if (std::ranges::find(sources, from) == sources.end()) return Verdict::not_invited;
-    if (message.number != kept.have) return Verdict::repeated;
-    const bool is_asked = from == sources[collection.asked % sources.size()];
+    const NodeId asked = sources[collection.asked % sources.size()];
+    const bool is_asked = from == asked;
+    // A source refuses a piece at once, so the refusal overtakes a piece that it reads from disk.
+    const bool is_refused_ahead =
+        message.content.empty() && message.number > kept.have && under_way_.contains(key);
+    if (message.number != kept.have && !is_refused_ahead) return Verdict::repeated;
     if (message.content.empty()) {
         if (is_asked) ask_next(key, now, out);
         return Verdict::refused;
@@ -271,14 +276,14 @@ Verdict LongResults::on_piece(const NodeId& from, const Piece& message, BootTime
     }
     keep(key, kept, message.content, out);
     collection.since = now;
-    collection.refused = 0;
+    const NodeId giver = std::exchange(collection.refused, 0) > 0 ? asked : from;
     if (kept.have == kept.count) {
         end(key, true, out);
         begin_next(now, out);
         return Verdict::done;
     }
     const std::uint64_t next = kept.have + limits::pieces_asked - 1;
-    if (next < kept.count && !pauses_) out.send(from, PieceWanted{key.task, key.hash, next});
+    if (next < kept.count && !pauses_) out.send(giver, PieceWanted{key.task, key.hash, next});
     timers_.set(key, now + timing_.piece_within);
     return Verdict::done;
 }

@@ -232,6 +232,22 @@ TEST_CASE("a wrong piece is refused, and the next node asked", "[auction][long_r
     CHECK(parts.long_results.take_collected().at(0).whole);
 }
 
+TEST_CASE("a node that has only the first piece causes no wait", "[auction][long_results]") {
+    const Elsewhere there;
+    Parts parts;
+    const auto receive = [&](const NodeId& from, const Piece& piece) {
+        parts.out.clear();
+        return parts.long_results.on_piece(from, piece, BootTime{1h}, parts.out);
+    };
+    REQUIRE(parts.long_results.collect(there.wish(), std::nullopt, BootTime{1h}, parts.out));
+    CHECK(receive(bob, {task(1), there.hash, 1, {}}) == Verdict::refused);
+    REQUIRE(parts.out.outgoing().size() == limits::pieces_asked);
+    CHECK(parts.out.outgoing().front().to == eve);
+    CHECK(receive(bob, there.piece(0)) == Verdict::done);
+    REQUIRE(parts.out.outgoing().size() == 1);
+    CHECK(parts.out.outgoing().front().to == eve);
+}
+
 TEST_CASE("pieces that nobody asked for are not kept", "[auction][long_results]") {
     const Elsewhere there;
     Parts parts;
