@@ -35,14 +35,14 @@ void publish(Village& village, int count) {
     }
 }
 
-std::vector<CloudEvent> events(Village& village, const std::string& type) {
+std::vector<CloudEvent> events(Village& village, const std::string& type, std::size_t node = 0) {
     EventQuery query;
     query.type = type;
     query.since_ms = 0;
     query.max = 1000;
     std::vector<CloudEvent> all;
     while (true) {
-        const auto page = village.ask<EventPage>(0, EventsAsk{query});
+        const auto page = village.ask<EventPage>(node, EventsAsk{query});
         REQUIRE(page);
         all.insert(all.end(), page->events.begin(), page->events.end());
         if (!page->more) return all;
@@ -71,6 +71,26 @@ TEST_CASE("a message outlives the events around it until it was read", "[node][k
     const auto work = village->answer<GroupWork>(bob, 1);
     REQUIRE(work);
     CHECK(work->events.front().id == "look");
+}
+
+TEST_CASE("a node that is still catching up keeps its unread messages", "[node][keeper]") {
+    Village village(2);
+    village.kill(1);
+    village.history_bytes = 1024 * 1024;
+    village.lost = {Kind::heads};
+    village.start(1);
+    village.run(2s);
+    const Publication letter{.type = mail_type("bob"), .data = "look", .subject = "ann", .id = "1"};
+    WriteAsk ask{{WriteStep::publish(letter)}};
+    ask.options.agent = "ann";
+    REQUIRE(village.ask<Written>(0, ask));
+    publish(village, 4 * full);
+    village.run(100ms);
+    REQUIRE_FALSE(village.node(1).ready());
+    village.lost = {};
+    REQUIRE(village.run_until([&] { return village.node(1).ready(); }));
+    CHECK(events(village, "raw", 1).size() < 3 * full);
+    CHECK(events(village, mail_type("bob"), 1).size() == 1);
 }
 
 TEST_CASE("a log that is full of unread messages stands still", "[node][keeper]") {

@@ -31,7 +31,8 @@ WriteAsk gap_event(const MissedEvents& missed) {
 
 void EventKeeper::on_tick(const Turn& turn) {
     const crdt::EventLog& log = store_.events();
-    if (look_ || !store_.has_caught_up()) return;
+    // Old checkpoints are better than none, once the log is about to drop unread messages itself.
+    if (look_ || !(store_.has_caught_up() || log.is_twice_full())) return;
     if (!log.is_due(turn.now.wall)) {
         round_.reset();
         return;
@@ -42,7 +43,8 @@ void EventKeeper::on_tick(const Turn& turn) {
         round_.reset();
         return rest(turn.now.boot_time + round_rest, unread_volumes);
     }
-    look_.emplace(Look{GroupSurvey(store_, gossip_, turn.out), log.first(), log.oldest_end()});
+    look_.emplace(Look{GroupSurvey(store_, gossip_, turn.out), log.first(), log.oldest_end(),
+                       store_.has_caught_up()});
     read_on(turn);
 }
 
@@ -94,7 +96,7 @@ void EventKeeper::conclude(const Turn& turn) {
     }
     store_.drop_events(look.mail, turn.out);
     rests_ = {};
-    if (!tells()) return;
+    if (!look.has_caught_up || !tells()) return;
     for (const MissedEvents& each : missed) {
         const auto [known, is_new] = missed_.try_emplace(each.group, each);
         if (is_new) continue;

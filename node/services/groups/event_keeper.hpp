@@ -51,6 +51,7 @@ private:
         GroupSurvey survey;
         std::uint64_t next = 0;
         std::uint64_t end = 0;
+        bool has_caught_up = false;  // otherwise groups may have done more than the survey shows
         std::vector<crdt::StoredEvent> mail{};  // that nobody read
     };
 
