@@ -41,16 +41,18 @@ void VoterClock::on(const NodeId& from, const VoterTime& frame, const Turn& turn
         leads_[from] = lead_over_boot_time(*frame.wall_ms, turn.now);
 }
 
-std::optional<std::int64_t> VoterClock::lead_of_majority() const {
+std::optional<VoterClock::Leads> VoterClock::lead_of_majority() const {
+    const auto voters = quorum_.registers().voter_nodes();
     std::vector<std::int64_t> leads;
-    for (const NodeId& voter : quorum_.registers().voter_nodes()) {
+    for (const NodeId& voter : voters) {
         if (const auto found = leads_.find(voter); found != leads_.end())
             leads.push_back(found->second);
     }
     const std::size_t needed = quorum_.registers().needed();
     if (leads.size() < needed) return std::nullopt;
     std::ranges::sort(leads);
-    return leads[leads.size() - needed];
+    return Leads{leads[leads.size() - needed],
+                 leads[std::min(voters.size() - needed, leads.size() - 1)]};
 }
 
 std::uint64_t VoterClock::reading(Moment now) const {
@@ -86,7 +88,8 @@ void VoterClock::on_tick(const Turn& turn) {
         failure(ErrorCode::no_quorum, "no_quorum", "too few voters responded with their time",
                 "check starling members, and retry later");
     if (lead) {
-        lead_ = *lead;
+        lead_ = lead->least;
+        doubt_ms_ = is_confirmed ? 0 : static_cast<std::uint64_t>(lead->most - lead->least);
         valid_until_ = now + voter_time_valid;
         time = reading(turn.now);
     }

@@ -47,13 +47,23 @@ public:
     // `then` runs once, perhaps inside this call.
     void read(Then then, const Turn& turn);
 
+    // How much later than the last reading it may be. The clocks of the voters that responded
+    // differ by this much, and the others would decide between them.
+    [[nodiscard]] std::uint64_t doubt_ms() const { return doubt_ms_; }
+
     void on(const NodeId& from, const VoterTime& frame, const Turn& turn);
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
 private:
-    // The greatest lead that a majority of the voters has reported or exceeded.
-    [[nodiscard]] std::optional<std::int64_t> lead_of_majority() const;
+    // The greatest lead that a majority of the voters has reached or exceeded, if those that have
+    // not responded are all behind, and if they are all ahead.
+    struct Leads {
+        std::int64_t least = 0;
+        std::int64_t most = 0;
+    };
+
+    [[nodiscard]] std::optional<Leads> lead_of_majority() const;
     [[nodiscard]] std::uint64_t reading(Moment now) const;
 
     const gossip::Gossip& gossip_;
@@ -61,6 +71,7 @@ private:
     // A lead is a wall clock minus this node's boot-time clock, in milliseconds.
     std::map<NodeId, std::int64_t> leads_;
     std::int64_t lead_ = 0;
+    std::uint64_t doubt_ms_ = 0;
     BootTime valid_until_{};
     std::vector<Then> waiting_;
     BootTime ask_at_{};

@@ -220,6 +220,23 @@ TEST_CASE("late responses of the voters do not shorten a sleep", "[suspended][cl
     CHECK(slept(mesh, ann, run) >= 3s);
 }
 
+TEST_CASE("a sleep that a slow clock holds back ends when an absent voter responds again",
+          "[suspended][clocks]") {
+    Mesh mesh;
+    Worker ann = mesh.serve(3);
+    const Run run = mesh.begin(ann);
+    mesh.open(run, TaskWait::sleep("nap", 12s));
+    const CallId waiting = mesh.call(3, WaitsAwaitAsk{run.award, {"nap"}});
+    mesh.clock_leads[1] = GENERATE(as<Duration>{}, -24h, -40s);
+    mesh.drops = [](std::size_t from, std::size_t, Kind kind) {
+        return kind == Kind::voter_time && from == 2;
+    };
+    mesh.run(18s);
+    CHECK(mesh.answers(waiting).empty());
+    mesh.drops = {};
+    CHECK(mesh.run_until([&] { return !mesh.answers(waiting).empty(); }, 12s));
+}
+
 TEST_CASE("a sole voter whose clock jumps ahead and back still ends a sleep",
           "[suspended][clocks]") {
     Mesh mesh(1);

@@ -12,16 +12,22 @@ namespace starling::node {
 namespace {
 
 constexpr Duration probe_retried_after = std::chrono::seconds{1};
+constexpr std::uint64_t overdue_per_retry = 16;
 constexpr std::size_t feedback_bytes = 16 * 1024;
 
 Probed probe_to_retry() {
     return {.left = probe_retried_after, .is_retry = true};
 }
 
-Probed pending_until(std::uint64_t until_ms, std::uint64_t now_ms) {
+// A time that only an absent voter can confirm is tested again, less often the longer that takes.
+Probed pending_until(std::uint64_t until_ms, std::uint64_t now_ms, std::uint64_t doubt_ms) {
     if (until_ms == 0) return {};
     const auto most = static_cast<std::uint64_t>(count_ms(limits::task_wait_max));
-    return {.left = std::chrono::milliseconds{std::min(until_ms - now_ms, most)}};
+    const auto least = static_cast<std::uint64_t>(count_ms(probe_retried_after));
+    const std::uint64_t left = until_ms - now_ms;
+    const std::uint64_t next =
+        left > doubt_ms ? left - doubt_ms : std::max(least, (doubt_ms - left) / overdue_per_retry);
+    return {.left = std::chrono::milliseconds{std::min({next, left, most})}};
 }
 
 Probed ended_wait(const auction::Wait& wait, bool has_succeeded, const Value& details, Moment now) {
@@ -102,8 +108,8 @@ void WaitProbes::probe(const auction::Wait& wait, const Then& then, const Turn& 
                                             const Turn& later) {
         if (!now_ms) return then(probe_to_retry(), later);
         if (wait.kind == TaskStepKind::event) return probe_event(wait, *now_ms, then);
-        if (*now_ms < wait.until_ms) return then(pending_until(wait.until_ms, *now_ms), later);
-        then(ended_wait(wait, true, {}, later.now), later);
+        if (*now_ms >= wait.until_ms) return then(ended_wait(wait, true, {}, later.now), later);
+        then(pending_until(wait.until_ms, *now_ms, clock_.doubt_ms()), later);
     };
     clock_.read(on_time, turn);
 }
@@ -111,10 +117,10 @@ void WaitProbes::probe(const auction::Wait& wait, const Then& then, const Turn& 
 void WaitProbes::probe_event(const auction::Wait& wait, std::uint64_t now_ms, const Then& then) {
     const bool is_over = wait.until_ms != 0 && now_ms >= wait.until_ms;
     const bool has_all = store_.has_caught_up();
-    const auto on_searched = [wait, now_ms, then, is_over, has_all](
+    const auto on_searched = [wait, now_ms, doubt_ms = clock_.doubt_ms(), then, is_over, has_all](
                                  const std::optional<EventTopics::Found>& found, const Turn& turn) {
         if (found) return then(taken_event(wait, *found, turn.now), turn);
-        if (!is_over) return then(pending_until(wait.until_ms, now_ms), turn);
+        if (!is_over) return then(pending_until(wait.until_ms, now_ms, doubt_ms), turn);
         then(has_all ? ended_wait(wait, true, {}, turn.now) : probe_to_retry(), turn);
     };
     events.find(wait, is_over ? wait.until_ms : UINT64_MAX, on_searched);
