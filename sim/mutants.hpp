@@ -303,7 +303,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "only_the_guilty_are_dead"},
     {263, "node/services/groups/group_records.cpp",
      "a floor that passes a blocked subject covers its events", "events_are_handled"},
-    {264, "node/services/groups/group_deliveries.cpp",
+    {264, "node/services/groups/group_timeouts.cpp",
      "a subject goes to a consumer whose handler has not stopped", "runs_do_not_overlap"},
     {270, "auction/announcer_quotes.cpp", "every task takes a round of quotes",
      "plain_tasks_skip_quotes"},

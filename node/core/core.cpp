@@ -98,10 +98,10 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
                records, now),
       members(gossip, setup.genesis, quorum.registers()),
       blobs(records, gossip, setup.boot, now.boot_time),
-      services(
-          services_of(Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls, decisions,
-                            causes, blobs, permits, clock, level, marks, verifier, records, now},
-                      static_cast<Services*>(nullptr))),
+      services(services_of(
+          Cores{setup, gossip, store, quorum, auctions, rules, hooks, calls, decisions, causes,
+                blobs, permits, clock, level, marks, health, verifier, records, now},
+          static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     level.learn(level.record(), out);  // the mesh file or the release may be new
     // What the table kept over a restart is no change: tell it once.

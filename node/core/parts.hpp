@@ -163,9 +163,9 @@ struct NodeCore::Parts final : AddressBook {
     Blobs blobs;
     Permits permits;
     VoterClock clock{gossip, quorum};
+    DriverHealth health;
     Services services;
     Quota quota;
-    DriverHealth health;
     std::pair<bool, bool> refused;         // by the auctions: custody, and work
     std::map<NodeId, BootTime> rejected;   // when a REJECT last went to this sender
     std::map<NodeId, BootTime> differing;  // when another protocol of this sender was last named

@@ -71,6 +71,7 @@ struct Cores {
     VoterClock& clock;
     MeshLevel& level;
     const Marks& marks;
+    const DriverHealth& health;  // as of the start of the current turn
     const Verifier& verifier;
     const RecordSource& records;
     Moment now;

@@ -131,6 +131,21 @@ TEST_CASE("a handler that times out gets a stop notice, and its subject waits un
     CHECK(dead_letters(mesh).size() == 1);
 }
 
+TEST_CASE("a handler's timeout starts when its delivery no longer waits for the disk",
+          "[node][groups]") {
+    Mesh mesh(1);
+    Program ann = mesh.join(0, {.limit = 400ms, .max_attempts = 1});
+    mesh.set_health(0, {.oldest_batch = 1h});
+    mesh.publish(0, "a", 1);
+    const GroupWork work = mesh.next(ann);
+    CHECK(gets_nothing(mesh, ann, 2s));
+    mesh.set_health(0, {});
+    CHECK(gets_nothing(mesh, ann, 390ms));
+    CHECK(ann.stopped.empty());
+    CHECK(gets_nothing(mesh, ann, 70ms));
+    CHECK(ann.stopped == Texts{work.id});
+}
+
 TEST_CASE("another consumer gets the event of a handler that does not stop", "[node][groups]") {
     Mesh mesh(2);
     const GroupOptions options{.limit = 100ms, .grace = 100ms};

@@ -14,6 +14,8 @@
 //       has reported the stopped delivery of that subject.
 //   I4  Retries, clean stops and deliveries that never started cost no attempt.
 //   I5  No delivery of a message starts after the message has expired.
+//   I6  A handler's timeout does not run while its delivery waits for this node's disk, except for
+//       an eighth of it, and 100 ms at most.
 //
 // Not thread safe.
 #pragma once
@@ -22,6 +24,7 @@
 #include "node/calls/groups.hpp"
 #include "node/kit/cause_log.hpp"
 #include "node/kit/decision_metrics.hpp"
+#include "node/kit/inputs.hpp"
 #include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
 #include "node/kit/write_hook.hpp"
@@ -57,6 +60,7 @@ struct GroupContext {
     CauseLog& causes;
     Blobs& blobs;
     WriteHooks& hooks;
+    const DriverHealth& health;
     NodeId self;
     Boot boot;
     std::uint64_t last_work = 0;
@@ -159,12 +163,13 @@ private:
         bool is_announced = false;
         BootTime until = BootTime::max();  // when the stage ends
         Cause step{};                      // of the handling, once it runs
+        std::optional<BootTime> sent{};    // until it is known to have left this node (I6)
+        bool was_held = false;
     };
 
     using Works = std::map<std::uint64_t, Work>;
 
     [[nodiscard]] bool is_stopping(const GroupConsumer& consumer) const;
-    [[nodiscard]] bool advance(std::uint64_t id, Work& work, const Turn& turn);
     void begin(std::uint64_t id, Work& work, const Turn& turn);
     void read(std::uint64_t id, Work& work, const Turn& turn);
     void deliver(Works::iterator work, const Turn& turn);
@@ -173,6 +178,12 @@ private:
     // group_large_events.cpp. Returns false if the delivery must wait for the data of an event.
     [[nodiscard]] bool admit_large_events(Work& work, const Turn& turn);
     void reject_without_data(Work& work, const Turn& turn);
+
+    // group_timeouts.cpp
+    [[nodiscard]] static BootTime time_after(Duration delay, const Turn& turn);
+    [[nodiscard]] bool advance(std::uint64_t id, Work& work, const Turn& turn);
+    void await_release(Work& work, const Turn& turn);
+    void start_timeout(Work& work, const Turn& turn);
     [[nodiscard]] bool time_out(std::uint64_t id, Work& work, const Turn& turn);
     void end_with_consumer(Work& work, const Turn& turn);
     void detach(Work& work, Stage stage, BootTime until);

@@ -106,9 +106,9 @@ std::optional<std::uint64_t> work_in(const std::string& id, const std::string& b
 
 GroupService::GroupService(const Cores& cores)
     : store_(cores.store),
-      context_{cores.store, cores.gossip,      cores.quorum,    cores.rules,
-               cores.calls, cores.decisions,   cores.causes,    cores.blobs,
-               cores.hooks, cores.gossip.id(), cores.setup.boot},
+      context_{cores.store, cores.gossip,    cores.quorum,      cores.rules,
+               cores.calls, cores.decisions, cores.causes,      cores.blobs,
+               cores.hooks, cores.health,    cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
       changes_(context_, liveness_),
