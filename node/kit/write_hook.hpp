@@ -39,8 +39,8 @@ struct EventHook {
 // the replica has to wait.
 struct CopyHook {
     std::string_view prefix;  // of the key; at most one hook matches a key
-    std::optional<std::vector<crdt::Operation>> (*operations)(AgreedCopy& copy, crdt::Store& store,
-                                                              Effects& out) = nullptr;
+    std::function<std::optional<std::vector<crdt::Operation>>(AgreedCopy& copy, const Turn& turn)>
+        operations;
 };
 
 // Hears every change of a key, in the order of delivery.

@@ -123,6 +123,29 @@ TEST_CASE("a voter that lacks the keys of a commit shows no later one", "[node][
     CHECK(mesh.info(2).lag == 0);
 }
 
+TEST_CASE("after a reset, a partition waits a minute for the keys of earlier commits",
+          "[node][groups]") {
+    const bool keys_arrive = GENERATE(true, false);
+    Counting mesh;
+    Program ann = mesh.join(0);
+    mesh.publish(1, "a", 1);
+    mesh.publish(1, "a", 2);
+    mesh.run(10ms);
+    mesh.starved = {2};
+    mesh.count_up(ann, mesh.next(ann));
+    mesh.finish(ann, mesh.next(ann), 2);
+    mesh.run(1s);
+    mesh.end_call(0, ann.call);
+    mesh.run(1s);
+    mesh.call(2, GroupResetAsk{"team", 0});
+    Program bob = mesh.join(2);
+    mesh.count_on(bob, 5s);
+    CHECK(mesh.count(2) == 0);
+    if (keys_arrive) mesh.starved.clear();
+    mesh.count_on(bob, keys_arrive ? 10s : 60s);
+    CHECK(mesh.count(2) == (keys_arrive ? 3 : 2));
+}
+
 TEST_CASE("a key that the rules refuse makes a dead letter, and nothing else", "[node][groups]") {
     Counting mesh;
     mesh.apply(

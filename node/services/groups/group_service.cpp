@@ -8,7 +8,6 @@
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
-#include "node/services/groups/group_sets.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -111,10 +110,13 @@ GroupService::GroupService(const Cores& cores)
                cores.hooks, cores.health,    cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
+      sets_(cores.store),
       changes_(context_, liveness_),
       keeper_(cores.store, cores.gossip) {
     cores.hooks.events.push_back({reserved_prefix, check_own_type});
-    cores.hooks.copies.push_back({group_prefix, sets_with});
+    cores.hooks.copies.push_back({group_prefix, [this](AgreedCopy& copy, const Turn& turn) {
+                                      return sets_.operations_for(copy, turn);
+                                  }});
     cores.hooks.changes.push_back(
         {group_prefix,
          [this](const crdt::Change& copy, const Turn& turn) { on_copy(copy, turn); }});

@@ -18,6 +18,7 @@
 #include "node/services/groups/event_keeper.hpp"
 #include "node/services/groups/group_changes.hpp"
 #include "node/services/groups/group_outputs.hpp"
+#include "node/services/groups/group_sets.hpp"
 #include "node/services/groups/group_share.hpp"
 
 #include <algorithm>
@@ -107,6 +108,7 @@ private:
     GroupContext context_;
     ConsumerLiveness liveness_;
     GroupOutputs outputs_;
+    GroupSets sets_;
     GroupChanges changes_;
     EventKeeper keeper_;
     std::map<std::string, GroupShare> shares_;

@@ -49,28 +49,37 @@ std::optional<Error> fault_in_sets(const Value& sets, const std::string& agent,
     return std::nullopt;
 }
 
-std::optional<std::vector<crdt::Operation>> sets_with(AgreedCopy& copy, crdt::Store& store,
-                                                      Effects& out) {
+bool GroupSets::has_waited(const std::string& key, std::uint64_t last, BootTime now) {
+    Stall& stall = stalls_.try_emplace(key, Stall{last, now}).first->second;
+    if (stall.last != last) stall = {last, now};
+    return now >= stall.since + awaited_after_reset;
+}
+
+std::optional<std::vector<crdt::Operation>> GroupSets::operations_for(AgreedCopy& copy,
+                                                                      const Turn& turn) {
+    Effects& out = turn.out;
     std::vector<crdt::Operation> operations;
     const auto place = group_place(copy.key);
     if (!place || !place->slot) return operations;
     const auto record = record_in<SlotRecord>(detail::unpacked(copy.record));
     if (!record || record->sets.commit == 0) return operations;
     const SlotSets& sets = record->sets;
-    const auto known = agreed_record<SlotRecord>(store, copy.key, out).first;
+    const auto known = agreed_record<SlotRecord>(store_, copy.key, out).first;
     const std::uint64_t last = known ? known->sets.commit : 0;
     if (STARLING_MUTANT(222, last >= sets.commit, false)) return operations;
     if (STARLING_MUTANT(223, last + 1 < sets.commit || sets.values.empty(), false)) {
         // A reset or a recovery lets the group go on without the disks of an earlier commit.
-        const auto group = agreed_record<GroupRecord>(store, group_key(place->group), out).first;
+        const auto group = agreed_record<GroupRecord>(store_, group_key(place->group), out).first;
         const bool is_reset = group && group->reset > record->reset;
-        if (!is_reset && !copy.is_recovered) return std::nullopt;
+        const bool gives_up = is_reset && has_waited(copy.key, last, turn.now.boot_time);
+        if (!gives_up && !copy.is_recovered) return std::nullopt;
     }
+    stalls_.erase(copy.key);
     const crdt::Ancestry ancestry{.slot = short_hash(view_of(copy.key), 0) | 1U,
                                   .commit = sets.commit,
                                   .time_ms = sets.time_ms};
     for (const auto& [key, value] : sets.values) {
-        if (!takes_a_value(key, store, out)) continue;  // it became a counter or a set meanwhile
+        if (!takes_a_value(key, store_, out)) continue;  // it became a counter or a set meanwhile
         operations.push_back(
             crdt::Operation::assign(key, ancestry.behind(detail::unpacked(value))));
     }

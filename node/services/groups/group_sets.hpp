@@ -4,7 +4,8 @@
 //   report ──the rules allow it──> commit ──agreed──> one write: the keys, the copy of the slot
 //
 // Invariants:
-//   I1  A node that has a copy of a slot has the values of all commits up to it.
+//   I1  A node that has a copy of a slot has the values of all commits up to it. Only a
+//       reset ends the wait for a missing commit, after `awaited_after_reset`, or a recovery does.
 //   I2  Two nodes may spread one commit.  Their values name it, and readers see those of the last
 //       commit (node/policy/conflicts.hpp).
 //
@@ -12,10 +13,13 @@
 #pragma once
 
 #include "crdt/store.hpp"
+#include "node/kit/turn.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/groups/group_records.hpp"
 #include "node/services/state/strict_keys.hpp"
 
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -30,10 +34,27 @@ inline constexpr std::size_t group_sets_max = 128;  // of a report, and of a com
                                                  const StandingRules& rules, crdt::Store& store,
                                                  Effects& out);
 
-// The operations that go with a copy, which gets their author.  Nothing: this node lacks an earlier
-// commit, and must not spread the copy yet (I1).
-[[nodiscard]] std::optional<std::vector<crdt::Operation>> sets_with(AgreedCopy& copy,
-                                                                    crdt::Store& store,
-                                                                    Effects& out);
+class GroupSets {
+public:
+    static constexpr Duration awaited_after_reset = std::chrono::minutes{1};
+
+    explicit GroupSets(crdt::Store& store) : store_(store) {}
+
+    // The operations that go with a copy, which gets their author.  Nothing: this node lacks an
+    // earlier commit, and must not spread the copy yet (I1).
+    [[nodiscard]] std::optional<std::vector<crdt::Operation>> operations_for(AgreedCopy& copy,
+                                                                             const Turn& turn);
+
+private:
+    struct Stall {
+        std::uint64_t last = 0;  // the last commit that this node has
+        BootTime since{};
+    };
+
+    [[nodiscard]] bool has_waited(const std::string& key, std::uint64_t last, BootTime now);
+
+    crdt::Store& store_;
+    std::map<std::string, Stall> stalls_;  // of slots whose group was reset, by key
+};
 
 }  // namespace starling::node

@@ -223,7 +223,7 @@ void StateService::write_agreed(AgreedCopy copy, const Turn& turn) {
     }
     std::optional<std::vector<crdt::Operation>> operations(std::in_place);
     for (const CopyHook& hook : hooks_.copies) {
-        if (copy.key.starts_with(hook.prefix)) operations = hook.operations(copy, store_, turn.out);
+        if (copy.key.starts_with(hook.prefix)) operations = hook.operations(copy, turn);
     }
     if (!operations) {
         strict_.on_copy(copy.key, turn.now.boot_time);  // a voter looks again
