@@ -92,6 +92,23 @@ TEST_CASE("a key expires at every node, and watches and history report the expir
     CHECK(past[1].expires_ms == deadline);
 }
 
+TEST_CASE("a watch does not list a concurrent value that has expired on its node",
+          "[node][expiry]") {
+    Mesh mesh;
+    const bool has_expired = GENERATE(true, false);
+    mesh.clock_leads[1] = 5min;
+    mesh.starved = {0, 1, 2};
+    mesh.put(0, "k", 1, has_expired ? 1min : 1h);
+    REQUIRE(mesh.write(1, "ann", WriteStep::set("k", 2)));
+    const CallId watch = mesh.watch(1, "k");
+    mesh.starved.clear();
+    mesh.run(6s);
+    const auto changes = mesh.changes(watch);
+    REQUIRE(changes.size() == 1);
+    CHECK(changes[0].entry.values.size() == (has_expired ? 1 : 2));
+    CHECK(changes[0].entry.values == mesh.entry(1, "k").values);
+}
+
 TEST_CASE("a deletion before the deadline is not reported as an expiry", "[node][expiry]") {
     Mesh mesh;
     const std::string key = GENERATE("k", "strict/k");

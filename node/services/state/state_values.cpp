@@ -51,6 +51,14 @@ void each_value(const crdt::View& view, const Visit& visit) {
     }
 }
 
+// A change shows the deadline of the winning value only, so a watcher cannot hide the others.
+crdt::View without_expired_losers(crdt::View view, WallTime now) {
+    std::erase_if(view.siblings, [&](const crdt::Sibling& each) {
+        return each.version != view.version && crdt::has_expired(each.expires_ms, wall_ms(now));
+    });
+    return view;
+}
+
 // A large value that a change has removed or displaced may be gone from every node, and the change
 // must not wait for it.
 Value former_value(const Bytes& bytes) {
@@ -220,7 +228,7 @@ StateChange state_change_of(const crdt::Change& change, const std::optional<crdt
     if (change.type == crdt::Type::counter) {
         told.entry.sum = change.after ? sum_in(*change.after) : 0;
     } else if (change.contest) {
-        told.entry.values = entry_of(*change.contest, now).values;
+        told.entry.values = entry_of(without_expired_losers(*change.contest, now), now).values;
     } else if (value) {
         told.entry.values.push_back(told.removed ? former_value(*value) : detail::unpacked(*value));
     }
