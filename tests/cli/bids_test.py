@@ -38,7 +38,8 @@ def outcomes(table):
 def tool(place, name, **arguments):
     status, answer = place.http("POST", f"/v1/tools/{name}",
                                 {"arguments": arguments, "agent": "model"})
-    assert status == 200 and not answer["is_error"], answer
+    assert status == 200, answer
+    assert not answer["is_error"], answer
     return json.loads(answer["text"])
 
 
@@ -66,7 +67,8 @@ def programs_bid(place):
         table = place.json("task", "bids", "17")
         assert outcomes(table) == [("fixed", "won"), ("picky", "declined")], table
         shown = place.run("task", "show", "17").stdout
-        assert "worker fixed at " in shown and "too large" in shown, shown
+        assert "worker fixed at " in shown, shown
+        assert "too large" in shown, shown
 
         for job, outcome, reason in (("small", "won", "warm"), ("crash", "failed", "3: no tariff"),
                                      ("prose", "failed", "no valid JSON"),
@@ -74,7 +76,8 @@ def programs_bid(place):
             within = "200ms" if job == "slow" else "9s"
             table = place.json("task", "quote", "name", job, "--bid-within", within)
             [bid] = [bid for bid in table["items"] if bid["agent"] == "picky"]
-            assert bid["outcome"] == outcome and reason in bid["reason"], (job, bid)
+            assert bid["outcome"] == outcome, (job, bid)
+            assert reason in bid["reason"], (job, bid)
 
         listed = place.run("agents").stdout
         for part in ("gpu=8,zone=eu", 'tags=["a","b"]', "cost=4,seconds=0.5", "per task", "100%",
@@ -111,10 +114,12 @@ def invalid_options(place):
                            (("--bid", "cost=1", "--bid-with", "cat"), "--bid-with"),
                            (("--bid-with", "no-such-program"), "no-such-program")):
         done = place.run("run", "--skill", "any", *options, "--", "cat")
-        assert done.returncode == 2 and cause in done.stderr, (options, done)
+        assert done.returncode == 2, (options, done)
+        assert cause in done.stderr, (options, done)
         assert "serving any" not in done.stderr, (options, done)
     done = place.run("run", "--on", "a", "--label", "a=1", "--", "cat")
-    assert done.returncode == 2 and "--skill" in done.stderr, done
+    assert done.returncode == 2, done
+    assert "--skill" in done.stderr, done
 
 
 def http_worker_bids(place):
@@ -124,7 +129,8 @@ def http_worker_bids(place):
             answer = place.http("POST", "/v1/bids/" + event["id"], {"bid": {"cost": 3}})
             assert answer == (200, {"counts": True}), answer
             return False
-        assert name == "task" and event["bid"]["cost"] == 3, (name, event)
+        assert name == "task", (name, event)
+        assert event["bid"]["cost"] == 3, (name, event)
         finish = {"epoch": event["epoch"], "result": 42}
         return place.http("POST", "/v1/tasks/a%2Fb/finish", finish) == (200, {"counts": True})
 

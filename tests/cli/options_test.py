@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from everyday_test import PROGRAM, Place  # noqa: E402
+from everyday_test import PROGRAM, Place
 
 # The option that has no effect, and a command line that contains it.
 REJECTED_FLAGS = [
@@ -81,7 +81,8 @@ def run(place, line, **variables):
 def flags_without_effect_are_rejected(place):
     for option, line in REJECTED_FLAGS:
         done = run(place, line, STARLING_NODE="unix:" + place.socket)
-        assert done.returncode == 2 and option + " " in done.stderr, (line, done)
+        assert done.returncode == 2, (line, done)
+        assert option + " " in done.stderr, (line, done)
         assert "has no option" not in done.stderr, (line, done)
 
 
@@ -96,7 +97,8 @@ def switches_can_be_turned_off(place):
     place.json("set", "kept/a", "1")
     for value in ("0", "false", "No", "OFF"):
         done = run(place, "del --prefix kept/", STARLING_NODE=node, STARLING_YES=value)
-        assert done.returncode == 2 and "--yes" in done.stderr, done
+        assert done.returncode == 2, done
+        assert "--yes" in done.stderr, done
     assert run(place, "del --prefix kept/", STARLING_NODE=node, STARLING_YES="1").returncode == 0
 
 
@@ -108,7 +110,8 @@ def verbose_shows_the_options_in_effect(place):
 def fields_without_effect_are_rejected(place):
     for field, method, path, body in REJECTED_FIELDS:
         status, error = place.http(method, path, body)
-        assert status == 400 and error["message"].startswith(field), (path, status, error)
+        assert status == 400, (path, status, error)
+        assert error["message"].startswith(field), (path, status, error)
 
 
 def types_that_do_not_fit_a_strict_key_are_rejected(place):
@@ -124,9 +127,11 @@ def patterns_that_match_no_event_are_rejected(place):
         for words in (["event", "tail", pattern, "--once"], ["wait", "--event", pattern],
                       ["run", "--on", pattern, "--group", "g", "--", "true"]):
             done = place.run(*words)
-            assert done.returncode == 2 and pattern in done.stderr, (words, done)
+            assert done.returncode == 2, (words, done)
+            assert pattern in done.stderr, (words, done)
     done = place.run("run", "--on", "a", "--group", "g", "--out", "b.*", "--", "true")
-    assert done.returncode == 2 and "b.*" in done.stderr, done
+    assert done.returncode == 2, done
+    assert "b.*" in done.stderr, done
 
 
 def a_list_of_event_types_gets_a_warning(place):
@@ -142,7 +147,8 @@ def files_that_are_not_json_name_their_syntax(place):
         for words in (["apply"], ["contract", "push", "-", "--name", "c"]):
             done = subprocess.run(place.words(*words), env=place.env, input=text, text=True,
                                   capture_output=True, check=False)
-            assert done.returncode == 2 and cause in done.stderr, (text, done)
+            assert done.returncode == 2, (text, done)
+            assert cause in done.stderr, (text, done)
     assert "comments" in place.run("set", "k", '{"a": 1 // one\n}').stderr
     with open(place.path + "/node.yaml", "w", encoding="utf-8") as file:
         file.write("name: ann\n")

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from typing import Any
 
 sys.path.insert(0, os.path.dirname(__file__))
-from events_test import PATIENCE, until  # noqa: E402
-from everyday_test import PROGRAM, Place  # noqa: E402
+from events_test import PATIENCE, until
+from everyday_test import PROGRAM, Place
 
 
 @contextlib.contextmanager
@@ -75,7 +75,8 @@ def recorded_step_prints_the_same_bytes_without_running(place: Place) -> None:
         shown = reaches(place, offer(place, "bytes", "bytes"), "done")
     outputs = {"bytes": b"\xff\0a\r\n\n", "text": b'{ "a": 1.10 }\0 \n', "empty": b"",
                "long": "".join(f"{n + 1}\n" for n in range(30000)).encode()}
-    assert shown["result"] == 2 and text(folder / "ran").split() == list(outputs), shown
+    assert shown["result"] == 2, shown
+    assert text(folder / "ran").split() == list(outputs), shown
     assert [step["name"] for step in shown["steps"]] == list(outputs), shown
     for name, output in outputs.items():
         assert [(folder / f"{name}-{run}").read_bytes() for run in (1, 2)] == [output] * 2, name
@@ -94,13 +95,15 @@ def failed_step_records_nothing_and_a_name_is_used_once(place: Place) -> None:
     with serving(place, "fails", script) as folder:
         result = reaches(place, offer(place, "fails", "fails"), "done")["result"]
     assert result.split() == ["partial", "42", "137", "2", "second", "0", "5", "5", "2"], result
-    assert "more than 16 MiB" in text(folder / "log") and "already used" in text(folder / "log")
+    assert "more than 16 MiB" in text(folder / "log")
+    assert "already used" in text(folder / "log")
 
 
 def steps_need_a_task_with_a_key(place: Place) -> None:
     for words in ("step a -- true", "save 1", "saved", "sleep a 1s", "offer s 1 --name a"):
         done = place.run("task", *words.split())
-        assert done.returncode == 2 and "starling run --skill" in done.stderr, done
+        assert done.returncode == 2, done
+        assert "starling run --skill" in done.stderr, done
     place.refused(2, "missing_argument", "task", "step", "a", "true")
     with serving(place, "keyless", "$S task step a -- true"):
         task = place.http("POST", "/v1/tasks", {"skill": "keyless"})[1]["id"]

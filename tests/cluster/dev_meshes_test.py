@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from dev import Dev
-from mesh import PATIENCE, await_true, end, lives, must, program, start, starling
+from mesh import PATIENCE, await_true, end, lives, must, program, starling, start
 
 
 def files_in(folder):

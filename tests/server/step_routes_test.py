@@ -16,7 +16,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cli"))
 
-from clients_test import Talk, by_http_client, until  # noqa: E402  (the path above)
+from clients_test import Talk, by_http_client, until
 
 Json = dict[str, Any]
 HOUR_MS = 3_600_000
@@ -176,7 +176,7 @@ class StepRoutesTest(unittest.TestCase):
 
     def test_start_time_is_a_number_a_date_or_a_delay(self) -> None:
         at_ms = int(time.time()) * 1000 + HOUR_MS + 250
-        date = datetime.datetime.fromtimestamp(at_ms / 1000, datetime.timezone.utc)
+        date = datetime.datetime.fromtimestamp(at_ms / 1000, datetime.UTC)
         text = date.isoformat(timespec="milliseconds")
         for given in (at_ms, text):
             task = self.offer(key=f"at {given}", at_ms=given)
