@@ -23,47 +23,50 @@ nav:
       - concepts/failures.md
       - concepts/comparison.md
       - concepts/glossary.md
-  - Guides:
+  - Core guides:
       - guides/state.md
       - guides/tasks.md
-      - guides/durable-work.md
-      - guides/graphs.md
-      - guides/bids.md
-      - guides/schedules.md
-      - guides/large-values.md
-      - guides/search.md
-      - guides/skill-limits.md
-      - guides/sql.md
-      - guides/asking.md
-      - guides/features.md
-      - guides/marks.md
       - guides/events.md
-      - guides/messages.md
-      - guides/humans.md
-      - guides/console.md
-      - guides/handlers.md
-      - guides/locks.md
-      - guides/limits.md
+      - guides/durable-work.md
       - guides/votes.md
+      - guides/testing.md
+  - Routing and running work:
+      - guides/bids.md
+      - guides/asking.md
+      - guides/schedules.md
+      - guides/skill-limits.md
+      - guides/handlers.md
+  - Coordinating agents:
+      - guides/humans.md
+      - guides/limits.md
+      - guides/messages.md
+      - guides/locks.md
       - guides/policy.md
       - guides/conflicts.md
-      - guides/contracts.md
-      - guides/why.md
+      - guides/marks.md
       - guides/patterns.md
+  - Working with data:
+      - guides/contracts.md
+      - guides/large-values.md
+      - guides/features.md
+      - guides/search.md
+  - Inspecting a mesh:
+      - guides/console.md
+      - guides/why.md
+      - guides/sql.md
+  - Languages:
       - guides/python.md
       - guides/typed-values.md
-      - guides/agents.md
-      - guides/testing.md
-      - guides/http.md
       - guides/typescript.md
+      - guides/http.md
+      - guides/embedding.md
+      - guides/simulation.md
+  - Models and frameworks:
       - guides/mcp.md
       - guides/pydantic-ai.md
       - guides/openai-agents.md
-      - guides/a2a.md
-      - guides/local-models.md
       - guides/langgraph.md
-      - guides/embedding.md
-      - guides/simulation.md
+      - guides/a2a.md
   - Operations:
       - operations/install.md
       - operations/cluster.md
@@ -82,6 +85,7 @@ nav:
   - Reference:
       - reference/guarantees.md
       - reference/limits.md
+      - reference/conventions.md
       - reference/cli.md
       - reference/configuration.md
       - reference/python.md
