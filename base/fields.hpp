@@ -5,10 +5,19 @@
 //   STARLING_DESCRIBE(Lease, outcome, held, mine, ..)                  a public struct, from
 //   outside
 //
+// A struct that has been released grows at its end. Its first fields go into parentheses, and the
+// later fields follow them:
+//
+//   STARLING_FIELDS_LATER((name), timeout)
+//   STARLING_DESCRIBE_LATER(Lease, (outcome, held, mine, ..), reason)
+//
 // Invariants:
 //   I1  Writing and reading treat the fields in the same order: it is one argument list.
 //   I2  A struct with a field that its list leaves out does not compile.
 //   I3  Reading hostile bytes fails the Reader; lists are bounded by most_listed.
+//   I4  Trailing later fields are not written while they have the struct's default values, and
+//       reading leaves a missing one as it is. Old values therefore keep their bytes, and the
+//       default of a released later field must never change.
 //
 // On the wire a struct is a list of its fields.  A field is a number, flag, text, bytes, id,
 // ordinal, duration, Value, enumeration (last_of gives its last value), a struct with fields, or an
@@ -28,26 +37,46 @@
 #include <vector>
 
 // NOLINTBEGIN(bugprone-macro-parentheses)
-#define STARLING_FIELDS(...)                                     \
-    template <class Self>                                        \
-    static void match_fields(const Self& whole) { /* I2 */       \
-        [[maybe_unused]] const auto& [__VA_ARGS__] = whole;      \
-    }                                                            \
-    void encode(starling::Writer& out) const {                   \
-        match_fields(*this);                                     \
-        starling::write_fields(out, __VA_ARGS__);                \
-    }                                                            \
-    template <class Visit>                                       \
-    void each(const Visit& visit) const {                        \
-        starling::visit_all(visit, __VA_ARGS__);                 \
-    }                                                            \
-    void read(starling::Reader& in) {                            \
-        starling::read_fields(in, __VA_ARGS__);                  \
-    }                                                            \
-    template <class Message>                                     \
-    static bool decode(starling::Reader& in, Message& message) { \
-        message.read(in);                                        \
-        return in.ok();                                          \
+#define STARLING_FIELDS(...)                      \
+    STARLING_FIELD_LIST(__VA_ARGS__)              \
+    void encode(starling::Writer& out) const {    \
+        match_fields(*this);                      \
+        starling::write_fields(out, __VA_ARGS__); \
+    }                                             \
+    void read(starling::Reader& in) {             \
+        starling::read_fields(in, __VA_ARGS__);   \
+    }
+
+#define STARLING_FIELDS_LATER(first, ...)                                                 \
+    STARLING_APPLY(STARLING_FIELD_LIST, STARLING_LEADING first __VA_ARGS__)               \
+    template <class Self>                                                                 \
+    static auto later_fields(const Self& /*whole*/) {                                     \
+        return starling::LaterFields<Self STARLING_EACH(STARLING_MEMBER, __VA_ARGS__)>{}; \
+    }                                                                                     \
+    void encode(starling::Writer& out) const {                                            \
+        match_fields(*this);                                                              \
+        starling::write_all_but(later_fields(*this).omitted(*this), out,                  \
+                                STARLING_LEADING first __VA_ARGS__);                      \
+    }                                                                                     \
+    void read(starling::Reader& in) {                                                     \
+        starling::read_with_later(later_fields(*this).count, in,                          \
+                                  STARLING_LEADING first __VA_ARGS__);                    \
+    }
+
+#define STARLING_FIELD_LIST(...)                                              \
+    [[maybe_unused]] static constexpr const char* field_names = #__VA_ARGS__; \
+    template <class Self>                                                     \
+    static void match_fields(const Self& whole) { /* I2 */                    \
+        [[maybe_unused]] const auto& [__VA_ARGS__] = whole;                   \
+    }                                                                         \
+    template <class Visit>                                                    \
+    void each(const Visit& visit) const {                                     \
+        starling::visit_all(visit, __VA_ARGS__);                              \
+    }                                                                         \
+    template <class Message>                                                  \
+    static bool decode(starling::Reader& in, Message& message) {              \
+        message.read(in);                                                     \
+        return in.ok();                                                       \
     }
 
 // A message without fields.
@@ -77,6 +106,16 @@
         STARLING_EACH(STARLING_VISIT, __VA_ARGS__)           \
     }
 #define STARLING_VISIT(field) visit(std::string_view(#field), value.field);
+
+#define STARLING_DESCRIBE_LATER(Struct, first, ...)                                       \
+    STARLING_DESCRIBE(Struct, STARLING_LEADING first __VA_ARGS__)                         \
+    inline auto later_fields(const Struct& /*whole*/) {                                   \
+        using Self = Struct;                                                              \
+        return starling::LaterFields<Self STARLING_EACH(STARLING_MEMBER, __VA_ARGS__)>{}; \
+    }
+#define STARLING_MEMBER(field) , &Self::field
+#define STARLING_LEADING(...) __VA_ARGS__ __VA_OPT__(, )
+#define STARLING_APPLY(macro, ...) macro(__VA_ARGS__)
 
 // macro(first) macro(second) .., up to 64 arguments.
 #define STARLING_EACH(macro, ...) __VA_OPT__(STARLING_AGAIN(STARLING_NEXT_OF(macro, __VA_ARGS__)))
@@ -110,6 +149,12 @@ struct AnyField {
 template <class T>
 concept Described = requires(const T& value, AnyField visit) {
     each_field(value, visit);
+};
+
+// Has STARLING_DESCRIBE_LATER.
+template <class T>
+concept DescribedLater = requires(const T& value) {
+    later_fields(value);
 };
 
 template <class T>
@@ -159,6 +204,49 @@ void write_fields(Writer& out, const Ts&... values) {
     (write_field(out, values), ...);
 }
 
+template <class... Ts>
+void write_all_but(std::size_t omitted, Writer& out, const Ts&... values) {
+    const std::size_t count = sizeof...(Ts) - omitted;
+    out.list(count);
+    std::size_t number = 0;
+    ((number++ < count ? write_field(out, values) : void()), ...);
+}
+
+// Whether both have the same encoding. Most structs have no operator==.
+template <class T>
+bool is_same_field(const T& one, const T& other) {
+    if constexpr (std::integral<T> || std::is_enum_v<T> || std::same_as<T, std::string> ||
+                  std::same_as<T, Duration>) {
+        return one == other;
+    } else {
+        if constexpr (IsOptional<T>::value) {
+            if (!one || !other) return !one && !other;
+        } else if constexpr (IsVector<T>::value) {
+            if (one.empty() || other.empty()) return one.empty() && other.empty();
+        }
+        const auto encoding = [](const T& value) {
+            Bytes bytes;
+            Writer out(bytes);
+            write_field(out, value);
+            return bytes;
+        };
+        return encoding(one) == encoding(other);
+    }
+}
+
+template <class T, auto... Members>
+struct LaterFields {
+    std::size_t count = sizeof...(Members);
+
+    // How many fields at the end of the struct are not written (I4).
+    [[nodiscard]] std::size_t omitted(const T& whole) const {
+        static const T defaults{};
+        std::size_t run = 0;
+        ((run = is_same_field(whole.*Members, defaults.*Members) ? run + 1 : 0), ...);
+        return run;
+    }
+};
+
 template <class T>
 void write_many(Writer& out, const T& values) {
     out.list(values.size());
@@ -169,8 +257,17 @@ template <Described T>
 void write_described(Writer& out, const T& value) {
     std::size_t count = 0;
     each_field(value, [&](std::string_view, const auto&) { ++count; });
-    out.list(count);
-    each_field(value, [&](std::string_view, const auto& field) { write_field(out, field); });
+    if constexpr (DescribedLater<T>) {
+        count -= later_fields(value).omitted(value);
+        out.list(count);
+        std::size_t number = 0;
+        each_field(value, [&](std::string_view, const auto& field) {
+            if (number++ < count) write_field(out, field);
+        });
+    } else {
+        out.list(count);
+        each_field(value, [&](std::string_view, const auto& field) { write_field(out, field); });
+    }
 }
 
 template <class T>
@@ -217,6 +314,27 @@ void read_fields(Reader& in, Ts&... values) {
     (read_field(in, values), ...);
 }
 
+// The last `later` values may be missing.
+template <class... Ts>
+void read_with_later(std::size_t later, Reader& in, Ts&... values) {
+    std::size_t left = sizeof...(Ts);
+    ((left-- > later || in.remaining() > 0 ? read_field(in, values) : void()), ...);
+}
+
+// Like each_field, but without the later fields that the entered list lacks.
+template <Described T, class Read>
+void each_sent_field(const Reader& in, T& value, const Read& read) {
+    if constexpr (DescribedLater<T>) {
+        std::size_t left = 0;
+        each_field(value, [&](std::string_view, const auto&) { ++left; });
+        each_field(value, [&](std::string_view name, auto& field) {
+            if (left-- > later_fields(value).count || in.remaining() > 0) read(name, field);
+        });
+    } else {
+        each_field(value, read);
+    }
+}
+
 // The longest list of T that is read. A type with longer lists specializes it.
 template <class T>
 inline constexpr std::size_t most_listed = limits::page_items;
@@ -247,7 +365,7 @@ inline void read_value(Reader& in, Value& value) {
 template <class T>
 void read_struct(Reader& in, T& value) {
     if constexpr (Described<T>)
-        each_field(value, [&](std::string_view, auto& field) { read_field(in, field); });
+        each_sent_field(in, value, [&](std::string_view, auto& field) { read_field(in, field); });
     else
         value.read(in);
 }

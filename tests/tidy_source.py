@@ -14,7 +14,8 @@ LITERAL = re.compile(
     r"|(?<![0-9A-Za-z_])'(?:\\.|[^'\\\n])+'",          # a quote after a digit separates digits
     re.DOTALL)
 PREPROCESSOR = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.MULTILINE)
-FIELD_LIST = re.compile(r"^STARLING_DESCRIBE\([^()]*\)", re.M)  # ends without a semicolon
+# A field list ends without a semicolon.
+FIELD_LIST = re.compile(r"^STARLING_DESCRIBE(?:_LATER)?\((?:[^()]|\([^()]*\))*\)", re.M)
 ACCESS = re.compile(r"\b(?:public|private|protected)\s*:(?!:)")
 ATTRIBUTE = re.compile(r"\[\[[^\]]*\]\]")
 SYMBOL_OPERATOR = re.compile(r"\boperator\s*(?:\(\s*\)|\[\s*\]|[^\w\s(]+)")

@@ -16,7 +16,7 @@ namespace starling {
 // The size of the response still bounds it.
 template <class Item, Described T>
 void read_with_long_list(Reader& in, T& whole) {
-    each_field(whole, [&]<class Field>(std::string_view /*name*/, Field& field) {
+    each_sent_field(in, whole, [&]<class Field>(std::string_view /*name*/, Field& field) {
         if constexpr (std::same_as<Field, std::vector<Item>>) {
             Reader items = in.list(limits::codec_items);
             field.clear();

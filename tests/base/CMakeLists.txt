@@ -4,6 +4,7 @@ starling_test(base_test
     codec_test.cpp
     condition_test.cpp
     effects_test.cpp
+    fields_test.cpp
     hash_index_test.cpp
     hash_test.cpp
     hlc_test.cpp
