@@ -1,6 +1,7 @@
 // Errors that the headers name, provoked as programs do it.  header_errors_test.py looks that each
 // name is met by some test.
 #include "tests/server/test_place.hpp"
+#include <starling/ask.hpp>
 #include <starling/cluster.hpp>
 #include <starling/invitation.hpp>
 #include <starling/mesh.hpp>
@@ -85,6 +86,12 @@ TEST_CASE("an event that the log does not have", "[api][errors]") {
     const cli::TestPlace place;
     Node node = open_at(place / "ann");
     CHECK(name_in(node.finish_event("sums", "order", "1000000").wait()) == "event_gone");
+}
+
+TEST_CASE("an ask without a worker or a fallback has no answer", "[api][errors]") {
+    const cli::TestPlace place;
+    Node node = open_at(place / "ann");
+    CHECK(name_in(node.ask(calls::ask("price", 1, {.within = 50ms})).wait()) == "no_answer");
 }
 
 TEST_CASE("keys that are none, and certificates of another mesh", "[api][errors]") {

@@ -21,6 +21,7 @@ unset(CMAKE_DISABLE_FIND_PACKAGE_fmt)
 find_package(starling 0.1 REQUIRED COMPONENTS sim)
 add_executable(consumer
   calls/asks.cpp
+  calls/basic.cpp
   calls/bids.cpp
   calls/connect.cpp
   calls/causes.cpp
