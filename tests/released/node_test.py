@@ -13,9 +13,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
 from asked import Kept, answers, lacking  # noqa: E402  (the path above)
+from fixed_date import DATE, on_fixed_date  # noqa: E402
 from mesh import await_true, end, program, start  # noqa: E402  (asked knows where it is)
-
-DECISION_RETAINED_UNTIL = 1_832_300_000  # a little under 400 days after the stored one closed
 
 
 class NodeTest(unittest.TestCase):
@@ -26,7 +25,9 @@ class NodeTest(unittest.TestCase):
             archive.extractall(root)
         with open(os.path.join(HERE, "node.json"), encoding="utf-8") as file:
             self.shown = json.load(file)
-        self.node = Kept(root, "node").start()
+        self.node = Kept(root, "node")
+        self.node.prefix = on_fixed_date(root)
+        self.node.start()
         self.addCleanup(self.node.kill)
         self.node.wait_ready()
 
@@ -63,7 +64,6 @@ class NodeTest(unittest.TestCase):
             self.assertIn(entry["version"], versions)
             self.assertIsNone(history["since_at"])
 
-    @unittest.skipIf(time.time() > DECISION_RETAINED_UNTIL, "the stored decision has expired")
     def test_an_old_decision_stays_readable_also_when_its_name_is_reused(self):
         def names(*options):
             return [each["name"] for each in self.node.told("decide", "ls", *options)["items"]]
@@ -80,6 +80,10 @@ class NodeTest(unittest.TestCase):
         self.assertRegex(earlier, r"^ship@2026-12-\d\dT\d\d:\d\d:\d\dZ$")
         self.assertEqual(lacking({**before, "name": earlier},
                                  self.node.told("decide", "show", earlier)), [])
+
+    def test_the_node_runs_on_the_fixed_date(self):
+        self.node.told("set", "today", "1")
+        self.assertIn(f"{DATE:%Y-%m-%dT%H}", json.dumps(self.node.told("get", "today")))
 
     def test_registers_go_on_from_their_versions(self):
         version = self.shown["GET /v1/registers/leader"]["version"]
