@@ -42,7 +42,7 @@ target_sources(starling_node PRIVATE
   client/upgrade_calls.cpp
   client/vote_calls.cpp
   client/work_calls.cpp
-  core/call_layout.cpp
+  core/call_effects.cpp
   core/call_steps.cpp
   core/core.cpp
   core/core_levels.cpp

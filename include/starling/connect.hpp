@@ -42,7 +42,7 @@ struct ConnectOptions {
     std::function<void(const Error& why)> on_closed{};
 };
 
-// The library and the node must be the same version. Errors: no_node, several_nodes,
+// The node must be at least as new as the library. Errors: no_node, several_nodes,
 // node_not_found, dev_not_running, address_unsupported, node_unreachable, version_mismatch,
 // too_many_connections, timed_out.
 [[nodiscard]] STARLING_EXPORT Result<Node> connect(ConnectOptions options = {});

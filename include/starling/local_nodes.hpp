@@ -72,7 +72,7 @@ STARLING_EXPORT void forget_killed_nodes();
 [[nodiscard]] STARLING_EXPORT Result<std::string> find_node(const std::string& wanted,
                                                             const std::string& option);
 
-// Fails with version_mismatch unless a client with this layout encodes calls as this library does.
+// Fails with version_mismatch unless this library can serve a client with this layout.
 [[nodiscard]] STARLING_EXPORT Result<void> check_client_layout(const std::string& layout);
 
 // Takes ownership of a connected, non-blocking socket and serves the calls that arrive on it.

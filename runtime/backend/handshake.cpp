@@ -1,6 +1,6 @@
 #include "runtime/backend/handshake.hpp"
 
-#include "node/core/call_layout.hpp"
+#include "node/calls/layouts.hpp"
 #include "runtime/os/tcp_stream.hpp"
 #include <starling/local_nodes.hpp>
 #include <starling/value.hpp>
@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <mutex>
 #include <set>
@@ -23,7 +24,7 @@ namespace {
 constexpr std::size_t node_path_bytes = 100;
 constexpr std::size_t refusal_bytes = 16 * 1024;
 constexpr std::string_view same_version_hint =
-    "build the program with the library of the node's version; starling version shows it";
+    "upgrade the node, or build the program with the library of the node's version";
 
 struct DialledSockets {
     std::mutex lock;
@@ -110,7 +111,8 @@ Error handshake_timed_out(const std::string& path) {
 // Reads one byte at a time, because frames follow the response at once.
 Result<void> upgrade_to_frames(const Descriptor& socket, const std::string& path,
                                BootTime deadline) {
-    const std::string body = Value(Value::Map{{"layout", node::call_layout()}}).json();
+    const std::string body =
+        Value(Value::Map{{"layout", std::string(node::call_layouts.back())}}).json();
     const std::string request = fmt::format(
         "POST /v1/connect HTTP/1.1\r\nHost: starling\r\nConnection: Upgrade\r\n"
         "Upgrade: starling\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{}",
@@ -147,11 +149,11 @@ Result<void> upgrade_to_frames(const Descriptor& socket, const std::string& path
 namespace starling {
 
 Result<void> detail::check_client_layout(const std::string& layout) {
-    if (layout == node::call_layout()) return {};
+    if (std::ranges::count(node::call_layouts, layout) > 0) return {};
     return failure(ErrorCode::invalid, "version_mismatch",
                    fmt::format("the client was built from another version than the node, which is "
                                "{} (call layout {}, expected {})",
-                               version(), Value(layout).json(), node::call_layout()),
+                               version(), Value(layout).json(), node::call_layouts.back()),
                    std::string(io::same_version_hint));
 }
 
