@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/rng.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 
@@ -42,8 +43,9 @@ void Copying::load(const RecordSource& records, bool may_have_forgotten) {
     memory_ = {id, !id.is_zero() && !may_have_forgotten};
     if (const auto stored = records.read(Table::meta, starling::view_of(task_memory_key))) {
         Decoder decoder;
-        const auto memory = decoded<Memory>(decoder, *stored);
-        memory_ = memory && memory->id == id ? *memory : Memory{id};
+        const auto memory = loaded_record<Memory>(decoder, Table::meta,
+                                                  starling::view_of(task_memory_key), *stored);
+        memory_ = memory.id == id ? memory : Memory{id};
     }
     update_vote();
 }

@@ -8,6 +8,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 
@@ -220,16 +221,15 @@ void Custodian::load(const RecordSource& records, Moment now) {
     Decoder decoder;
     records.scan(Table::tasks, [&](ByteView key, ByteView value) {
         if (const auto task = TaskId::from_bytes(key)) {
-            auto record = decoded<Record>(decoder, value);
-            if (record) entries_[*task].record = std::move(*record);
+            entries_[*task].record = loaded_record<Record>(decoder, Table::tasks, key, value);
             return;
         }
         const auto task = TaskId::from_bytes(key.first(std::min(key.size(), TaskId::size)));
         const auto entry = task ? entries_.find(*task) : entries_.end();
-        auto state = decoded<CustodyState>(decoder, value);
-        if (entry == entries_.end() || !state) return;
-        entry->second.deadline = deadline_after(now.boot_time, state->deadline_left);
-        restore(entry->second, std::move(*state));
+        auto state = loaded_record<CustodyState>(decoder, Table::tasks, key, value);
+        if (entry == entries_.end()) return;
+        entry->second.deadline = deadline_after(now.boot_time, state.deadline_left);
+        restore(entry->second, std::move(state));
         load_state(entry->second, now);
     });
     // Both records of a task are written in one batch: one without the other is not ours.

@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -55,12 +56,10 @@ void LongResults::load(const RecordSource& records) {
     Decoder decoder;
     records.scan(Table::long_results, [&](ByteView key, ByteView value) {
         const auto task = TaskId::from_bytes(key.first(std::min(key.size(), TaskId::size)));
-        const auto kept = decoded<Kept>(decoder, value);
-        if (!task || !kept || key.size() != TaskId::size + 8) {
-            ++counters_.malformed;
-            return;
-        }
-        kept_[{*task, load_u64(key.last<8>())}] = *kept;
+        const auto kept = loaded_record<Kept>(decoder, Table::long_results, key, value);
+        if (!task || key.size() != TaskId::size + 8)
+            throw UndecodableRecord(Table::long_results, key);
+        kept_[{*task, load_u64(key.last<8>())}] = kept;
         loaded_ = true;
     });
 }

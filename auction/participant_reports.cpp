@@ -6,6 +6,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 
@@ -163,26 +164,22 @@ void Participant::keep(const Job& job, Effects& out) const {
 
 void Participant::load(const RecordSource& records, Moment now) {
     Decoder decoder;
-    records.scan(Table::results, [&](ByteView, ByteView value) {
-        auto kept = decoded<KeptResult>(decoder, value);
-        if (!kept) {
-            ++counters_.malformed;
-            return;
-        }
-        const TaskId task = kept->record.id;
-        if (long_results_.lacks(task, kept->result)) {  // not all of it was written
+    records.scan(Table::results, [&](ByteView key, ByteView value) {
+        auto kept = loaded_record<KeptResult>(decoder, Table::results, key, value);
+        const TaskId task = kept.record.id;
+        if (long_results_.lacks(task, kept.result)) {  // not all of it was written
             half_kept_.push_back(task);
             return;
         }
         STARLING_PROBE(result_read_back);
         Job& job = jobs_[task];
         long_results_.need_all(task, Need::report);
-        job.record = std::move(kept->record);
-        job.epoch = kept->epoch;
-        job.given = kept->epoch;
-        job.name.agent = std::move(kept->worker);
-        job.runner = kept->epoch.granter;
-        job.report = Report{std::move(kept->result), {}, {}};
+        job.record = std::move(kept.record);
+        job.epoch = kept.epoch;
+        job.given = kept.epoch;
+        job.name.agent = std::move(kept.worker);
+        job.runner = kept.epoch.granter;
+        job.report = Report{std::move(kept.result), {}, {}};
         job_timers_.set(task, now.boot_time + rng_.between(Duration{0}, timing_.resend_base));
     });
 }

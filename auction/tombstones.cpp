@@ -2,6 +2,7 @@
 
 #include "base/mutant.hpp"
 #include "base/rng.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 
@@ -18,7 +19,7 @@ Tombstones::Tombstones(const Members& members, const Timing& timing, std::uint64
 void Tombstones::load(const RecordSource& records, BootTime now) {
     Decoder decoder;
     records.scan(Table::tombstones, [&](ByteView key, ByteView) {
-        if (const auto tombstone = decoded<Tombstone>(decoder, key)) all_.insert(*tombstone);
+        all_.insert(loaded_record<Tombstone>(decoder, Table::tombstones, key, key));
     });
     note_deleted_task(now);  // the previous process may have
 }

@@ -1,6 +1,7 @@
 #include "crdt/event_gaps.hpp"
 
 #include "base/assert.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -30,9 +31,9 @@ EventGaps::EventGaps(const RecordSource& records) {
     Decoder decoder;
     records.scan(Table::event_gaps, [&](ByteView key, ByteView value) {
         const auto first = dot_of(key);
-        const auto end = decoded<GapEnd>(decoder, value);
-        STARLING_ASSERT(first && end);  // the journal gives back what it was given
-        gaps_.emplace(*first, end->last);
+        const auto end = loaded_record<GapEnd>(decoder, Table::event_gaps, key, value);
+        if (!first) throw UndecodableRecord(Table::event_gaps, key);
+        gaps_.emplace(*first, end.last);
     });
 }
 

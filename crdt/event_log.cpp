@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 #include <array>
@@ -92,17 +93,15 @@ EventLog::EventLog(const RecordSource& records, const Budget& budget) : budget_(
     Decoder decoder;
     records.scan(Table::event_volumes, [&](ByteView key, ByteView value) {
         const std::uint64_t number = load_u64(key.first(number_bytes));
-        const auto numbers = decoded<Numbers>(decoder, value);
-        STARLING_ASSERT(numbers.has_value());  // the journal gives back what it was given
+        const auto numbers = loaded_record<Numbers>(decoder, Table::event_volumes, key, value);
         if (number == end_record) {
-            end_ = numbers->event;
-            bytes_ = numbers->bytes;
-            mixed_end_ = numbers->mixed_end.value_or(end_);
-            indexed_from_ = numbers->indexed_from.value_or(end_);
+            end_ = numbers.event;
+            bytes_ = numbers.bytes;
+            mixed_end_ = numbers.mixed_end.value_or(end_);
+            indexed_from_ = numbers.indexed_from.value_or(end_);
         } else {
-            volumes_.push_back(
-                {number, numbers->event, numbers->bytes, numbers->ms, numbers->freed});
-            freed_ += numbers->freed;
+            volumes_.push_back({number, numbers.event, numbers.bytes, numbers.ms, numbers.freed});
+            freed_ += numbers.freed;
         }
     });
     if (volumes_.empty()) volumes_.emplace_back();

@@ -1,6 +1,7 @@
 #include "crdt/event_streams.hpp"
 
 #include "base/assert.hpp"
+#include "base/stored.hpp"
 
 namespace starling::crdt {
 namespace {
@@ -25,9 +26,9 @@ EventStreams::EventStreams(const RecordSource& records) {
     Decoder decoder;
     records.scan(Table::event_streams, [&](ByteView key, ByteView value) {
         const auto stream = dot_of(key);
-        const auto last = decoded<LastOutput>(decoder, value);
-        STARLING_ASSERT(stream && last);  // the journal gives back what it was given
-        last_.emplace(stream->origin, last->counter);
+        const auto last = loaded_record<LastOutput>(decoder, Table::event_streams, key, value);
+        if (!stream) throw UndecodableRecord(Table::event_streams, key);
+        last_.emplace(stream->origin, last.counter);
     });
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/limits.hpp"
+#include "base/stored.hpp"
 #include "base/value_codec.hpp"
 #include "crdt/stamped_id.hpp"
 
@@ -84,11 +85,11 @@ IdentifiedWrite IdentifiedWrite::of(std::string_view id, const std::vector<Opera
 GivenIds::GivenIds(const RecordSource& records) {
     Decoder decoder;
     records.scan(Table::write_ids, [&](ByteView key, ByteView value) {
-        const auto record = decoded<GivenRecord>(decoder, value);
-        if (!record || key.size() != record_bytes) return;
+        const auto record = loaded_record<GivenRecord>(decoder, Table::write_ids, key, value);
+        if (key.size() != record_bytes) throw UndecodableRecord(Table::write_ids, key);
         const std::uint64_t since = load_u64(key.first(8));
         const std::uint64_t name = load_u64(key.last(8));
-        given_[name] = {record->imprint, record->version, since, record->agreed};
+        given_[name] = {record.imprint, record.version, since, record.agreed};
         times_.emplace(since, name);
     });
 }

@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 
@@ -79,13 +80,12 @@ HeadEntry entry_of(const Origin& origin, const Head& head) {
 
 Origins::Origins(const Origin& own, const RecordSource& records) : own_(own) {
     Decoder decoder;
-    records.scan(Table::heads, [&](ByteView, ByteView value) {
-        const auto record = decoded<HeadRecord>(decoder, value);
-        STARLING_ASSERT(record.has_value());  // the journal gives back what it was given
-        make(record->origin) = record->head;
-        told_ = std::max(told_, record->head.told);
-        root_ += share_of(record->origin, record->head);
-        log_bytes_ += record->head.bytes;
+    records.scan(Table::heads, [&](ByteView key, ByteView value) {
+        const auto record = loaded_record<HeadRecord>(decoder, Table::heads, key, value);
+        make(record.origin) = record.head;
+        told_ = std::max(told_, record.head.told);
+        root_ += share_of(record.origin, record.head);
+        log_bytes_ += record.head.bytes;
     });
     for (const auto& [origin, head] : heads_) {
         if (head.told == told_ && head.counter > 0) untold_.insert(origin);

@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 #include "crdt/packed_row.hpp"
 
 #include <algorithm>
@@ -58,18 +59,16 @@ TakenSnapshot::TakenSnapshot(Boot boot, const RecordSource& records)
     : first_number_(boot.value << 16U) {
     Decoder decoder;
     records.scan(Table::joins, [&](ByteView key, ByteView value) {
-        const auto record = decoded<ReachRecord>(decoder, value);
-        STARLING_ASSERT(record.has_value());  // the journal gives back what it was given
+        const auto record = loaded_record<ReachRecord>(decoder, Table::joins, key, value);
         number_ = load_u64(key.first(number_bytes));
-        reaches_[record->origin] = record->reach;
+        reaches_[record.origin] = record.reach;
     });
     if (!reaches_.empty()) phase_ = Phase::joining;
     records.scan(Table::staged, [&](ByteView key, ByteView value) {
         const std::uint64_t number = load_u64(key.first(number_bytes));
         if (is_joining() && number == number_) {
-            const auto slot = decoded<SnapshotSlot>(decoder, value);
-            STARLING_ASSERT(slot.has_value());
-            stage(slot->key, value);
+            const auto slot = loaded_record<SnapshotSlot>(decoder, Table::staged, key, value);
+            stage(slot.key, value);
         } else if (!is_joining()) {
             number_ = std::max(number_, number);
             has_leftovers_ = true;

@@ -4,6 +4,7 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 #include "crdt/row_record.hpp"
 
 #include <algorithm>
@@ -247,8 +248,7 @@ Values::Values(const RecordSource& records, std::uint64_t scramble) : names_(scr
     Bytes rows;
     bool has_deadlines = false;
     records.scan(Table::values, [&](ByteView key, ByteView record) {
-        const bool is_row = reader.read(key, record);
-        STARLING_ASSERT(is_row);  // the journal gives back what it was given
+        if (!reader.read(key, record)) throw UndecodableRecord(Table::values, key);
         PackedRow row = reader.row();
         names_.retain(row, reader.author());
         ++rows_;

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 #include "crdt/history.hpp"
 
 #include <map>
@@ -55,15 +56,13 @@ Volumes::Volumes(const RecordSource& records, const Origins& origins) {
         }
         Volume& volume = volumes_.back();
         if (key.size() == number_bytes) {
-            const auto began = decoded<Began>(decoder, value);
-            STARLING_ASSERT(began.has_value());  // the journal gives back what it was given
-            volume.begin = began->begin;
-            volume.began_ms = began->ms;
+            const auto began = loaded_record<Began>(decoder, Table::volumes, key, value);
+            volume.begin = began.begin;
+            volume.began_ms = began.ms;
         } else {
-            const auto reached = decoded<Reached>(decoder, value);
-            STARLING_ASSERT(reached.has_value());
-            volume.through.push_back(reached->dot);
-            closed[reached->dot.origin] = reached->dot.counter;
+            const auto reached = loaded_record<Reached>(decoder, Table::volumes, key, value);
+            volume.through.push_back(reached.dot);
+            closed[reached.dot.origin] = reached.dot.counter;
         }
     });
     if (volumes_.empty()) volumes_.emplace_back();  // I3

@@ -1,5 +1,6 @@
 // Removals and rotations: how barred nodes leave the table, and how the records spread.
 #include "base/mutant.hpp"
+#include "base/stored.hpp"
 #include "gossip/gossip.hpp"
 
 #include <algorithm>
@@ -14,7 +15,7 @@ bool Gossip::is_barred(const Certificate& certificate) const {
 // The stored records of former members remain, so that this node can still notify them.
 void Gossip::load_members(const RecordSource& records, Moment now) {
     records.scan(Table::members, [&](ByteView key, ByteView value) {
-        members_.load(value, now);
+        if (!members_.load(value, now)) throw UndecodableRecord(Table::members, key);
         const auto view = member(NodeId::from_bytes(key).value_or(self_));
         if (!view || view->id == self_ || !is_barred(*view->certificate)) return;
         revocations_.set_former(*view);

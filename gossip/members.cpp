@@ -35,7 +35,9 @@ template <class Originals, class Take>
 void take_each(Reader& in, Originals& originals, const Take& take) {
     Reader list = in.list();
     while (list.remaining() > 0) {
-        if (const auto cell = originals.take(list.bytes(), in.inner())) take(*cell);
+        const auto cell = originals.take(list.bytes(), in.inner());
+        if (!cell) return in.fail();
+        take(*cell);
     }
 }
 
@@ -377,7 +379,7 @@ void StoredMember::encode(Writer& out) const {
     out.uint(ended_ms);
 }
 
-void Members::load(ByteView value, Moment now) {
+bool Members::load(ByteView value, Moment now) {
     Reader record = commons_->decoder.parse(value);
     Reader cells = record.list();
     const std::uint64_t ended_ms = record.uint();
@@ -390,10 +392,11 @@ void Members::load(ByteView value, Moment now) {
     Reader deaths = cells.list();
     while (deaths.remaining() > 0) {
         auto death = decoded<Death>(cells.inner(), deaths.bytes());
-        if (!death) continue;
+        if (!death) return false;
         death->age_s = 0;
         bury(*death, ended);
     }
+    return record.ok();
 }
 
 const Members::Cell* Members::cell_of(const NodeId& id) const {

@@ -256,9 +256,9 @@ public:
     // What tells another node all about this one, encoded: lives until the table changes.
     [[nodiscard]] EncodedMember cells_of(const NodeId& id, BootTime now) const;
 
-    // The journal's record of one node and back.  `load` skips what it cannot read.
+    // The journal's record of one node and back.  `load` returns whether it could decode all of it.
     [[nodiscard]] StoredMember stored(const NodeId& id, Moment now) const;
-    void load(ByteView value, Moment now);
+    bool load(ByteView value, Moment now);
 
     [[nodiscard]] Commons& commons() const { return *commons_; }
 

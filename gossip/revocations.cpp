@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "base/stored.hpp"
 #include "gossip/members.hpp"
 
 #include <utility>
@@ -49,14 +50,14 @@ Revocations::Revocations(const Genesis& genesis, const RecordSource& records,
     Decoder decoder;
     records.scan(Table::revocations, [&](ByteView key, ByteView value) {
         if (key.size() != NodeId::size) {
-            const auto chain = decoded<Rotations>(decoder, value);
-            if (chain) authority_.follow(*chain, verifier);
+            const auto chain = loaded_record<Rotations>(decoder, Table::revocations, key, value);
+            authority_.follow(chain, verifier);
             return;
         }
-        const auto stored = decoded<StoredRemoval>(decoder, value);
-        if (!stored || STARLING_MUTANT(365, false, true)) return;
-        removals_.emplace(stored->removal.node, stored->removal);
-        note_order(stored->number, stored->removal.node);
+        const auto stored = loaded_record<StoredRemoval>(decoder, Table::revocations, key, value);
+        if (STARLING_MUTANT(365, false, true)) return;
+        removals_.emplace(stored.removal.node, stored.removal);
+        note_order(stored.number, stored.removal.node);
     });
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 #include "quorum/names.hpp"
 #include "quorum/past_decisions.hpp"
 
@@ -54,11 +55,11 @@ DecisionCalls::DecisionCalls(const Place& place, const RecordSource& records, Mo
     Decoder decoder;
     records.scan(Table::fences, [&](ByteView key, ByteView value) {
         const std::string_view name = text_of(key);
-        const auto kept = decoded<KeptWatch>(decoder, value);
-        if (!kept || !name.starts_with(decision_name(""))) return;
+        if (!name.starts_with(decision_name(""))) return;
+        const auto kept = loaded_record<KeptWatch>(decoder, Table::fences, key, value);
         STARLING_PROBE(watch_read_back);
         const std::string plain(name.substr(decision_name("").size()));
-        if (watch(plain, kept->duration, now)) watched_.at(plain).kept = true;
+        if (watch(plain, kept.duration, now)) watched_.at(plain).kept = true;
     });
 }
 

@@ -4,6 +4,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 #include "quorum/names.hpp"
 
 #include <algorithm>
@@ -35,9 +36,10 @@ Registers::Registers(Setup setup, const RecordSource& records, Moment now, Effec
       seating_(*this, setup.self, setup.boot, setup.seat_kept) {
     if (const auto kept = records.read(Table::meta, view_of(electorate_key))) {
         Decoder decoder;
-        const auto electorate = decoded<Electorate>(decoder, *kept);
-        if (electorate && desk_.electorate.is_followed_by(*electorate)) {
-            desk_.electorate = *electorate;
+        const auto electorate =
+            loaded_record<Electorate>(decoder, Table::meta, view_of(electorate_key), *kept);
+        if (desk_.electorate.is_followed_by(electorate)) {
+            desk_.electorate = electorate;
         }
     }
     count_reachable();

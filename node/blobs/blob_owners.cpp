@@ -1,5 +1,7 @@
 #include "node/blobs/blob_owners.hpp"
 
+#include "base/stored.hpp"
+
 #include <utility>
 
 namespace starling::node {
@@ -27,6 +29,7 @@ std::vector<BlobOwners::Change> BlobOwners::load(const RecordSource& records) {
                 blobs.push_back(*blob);
             }
         }
+        if (!keys.empty()) throw UndecodableRecord(Table::blob_owners, name);
         add(std::string(starling::text_of(name)), std::move(blobs), changes);
     });
     return changes;

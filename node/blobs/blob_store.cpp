@@ -1,5 +1,7 @@
 #include "node/blobs/blob_store.hpp"
 
+#include "base/stored.hpp"
+
 #include <algorithm>
 
 namespace starling::node {
@@ -28,9 +30,9 @@ BlobStore::BlobStore(const RecordSource& records, Boot boot, BootTime now) : boo
     Decoder decoder;
     records.scan(Table::blobs, [&](ByteView key, ByteView value) {
         const auto ref = BlobRef::from_key(key);
-        const auto place = decoded<Place>(decoder, value);
-        if (!ref || !place) return;
-        entry(*ref) = {.place = *place, .until = now + limits::blob_pinned};
+        const auto place = loaded_record<Place>(decoder, Table::blobs, key, value);
+        if (!ref) throw UndecodableRecord(Table::blobs, key);
+        entry(*ref) = {.place = place, .until = now + limits::blob_pinned};
         stored_bytes_ += ref->bytes;
     });
 }

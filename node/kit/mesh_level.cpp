@@ -1,6 +1,7 @@
 #include "node/kit/mesh_level.hpp"
 
 #include "base/mutant.hpp"
+#include "base/stored.hpp"
 #include "gossip/gossip.hpp"
 
 #include <algorithm>
@@ -43,7 +44,8 @@ MeshLevel::MeshLevel(const Levels& release, std::uint8_t of_mesh_file, const Rec
     : release_(release) {
     if (const auto bytes = records.read(Table::meta, view_of(stored_level_key))) {
         Decoder decoder;
-        stored_ = decoded<StoredLevel>(decoder, *bytes).value_or(StoredLevel{});
+        stored_ =
+            loaded_record<StoredLevel>(decoder, Table::meta, view_of(stored_level_key), *bytes);
     }
     record_ = merged_levels(stored_.record, {.level = of_mesh_file});
     if (current() > release_.max) {

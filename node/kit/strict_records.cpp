@@ -4,6 +4,7 @@
 #include "base/value_codec.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/kit/write_hook.hpp"
 
 #include <algorithm>
@@ -31,14 +32,47 @@ Error record_contended(const std::string& key) {
 
 }  // namespace
 
-StrictRecords::StrictRecords(const Cores& cores, std::string_view prefix, Follower follower)
-    : store_(cores.store), calls_(cores.calls), prefix_(prefix), follower_(std::move(follower)) {
-    if (!follower_) return;
+StrictRecords::StrictRecords(const Cores& cores, std::string_view prefix, Decodes decodes,
+                             Follower follower)
+    : store_(cores.store),
+      calls_(cores.calls),
+      prefix_(prefix),
+      decodes_(decodes),
+      follower_(std::move(follower)) {
     loading_after_.emplace();
     const auto on_change = [this](const crdt::Change& change, const Turn& turn) {
-        follower_(read(change.key.substr(prefix_.size()), turn), store_.has_caught_up(), turn);
+        follow(read(change.key.substr(prefix_.size()), turn), store_.has_caught_up(), turn);
     };
     cores.hooks.changes.push_back({prefix, on_change});
+}
+
+bool StrictRecords::is_undecodable(const StrictRecord& record) const {
+    return !record.value.is_null() && !decodes_(record.value);
+}
+
+void StrictRecords::follow(const StrictRecord& record, bool is_live, const Turn& turn) {
+    if (!is_undecodable(record)) {
+        undecodable_.erase(record.name);
+        return follower_(record, is_live, turn);
+    }
+    if (undecodable_.insert(record.name).second) log_undecodable(prefix_ + record.name, turn.out);
+}
+
+bool StrictRecords::refuses_listing(CallId call, const std::string& start, const Turn& turn) const {
+    const auto name = undecodable_.lower_bound(start);
+    if (name == undecodable_.end() || !name->starts_with(start)) return false;
+    turn.out.answer(call, Failed{record_undecodable(prefix_ + *name)});
+    return true;
+}
+
+// Writing has no bounds on the length and depth of lists, but reading has.
+std::optional<Error> StrictRecords::fault_in_next(const std::string& name,
+                                                  const Value& next) const {
+    auto fault = detail::fault_in(next);
+    if (fault || next.is_null() || decodes_(next)) return fault;
+    return Error{ErrorCode::invalid, "too_large",
+                 "the record '" + prefix_ + name + "' would exceed the limits of its format",
+                 "use shorter lists and less deeply nested values", Changed::no};
 }
 
 StrictRecord StrictRecords::read(std::string_view name, const Turn& turn) {
@@ -67,7 +101,7 @@ void StrictRecords::on_tick(const Turn& turn) {
     if (!loading_after_) return;
     const auto records = list({}, *loading_after_, records_loaded_per_turn, turn);
     loading_after_ = records.empty() ? std::nullopt : std::optional(records.back().name);
-    for (const StrictRecord& record : records) follower_(record, false, turn);
+    for (const StrictRecord& record : records) follow(record, false, turn);
 }
 
 std::optional<BootTime> StrictRecords::next_deadline() const {
@@ -101,11 +135,15 @@ void StrictRecords::attempt(const std::string& name, const Turn& turn) {
     const auto end = std::ranges::find(queue.jobs, !is_confirmed, &Job::is_confirmed);
     queue.in_flight = queue.is_serial ? 1 : static_cast<std::size_t>(end - queue.jobs.begin());
     const StrictRecord stored = read(name, turn);
+    if (is_undecodable(stored)) {  // I5
+        if (!is_confirmed) return read_quorum(name, turn);
+        return finish(name, record_undecodable(prefix_ + name), turn);
+    }
     Value value = stored.value;
     for (Job& job : std::span(queue.jobs).first(queue.in_flight)) {
         job.result = job.change(value, turn);
         if (job.result) {
-            if (auto fault = detail::fault_in(*job.result)) job.result = tl::unexpected(*fault);
+            if (auto fault = fault_in_next(name, *job.result)) job.result = tl::unexpected(*fault);
         }
         if (job.result) value = *job.result;
     }

@@ -16,9 +16,12 @@
 //       the result.
 //   I4  The follower gets the newest replica of every record after its last change. It may get a
 //       version twice or skip one, but never goes back.
+//   I5  A value that does not decode is logged, and reaches neither the follower, a change function
+//       nor `then`. It is never replaced or deleted, and no such value is written.
 //
-// Errors: those of the change function, no_quorum, timed_out, unknown, too_large and overloaded.
-// Error::changed tells whether the change may have been made. Not thread safe.
+// Errors: those of the change function, record_undecodable, no_quorum, timed_out, unknown,
+// too_large and overloaded. Error::changed tells whether the change may have been made.
+// Not thread safe.
 #pragma once
 
 #include "node/calls/state.hpp"
@@ -29,6 +32,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -51,11 +55,13 @@ public:
     // `is_live` is false for a record that this node read at its start or while catching up.
     using Follower =
         std::function<void(const StrictRecord& record, bool is_live, const Turn& turn)>;
+    // is_record<T>, for the type of these records.
+    using Decodes = bool (*)(const Value& value);
 
     static constexpr Duration default_timeout = std::chrono::seconds{4};
 
-    // `prefix` is a constant. With a follower, the service must forward on_tick and next_deadline.
-    StrictRecords(const Cores& cores, std::string_view prefix, Follower follower = {});
+    // `prefix` is a constant. The service must forward on_tick and next_deadline.
+    StrictRecords(const Cores& cores, std::string_view prefix, Decodes decodes, Follower follower);
     StrictRecords(const StrictRecords&) = delete;
     StrictRecords& operator=(const StrictRecords&) = delete;
 
@@ -64,6 +70,11 @@ public:
     // About `max` records whose names start with `start` and come after `after`, ascending.
     [[nodiscard]] std::vector<StrictRecord> list(std::string_view start, std::string_view after,
                                                  std::size_t max, const Turn& turn);
+
+    // Fails the call if the replica of a record whose name starts with `start` does not decode, so
+    // that a listing never shows such a record as absent.
+    [[nodiscard]] bool refuses_listing(CallId call, const std::string& start,
+                                       const Turn& turn) const;
 
     void change(const std::string& name, Change change, Then then, const Turn& turn,
                 Duration timeout = default_timeout);
@@ -98,6 +109,10 @@ private:
         bool is_serial = false;     // their combined value was too large
     };
 
+    [[nodiscard]] bool is_undecodable(const StrictRecord& record) const;
+    [[nodiscard]] std::optional<Error> fault_in_next(const std::string& name,
+                                                     const Value& next) const;
+    void follow(const StrictRecord& record, bool is_live, const Turn& turn);
     void attempt(const std::string& name, const Turn& turn);
     void read_quorum(const std::string& name, const Turn& turn);
     void on_failed(const std::string& name, std::uint64_t version, const Error& error,
@@ -109,12 +124,15 @@ private:
     crdt::Store& store_;
     ServiceCalls& calls_;
     std::string prefix_;
+    Decodes decodes_;
     Follower follower_;
+    std::set<std::string> undecodable_;
     std::optional<std::string> loading_after_;  // nothing: the stored records have been read
     std::map<std::string, Queue> queues_;
 };
 
-// A struct with STARLING_FIELDS as the value of a record, and back. Nothing: absent or malformed.
+// A struct with STARLING_FIELDS as the value of a record, and back. By I5, nothing means absent,
+// except for a value from read() or list(), on which no change may be based.
 template <class Fields>
 [[nodiscard]] Value packed_record(const Fields& fields) {
     return Value(encoded(fields));
@@ -126,6 +144,11 @@ template <class Fields>
     if (bytes == nullptr) return std::nullopt;
     Decoder decoder;
     return decoded<Fields>(decoder, *bytes);
+}
+
+template <class Fields>
+[[nodiscard]] bool is_record(const Value& value) {
+    return unpacked_record<Fields>(value).has_value();
 }
 
 }  // namespace starling::node

@@ -4,6 +4,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/stored.hpp"
 #include "quorum/acceptor.hpp"
 
 #include <algorithm>
@@ -47,14 +48,15 @@ Marks::Marks(const JournalId& journal, Boot boot, const RecordSource& records, M
 void Marks::load(ByteView key, ByteView value) {
     const ByteView prefix = view_of(mark_key);
     if (equal(key, prefix)) {
-        if (value.size() == 8) start_ = load_u64(value);
+        if (value.size() != 8) throw UndecodableRecord(Table::meta, key);
+        start_ = load_u64(value);
         return;
     }
     if (key.size() != prefix.size() + NodeId::size || !equal(key.first(prefix.size()), prefix)) {
         return;
     }
     const auto peer = NodeId::from_bytes(key.subspan(prefix.size()));
-    if (auto mark = decoded<Mark>(decoder_, value)) kept_[*peer] = {*mark, std::nullopt};
+    kept_[*peer] = {loaded_record<Mark>(decoder_, Table::meta, key, value), std::nullopt};
 }
 
 bool Marks::on_recalled(const NodeId& peer, const Recalled& recalled, const NodeId& self,

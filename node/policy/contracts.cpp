@@ -4,6 +4,7 @@
 #include "crdt/store.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/undecodable.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -84,7 +85,10 @@ std::map<std::uint64_t, Contract> versions_of(const std::string& name, crdt::Sto
             const auto place = ContractName::of_key(view.key);
             if (!place || view.type != crdt::Type::agreed) continue;
             auto contract = Contract::from(detail::unpacked(view.value));
-            if (contract) versions.emplace(place->version, std::move(*contract));
+            if (contract)
+                versions.emplace(place->version, std::move(*contract));
+            else
+                log_undecodable(view.key, out);
         }
         if (views.size() < versions_per_page) return versions;
         after = views.back().key;

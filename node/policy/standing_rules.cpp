@@ -5,6 +5,7 @@
 #include "base/value_codec.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/undecodable.hpp"
 #include <starling/policy.hpp>
 
 #include <utility>
@@ -38,7 +39,9 @@ void StandingRules::refresh(crdt::Store& store, Effects& out) {
         for (const crdt::View& view : store.read(std::string(policy_key), out)) {
             if (view.type != crdt::Type::agreed) continue;
             const Value document = detail::unpacked(view.value);
-            policy_ = Policy::parse(document).value_or(Policy());
+            auto parsed = Policy::parse(document);
+            if (!parsed) log_undecodable(policy_key, out);
+            policy_ = std::move(parsed).value_or(Policy());
             const std::size_t warnings = policy_warnings(document).size();
             if (warnings > 0) out.trace(Event::policy_has_warnings, version, warnings);
         }

@@ -28,9 +28,12 @@ Result<node::BackupMark> backup_mark_of(const std::string& file) {
     }
     const auto stored = journal::read_mark(file, view_of(node::backup_mark_key));
     if (!stored) return tl::unexpected<Error>(stored.error());
+    if (!*stored) return node::BackupMark{};
     Decoder decoder;
-    return decoded<node::BackupMark>(decoder, stored->value_or(Bytes()))
-        .value_or(node::BackupMark{});
+    if (auto mark = decoded<node::BackupMark>(decoder, **stored)) return std::move(*mark);
+    return failure(ErrorCode::failed, "record_undecodable",
+                   "cannot decode the description of the backup " + file,
+                   "run the release that wrote the backup");
 }
 
 BackupInfo backup_info_of(const node::BackupMark& mark) {

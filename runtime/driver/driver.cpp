@@ -1,6 +1,7 @@
 #include "runtime/driver/driver.hpp"
 
 #include "base/limits.hpp"
+#include "base/stored.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "runtime/driver/backups.hpp"
 #include "runtime/driver/driver_loop.hpp"
@@ -140,7 +141,13 @@ Result<std::unique_ptr<Driver>> Driver::open(const DriverOptions& options) {
                            options.data_dir,
                            [p = parts.get()](const Error& why) { p->fail(why); },
                            options.turn_within};
-    parts->loop = std::make_unique<DriverLoop>(std::move(loop), std::move(setup));
+    try {
+        parts->loop = std::make_unique<DriverLoop>(std::move(loop), std::move(setup));
+    } catch (const UndecodableRecord& cause) {
+        return starling::failure(ErrorCode::failed, "record_undecodable",
+                                 cause.what() + (" in " + options.data_dir),
+                                 "run the release that wrote the record, or restore a backup");
+    }
     if (const auto& error = parts->loop->read_failure()) return tl::unexpected<Error>(*error);
     parts->thread = start_thread("starling", [parts] { parts->run(); });
     return std::unique_ptr<Driver>(new Driver(std::move(parts)));

@@ -59,6 +59,7 @@ starling_test(node_test
     tasks_test.cpp
     group_backlog_test.cpp
     older_rules_test.cpp
+    undecodable_test.cpp
     upgrade_test.cpp
     village.cpp
     votes_test.cpp

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/limits.hpp"
+#include "base/stored.hpp"
 #include "node/services/agreement/agreement_service.hpp"
 
 #include <algorithm>
@@ -63,11 +64,11 @@ Holds::Holds(const Cores& cores)
         if (!text_of(key).starts_with(hold_prefix) || key.size() <= name_at) return;
         const auto session =
             SessionId::from_bytes(key.subspan(hold_prefix.size(), SessionId::size));
-        const auto kept = decoded<KeptHold>(decoder, value);
-        if (!session || !kept) return;
+        const auto kept = loaded_record<KeptHold>(decoder, Table::fences, key, value);
+        if (!session) return;
         const Key held{text_of(key.subspan(name_at)), *session};
         holds_[held] = {
-            .stage = Stage::held, .term = kept->term, .until = cores.now.boot_time + back_within};
+            .stage = Stage::held, .term = kept.term, .until = cores.now.boot_time + back_within};
         timers_.set(held, cores.now.boot_time);
     });
 }

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "base/stored.hpp"
 
 #include <algorithm>
 #include <array>
@@ -98,7 +99,8 @@ StepStore::StepStore(const RecordSource& records, std::uint64_t budget, Duration
         if (key.size() != 8) return;
         if (load_u64(key) == 0 && value.size() == 8) oldest_ = load_u64(value);
         if (load_u64(key) == 0) return;
-        sealed[load_u64(key)] = decoded<StepSegment>(decoder, value).value_or(StepSegment{});
+        sealed[load_u64(key)] =
+            loaded_record<StepSegment>(decoder, Table::cause_segments, key, value);
     });
     segments_.emplace_back();
     load_open(records);

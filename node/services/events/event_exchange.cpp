@@ -1,6 +1,7 @@
 #include "node/services/events/event_exchange.hpp"
 
 #include "base/mutant.hpp"
+#include "node/kit/undecodable.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -128,7 +129,7 @@ bool EventExchange::on_fetched(std::uint64_t tag, std::span<const FetchedRecord>
     for (const FetchedRecord& record : records) {
         if (given.events.size() == limits::page_items) break;
         given.next = load_u64(ByteView(record.key).first(crdt::number_bytes)) + 1;
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        const auto event = fetched_event(decoder, record, turn.out);
         const auto is_wanted = [&](const crdt::EventGap& gap) { return gap.has(event->dot); };
         if (event && std::ranges::any_of(giving.wanted.gaps, is_wanted)) {
             given.events.push_back(record.value);

@@ -2,6 +2,7 @@
 
 #include "base/blob_ref.hpp"
 #include "base/limits.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
 
@@ -162,7 +163,7 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
         // A large event begins a page, so that the events before it do not wait for its data.
         if (count > 0 && reader.bytes + referenced_bytes(record.value) > limits::page_bytes) return;
         reader.next = number + 1;
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        const auto event = fetched_event(decoder, record, turn.out);
         if (!event || !fits(reader.query.type, event->type)) continue;
         if (reader.query.since_ms && event->time.ms() < *reader.query.since_ms) continue;
         CloudEvent shown = event_of(*event, number, turn.now.wall);

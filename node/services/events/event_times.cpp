@@ -1,6 +1,7 @@
 #include "node/services/events/event_times.hpp"
 
 #include "base/blob_ref.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/events/event_values.hpp"
 
 #include <algorithm>
@@ -93,7 +94,7 @@ bool EventTimes::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> re
         if (reading.awaited == 0) fetch_events(number, reading, turn);
     } else if (!records.empty()) {
         Decoder decoder;
-        const auto event = decoded<crdt::StoredEvent>(decoder, records.front().value);
+        const auto event = fetched_event(decoder, records.front(), turn.out);
         const std::uint64_t place =
             load_u64(ByteView(records.front().key).first(crdt::number_bytes));
         if (event) reading.events[slot - event_slots] = event_of(*event, place, turn.now.wall);

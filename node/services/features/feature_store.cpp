@@ -76,11 +76,11 @@ FeatureStore::FeatureStore(const Cores& cores)
     : setup_(cores.setup),
       gossip_(cores.gossip),
       ages_(cores),
-      definitions_(cores, feature_prefix,
+      definitions_(cores, feature_prefix, is_record<FeatureDefinition>,
                    [this](const StrictRecord& record, bool /*is_live*/, const Turn& turn) {
                        on_definition(record, turn);
                    }),
-      values_(cores, feature_value_prefix,
+      values_(cores, feature_value_prefix, is_record<StoredFeature>,
               [this](const StrictRecord& record, bool is_live, const Turn& turn) {
                   on_value(record, is_live, turn);
               }),
@@ -196,6 +196,7 @@ std::optional<BootTime> FeatureStore::next_deadline() const {
 }
 
 void FeatureStore::list(CallId call, const FeatureListAsk& ask, const Turn& turn) {
+    if (definitions_.refuses_listing(call, {}, turn)) return;
     FeaturePage page;
     for (const StrictRecord& record : definitions_.list({}, ask.after, features_per_page, turn)) {
         if (page.features.size() == features_per_page) break;
@@ -216,9 +217,11 @@ void FeatureStore::list(CallId call, const FeatureListAsk& ask, const Turn& turn
 void FeatureStore::list(CallId call, const FeatureValuesAsk& ask, const Turn& turn) {
     if (auto fault = fault_in_feature_name(ask.name)) return turn.out.answer(call, Failed{*fault});
     const auto known = definition(ask.name, turn);
+    if (!known && definitions_.refuses_listing(call, ask.name, turn)) return;
     if (!known) return turn.out.answer(call, Failed{feature_missing(ask.name)});
     const std::string range = feature_value_range(known->id);
     const std::string after = ask.after.empty() ? "" : range + ask.after;
+    if (values_.refuses_listing(call, range, turn)) return;
     FeatureValuePage page;
     std::size_t bytes = 0;
     for (const StrictRecord& record : values_.list(range, after, feature_values_per_page, turn)) {

@@ -16,7 +16,7 @@ GateService::GateService(const Cores& cores)
       rules_(cores.rules),
       permits_(cores.permits),
       boot_(cores.setup.boot),
-      records_(cores, gatekeeper_prefix,
+      records_(cores, gatekeeper_prefix, is_record<GatekeeperRecord>,
                [this](const StrictRecord& replica, bool, const Turn&) {
                    const auto record = unpacked_record<GatekeeperRecord>(replica.value);
                    if (record) named_[record->skill] = {record->node, record->term};

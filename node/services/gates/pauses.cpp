@@ -74,9 +74,9 @@ Pauses::Pauses(const Cores& cores)
     : rules_(cores.rules),
       permits_(cores.permits),
       self_(cores.gossip.id()),
-      records_(cores, pause_prefix, [this](const StrictRecord& replica, bool, const Turn& turn) {
-          follow(replica, turn);
-      }) {}
+      records_(
+          cores, pause_prefix, is_record<PauseRecord>,
+          [this](const StrictRecord& replica, bool, const Turn& turn) { follow(replica, turn); }) {}
 
 void Pauses::pause(CallId call, const SkillPauseAsk& ask, const Turn& turn) {
     auto fault = fault_in_pause(ask);
@@ -130,6 +130,7 @@ void Pauses::resume(CallId call, const SkillResumeAsk& ask, const Turn& turn) {
 }
 
 void Pauses::list(CallId call, const Turn& turn) const {
+    if (records_.refuses_listing(call, {}, turn)) return;
     SkillPauses listed;
     for (const auto& [name, each] : stored_) {
         if (pause_lasts_beyond(each, wall_ms(turn.now.wall))) listed.items.push_back(each);

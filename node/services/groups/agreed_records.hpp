@@ -4,6 +4,7 @@
 #pragma once
 
 #include "crdt/store.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/groups/group_records.hpp"
 #include "quorum/record.hpp"
 
@@ -14,21 +15,25 @@
 namespace starling::node {
 
 template <class Record>
-[[nodiscard]] std::optional<Record> record_in(const crdt::View& view) {
+[[nodiscard]] std::optional<Record> record_in(const crdt::View& view, Effects& out) {
     if (view.type != crdt::Type::agreed) return std::nullopt;
     const auto written = quorum::Record::from(view.value);
-    return written ? record_in<Record>(written->value) : std::nullopt;
+    auto record = written ? record_in<Record>(written->value) : std::nullopt;
+    if (!record) log_undecodable(view.key, out);
+    return record;
 }
 
-// With the version of the key; empty: it has no value.
+// With the version of the key, which is empty if it has no value. A value that does not decode
+// has undecodable_version.
 template <class Record>
 [[nodiscard]] std::pair<std::optional<Record>, std::string> agreed_record(crdt::Store& store,
                                                                           const std::string& key,
                                                                           Effects& out) {
     for (const crdt::View& view : store.read(key, out)) {
-        if (view.type == crdt::Type::agreed) {
-            return {record_in<Record>(view), std::to_string(view.agreed)};
-        }
+        if (view.type != crdt::Type::agreed) continue;
+        auto record = record_in<Record>(view, out);
+        if (!record) return {std::nullopt, std::string(undecodable_version)};
+        return {std::move(record), std::to_string(view.agreed)};
     }
     return {};
 }

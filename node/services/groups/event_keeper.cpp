@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -68,7 +69,7 @@ bool EventKeeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
     if (records.empty()) look_->next = look_->end;
     for (const FetchedRecord& record : records) {
         look_->next = load_u64(ByteView(record.key).first(crdt::number_bytes)) + 1;
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        const auto event = fetched_event(decoder, record, turn.out);
         if (!event) continue;
         if (!is_mail(event->type)) {
             if (event->type.starts_with(gap_type(""))) continue;

@@ -2,6 +2,7 @@
 
 #include "base/mutant.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -58,7 +59,7 @@ bool EventSweeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     std::uint64_t next = pass_->end;
     for (const FetchedRecord& record : records) {
         const std::uint64_t number = load_u64(ByteView(record.key).first(crdt::number_bytes));
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        const auto event = fetched_event(decoder, record, turn.out);
         if (event && number >= store_.events().first()) look(number, *event, turn);
         next = number + 1;
     }

@@ -77,6 +77,10 @@ std::size_t GroupChanges::consumers_of(const GroupRecord& group, BootTime now) c
 bool GroupChanges::advance(Running& change, const Turn& turn) {
     const std::string key = group_key(change.group);
     const auto [group, version] = agreed_record<GroupRecord>(context_.store, key, turn.out);
+    if (version == undecodable_version) {
+        change.error = record_undecodable(key);
+        return false;
+    }
     if (!change.is_group_done) {
         const bool removes = change.action == GroupAction::remove;
         // Removing a mailbox would redeliver all its messages.
@@ -113,6 +117,10 @@ std::optional<GroupWrite> GroupChanges::slot_write(Running& change, const GroupR
                                                    Effects& out) const {
     const std::string key = slot_key(change.group, change.slots.front());
     auto [stored, version] = agreed_record<SlotRecord>(context_.store, key, out);
+    if (version == undecodable_version) {
+        change.error = record_undecodable(key);
+        return std::nullopt;
+    }
     SlotRecord next = std::move(stored).value_or(SlotRecord());
     const bool is_stale = next.reset < group.reset;
     const bool had_dead = !next.dead.empty() || !next.pages.empty();

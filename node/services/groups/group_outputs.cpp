@@ -104,8 +104,9 @@ void GroupOutputs::begin(const Turn& turn) {
         const auto views = store_.list(group_prefix, after, records_at_once, turn.out);
         for (const crdt::View& view : views) {
             const auto place = group_place(view.key);
-            const auto record = record_in<SlotRecord>(view);
-            if (place && place->slot && record) take(*place, *record, turn);
+            if (!place || !place->slot) continue;
+            if (const auto record = record_in<SlotRecord>(view, turn.out))
+                take(*place, *record, turn);
         }
         if (views.size() < records_at_once) return;
         after = views.back().key;

@@ -4,6 +4,7 @@
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/event_patterns.hpp"
 #include "node/services/events/event_values.hpp"
@@ -252,7 +253,7 @@ void GroupService::take_found(std::uint64_t tag, std::span<const FetchedRecord> 
     GroupChange& change = found.mapped();
     Decoder decoder;
     const auto event =
-        records.empty() ? std::nullopt : decoded<crdt::StoredEvent>(decoder, records.front().value);
+        records.empty() ? std::nullopt : fetched_event(decoder, records.front(), turn.out);
     if (!event) {
         return turn.out.answer(change.call,
                                Failed{Error{ErrorCode::not_found, "event_gone",
@@ -343,7 +344,7 @@ void GroupService::read_on(const Turn& turn) {
                    crdt::key_of(log.end() - 1));
 }
 
-void GroupService::take_events(std::span<const FetchedRecord> records, WallTime now) {
+void GroupService::take_events(std::span<const FetchedRecord> records, const Turn& turn) {
     const Reading reading = *std::exchange(reading_, std::nullopt);
     const std::uint64_t end = records.empty() ? reading.end : event_number_of(records.back()) + 1;
     std::vector<GroupShare*> readers;  // one that began again meanwhile reads on from there
@@ -352,10 +353,10 @@ void GroupService::take_events(std::span<const FetchedRecord> records, WallTime 
     }
     Decoder decoder;
     for (const FetchedRecord& record : records) {
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        const auto event = fetched_event(decoder, record, turn.out);
         if (!event) continue;
         for (GroupShare* share : readers) {
-            share->look(event_number_of(record), *event, now);
+            share->look(event_number_of(record), *event, turn.now.wall);
         }
     }
     for (GroupShare* share : readers) share->looked_up_to(end);
@@ -368,7 +369,7 @@ void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> r
     std::optional<CloudEvent> event;
     if (!records.empty()) {
         Decoder decoder;
-        const auto stored = decoded<crdt::StoredEvent>(decoder, records.front().value);
+        const auto stored = fetched_event(decoder, records.front(), turn.out);
         if (stored) event = event_of(*stored, event_number_of(records.front()), turn.now.wall);
     }
     for (auto& [name, share] : shares_) {
@@ -381,7 +382,7 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
                               const Turn& turn) {
     if (keeper_.on_fetched(tag, records, turn)) return true;
     if (tag == feed_tag) {
-        take_events(records, turn.now.wall);
+        take_events(records, turn);
     } else if (tag >> 56U == finish_tags >> 56U) {
         take_found(tag, records, turn);
     } else if (tag >> 56U == work_tags >> 56U) {

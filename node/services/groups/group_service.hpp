@@ -101,7 +101,7 @@ private:
     void find_event(GroupChange change, const std::string& place, const Turn& turn);
     void take_found(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
     void read_on(const Turn& turn);
-    void take_events(std::span<const FetchedRecord> records, WallTime now);
+    void take_events(std::span<const FetchedRecord> records, const Turn& turn);
     void take_work(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
 
     crdt::Store& store_;

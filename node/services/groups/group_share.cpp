@@ -248,6 +248,18 @@ void GroupShare::tend_members(BootTime now) {
         });
 }
 
+void GroupShare::end_consumers_if_undecodable(const Turn& turn) {
+    std::string key = version_ == undecodable_version ? group_key(name_) : std::string();
+    for (std::uint32_t number = 0; record_ && number < group_slots; ++number) {
+        if (slots_[number].version == undecodable_version) key = slot_key(name_, number);
+    }
+    if (key.empty()) return;
+    for (auto& [call, consumer] : deliveries_.consumers()) {
+        if (!consumer.has_ended) turn.out.answer(call, Failed{record_undecodable(key)});
+        consumer.has_ended = consumer.is_draining = true;
+    }
+}
+
 void GroupShare::tell_members(const Turn& turn) {
     for (auto& [call, consumer] : deliveries_.consumers()) {
         if (consumer.has_ended) continue;
@@ -306,6 +318,7 @@ void GroupShare::on_tick(const Turn& turn) {
     deliveries_.on_tick(turn);
     if (!context_.store.has_caught_up()) return;  // what is agreed may not be here yet
     if (!std::exchange(is_read_, true)) read_group(turn);
+    end_consumers_if_undecodable(turn);
     follow_log();
     if (record_) {
         tell_members(turn);
@@ -350,8 +363,9 @@ void GroupShare::write_slot(std::uint32_t number, GroupWrite write) {
         if (!written) {
             slot.has_news = slot.has_news || !slot.queue.tries().empty();
             slot.is_tidy = false;
-        } else if (std::exchange(slot.swept_epoch, slot.record.pages_epoch) !=
-                   slot.record.pages_epoch) {
+        } else if (slot.version != undecodable_version &&
+                   std::exchange(slot.swept_epoch, slot.record.pages_epoch) !=
+                       slot.record.pages_epoch) {
             delete_unused_pages({context_.store, slot_key(name_, number), turn.out}, slot.record,
                                 context_.calls);
         }

@@ -81,6 +81,7 @@ private:
     void read_group(const Turn& turn);
     void begin_again(const Turn& turn);
     void follow_log();
+    void end_consumers_if_undecodable(const Turn& turn);
     void tell_members(const Turn& turn);
     void tend_members(BootTime now);
 

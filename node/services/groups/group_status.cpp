@@ -2,6 +2,7 @@
 
 #include "base/blob_ref.hpp"
 #include "node/blobs/blobs.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/state/state_values.hpp"
@@ -40,6 +41,10 @@ void SurveyService::begin(const Turn& turn) {
         asked_.pop_front();
         const crdt::EventLog& log = store_.events();
         GroupSurvey survey(store_, gossip_, turn.out);
+        if (!survey.undecodable().empty()) {
+            turn.out.answer(asked.call, Failed{record_undecodable(survey.undecodable())});
+            continue;
+        }
         if (!asked.dead && survey.imprint() == imprint_) asked.next = first_open_;
         const bool finds_nothing = asked.dead ? !survey.has_dead() : survey.empty();
         asked.next = finds_nothing ? log.end() : std::max(asked.next, log.first());
@@ -75,7 +80,7 @@ bool SurveyService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord>
     for (const FetchedRecord& record : records) {
         if (reading_->bytes >= limits::page_bytes) break;
         const std::uint64_t number = load_u64(ByteView(record.key).first(crdt::number_bytes));
-        const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+        const auto event = fetched_event(decoder, record, turn.out);
         if (event) look(number, *event, turn.now.wall);
         reading_->asked.next = number + 1;
     }

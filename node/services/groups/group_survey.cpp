@@ -32,13 +32,16 @@ void GroupSurvey::read_records(crdt::Store& store, Mailboxes mailboxes, Effects&
         const auto views = store.list(group_prefix, after, records_at_once, out);
         for (const crdt::View& view : views) {
             const auto place = group_place(view.key);
-            if (!place) continue;
+            if (!place || view.type != crdt::Type::agreed) continue;
             if (place->slot) {
-                groups_[place->group].slots[*place->slot] =
-                    record_in<SlotRecord>(view).value_or(SlotRecord());
-            } else if (const auto record = record_in<GroupRecord>(view)) {
+                auto slot = record_in<SlotRecord>(view, out);
+                if (!slot) undecodable_ = view.key;
+                groups_[place->group].slots[*place->slot] = std::move(slot).value_or(SlotRecord());
+            } else if (const auto record = record_in<GroupRecord>(view, out)) {
                 groups_[place->group].record = *record;
                 groups_[place->group].changed_ms = view.time.ms();
+            } else {
+                undecodable_ = view.key;
             }
         }
         if (views.size() < records_at_once) break;

@@ -36,6 +36,9 @@ public:
 
     [[nodiscard]] bool empty() const { return groups_.empty(); }
 
+    // The key of a record that does not decode, or an empty string.
+    [[nodiscard]] const std::string& undecodable() const { return undecodable_; }
+
     // Whether a group, mailboxes left out, has not done it.  Its alarm is on if it `is_overdue`.
     bool look(const crdt::StoredEvent& event, bool is_overdue = false);
 
@@ -83,6 +86,7 @@ private:
     void read_records(crdt::Store& store, Mailboxes mailboxes, Effects& out);
 
     std::map<std::string, Group> groups_;
+    std::string undecodable_;
 };
 
 // The groups without their lags. It reads neither events nor mailboxes.

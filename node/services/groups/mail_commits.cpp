@@ -206,7 +206,9 @@ void MailCommits::write(const std::string& key, WriteStep step, bool acknowledge
         const bool is_conflict = written.error().name == "conflict";
         partition.due =
             turn.now.boot_time + (is_conflict ? mail_conflict_pause : mail_failure_pause);
-        if (first.waits_for_quorum && written.error().code != ErrorCode::invalid) return;
+        const bool is_final = written.error().code == ErrorCode::invalid ||
+                              written.error().name == "record_undecodable";
+        if (first.waits_for_quorum && !is_final) return;
         if (is_conflict && ++first.conflicts < mail_conflicts_max) return;
         Error error = written.error();
         error.changed = first.may_be_committed ? Changed::unknown : Changed::no;

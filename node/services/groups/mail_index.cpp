@@ -3,6 +3,7 @@
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/mail.hpp"
 
@@ -160,7 +161,7 @@ void MailIndex::index_old(std::uint64_t from, const Turn& turn) {
              std::uint64_t next = end;
              for (const FetchedRecord& record : records.front()) {
                  const std::uint64_t number = last_number_in(record.key);
-                 const auto event = decoded<crdt::StoredEvent>(decoder, record.value);
+                 const auto event = fetched_event(decoder, record, later.out);
                  if (event) store_.events().index(number, *event, later.out);
                  next = number + 1;
              }
@@ -231,7 +232,7 @@ void MailIndex::load(std::span<const std::uint64_t> numbers, const Turn& turn,
         Messages messages;
         for (const auto& found : records) {
             if (found.empty()) continue;
-            auto event = decoded<crdt::StoredEvent>(decoder, found.front().value);
+            auto event = fetched_event(decoder, found.front(), later.out);
             if (!event) continue;
             const std::uint64_t number = last_number_in(found.front().key);
             Mail mail = mail_of(event_of(*event, number, later.now.wall));

@@ -67,6 +67,7 @@ Result<std::pair<Contest, Value>> chosen_value(const ConflictResolveAsk& ask,
 void LadderService::on(CallId call, const EscalationsAsk& ask, const Turn& turn) {
     const EscalationQuery& query = ask.query;
     const std::string stem = query.key.empty() ? "" : escalation_stem(query.key);
+    if (records_.refuses_listing(call, stem, turn)) return;
     const auto stored = records_.list(stem, query.after, escalations_scanned, turn);
     EscalationPage page{{}, stored.size() >= escalations_scanned, query.after};
     std::size_t bytes = 0;

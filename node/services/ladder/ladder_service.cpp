@@ -39,7 +39,7 @@ LadderService::LadderService(const Cores& cores)
       causes_(cores.causes),
       self_{cores.gossip.id(), cores.setup.boot},
       position_(cores.store),
-      records_(cores, escalation_prefix,
+      records_(cores, escalation_prefix, is_record<LadderRecord>,
                [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
                    on_record(stored, turn);
                }),

@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "base/mutant.hpp"
+#include "base/stored.hpp"
 #include "node/services/limits/limit_errors.hpp"
 
 #include <array>
@@ -61,12 +62,11 @@ LimitLedger::LimitLedger(const Setup& setup, const RecordSource& records, Moment
       capacity_(capacity),
       bookings_(setup.random_seed) {
     records.scan(Table::limit_shares, [&](ByteView key, ByteView value) {
-        const auto stored = decoded<StoredShare>(decoder_, value);
-        if (!stored) return;
+        const auto stored = loaded_record<StoredShare>(decoder_, Table::limit_shares, key, value);
         const std::string name(text_of(key));
-        LimitAccount account{name, LocalShare(setup_.key.id(), setup_.boot, *stored)};
+        LimitAccount account{name, LocalShare(setup_.key.id(), setup_.boot, stored)};
         account.used_at = now.boot_time;
-        by_generation_[stored->generation] =
+        by_generation_[stored.generation] =
             &accounts_.emplace(name, std::move(account)).first->second;
     });
     records.scan(Table::reservations,
@@ -74,7 +74,7 @@ LimitLedger::LimitLedger(const Setup& setup, const RecordSource& records, Moment
 }
 
 void LimitLedger::load_booking(ByteView key, ByteView value, Moment now) {
-    auto [booking, hold] = decoded<StoredBooking>(decoder_, value).value_or(StoredBooking{});
+    auto [booking, hold] = loaded_record<StoredBooking>(decoder_, Table::reservations, key, value);
     if (bookings_.size() == 0) bookings_.start_at(load_u64(key));
     const std::int64_t left_ms = hold.until_ms - static_cast<std::int64_t>(wall_ms(now.wall));
     const BootTime until = now.boot_time + std::chrono::milliseconds{std::clamp<std::int64_t>(

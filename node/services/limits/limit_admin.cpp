@@ -118,6 +118,7 @@ void LimitAdmin::show(CallId call, const LimitShowAsk& ask, const Turn& turn) {
 }
 
 void LimitAdmin::list(CallId call, const LimitListAsk& ask, const Turn& turn) {
+    if (records_.refuses_listing(call, ask.prefix, turn)) return;
     const auto records = records_.list(ask.prefix, ask.after, limits_per_page, turn);
     const auto listing = std::make_shared<LimitListing>(LimitListing{call, {}});
     listing->page.limits.resize(records.size());

@@ -67,7 +67,7 @@ LimitService::LimitService(const Cores& cores)
     : gossip_(cores.gossip),
       rules_(cores.rules),
       ledger_(cores.setup, cores.records, cores.now),
-      records_(cores, limit_prefix,
+      records_(cores, limit_prefix, is_record<LimitRecord>,
                [this](const StrictRecord& replica, bool, const Turn&) { follow(replica); }),
       inquiries_(cores),
       exchange_(cores.gossip, ledger_),

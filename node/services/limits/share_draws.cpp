@@ -131,7 +131,7 @@ void ShareKeeper::on_changed(const std::string& limit, const Result<Value>& valu
 void ShareKeeper::on_failed(const std::string& limit, const Error& error, const Turn& turn) {
     for (const Waiter& waiter : std::exchange(jobs_.at(limit).waiters, {})) {
         if (error.name == "limit_missing" || error.name == "overloaded" ||
-            error.name == "register_table_full") {
+            error.name == "register_table_full" || error.name == "record_undecodable") {
             turn.out.answer(waiter.call,
                             Failed{{error.code, error.name, error.message, error.hint}});
         } else {

@@ -55,7 +55,7 @@ RemovalService::RemovalService(const Cores& cores)
       store_(cores.store),
       mesh_(cores.setup.genesis.mesh_id()),
       tokens_(cores),
-      rotations_(cores, rotation_prefix,
+      rotations_(cores, rotation_prefix, is_record<gossip::Rotations>,
                  [this](const StrictRecord& record, bool /*is_live*/, const Turn& turn) {
                      follow(record.value, turn);
                  }) {}

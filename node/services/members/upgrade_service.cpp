@@ -34,7 +34,7 @@ UpgradeService::UpgradeService(const Cores& cores)
     : gossip_(cores.gossip),
       quorum_(cores.quorum),
       level_(cores.level),
-      records_(cores, level_record_prefix,
+      records_(cores, level_record_prefix, is_record<LevelRecord>,
                [this](const StrictRecord& record, bool /*is_live*/, const Turn& turn) {
                    learn(record.value, turn);
                }) {}

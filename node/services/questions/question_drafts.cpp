@@ -2,6 +2,7 @@
 
 #include "node/kit/public_values.hpp"
 #include "node/kit/strict_records.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/state/state_operations.hpp"
 
 #include <utility>
@@ -26,6 +27,7 @@ bool write_draft(crdt::Store& store, const WriteStep& step, const Turn& turn) {
 }  // namespace
 
 bool QuestionDrafts::save(const std::string& id, const QuestionReply& reply, const Turn& turn) {
+    if (view_of_draft(id, turn) && !find(id, turn)) return false;
     return write_draft(store_, WriteStep::set(draft_key(id), packed_record(StoredDraft{reply})),
                        turn);
 }
@@ -39,11 +41,12 @@ std::optional<QuestionReply> QuestionDrafts::find(const std::string& id, const T
     const auto view = view_of_draft(id, turn);
     if (!view) return std::nullopt;
     auto stored = unpacked_record<StoredDraft>(detail::unpacked(view->value));
+    if (!stored) log_undecodable(view->key, turn.out);
     return stored ? std::optional(std::move(stored->reply)) : std::nullopt;
 }
 
 void QuestionDrafts::remove(const std::string& id, const Turn& turn) {
-    if (view_of_draft(id, turn)) write_draft(store_, WriteStep::del(draft_key(id)), turn);
+    if (find(id, turn)) write_draft(store_, WriteStep::del(draft_key(id)), turn);
 }
 
 void QuestionDrafts::remove_own(const std::string& id, const Turn& turn) {

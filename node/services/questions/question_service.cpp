@@ -53,7 +53,7 @@ QuestionService::QuestionService(const Cores& cores)
       calls_(cores.calls),
       causes_(cores.causes),
       position_(cores.store),
-      records_(cores, question_prefix,
+      records_(cores, question_prefix, is_record<QuestionRecord>,
                [this](const StrictRecord& stored, bool is_live, const Turn& turn) {
                    on_record(stored, is_live, turn);
                }),
@@ -238,6 +238,7 @@ void QuestionService::on(CallId call, const QuestionFindAsk& ask, const Turn& tu
 
 void QuestionService::on(CallId call, const QuestionListAsk& ask, const Turn& turn) {
     while (records_.next_deadline()) records_.on_tick(turn);  // just after a start
+    if (records_.refuses_listing(call, {}, turn)) return;
     auto listed = index_.list(ask.query);
     if (!listed) return turn.out.answer(call, Failed{listed.error()});
     for (const std::string& id : listed->ids) {

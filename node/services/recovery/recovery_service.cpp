@@ -1,6 +1,7 @@
 #include "node/services/recovery/recovery_service.hpp"
 
 #include "auction/auctions.hpp"
+#include "base/stored.hpp"
 #include "crdt/store.hpp"
 #include "node/calls/agreement.hpp"
 #include "quorum/quorum.hpp"
@@ -41,7 +42,8 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
     const auto stored = records.read(Table::meta, view_of(backup_mark_key));
     if (!stored) return false;
     Decoder decoder;
-    const BackupMark mark = decoded<BackupMark>(decoder, *stored).value_or(BackupMark{});
+    const auto mark =
+        loaded_record<BackupMark>(decoder, Table::meta, view_of(backup_mark_key), *stored);
     Effects& out = turn.out;
     out.erase(Table::meta, view_of(backup_mark_key));
     out.trace(Event::backup_restored, mark.taken_ms);

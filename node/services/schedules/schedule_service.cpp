@@ -37,7 +37,7 @@ ScheduleService::ScheduleService(const Cores& cores)
       quorum_(cores.quorum),
       rules_(cores.rules),
       calls_(cores.calls),
-      records_(cores, schedule_prefix,
+      records_(cores, schedule_prefix, is_record<ScheduleRecord>,
                [this](const StrictRecord& stored, bool /*is_live*/, const Turn& turn) {
                    on_record(stored, turn);
                }),
@@ -89,6 +89,7 @@ void ScheduleService::on(CallId call, const ScheduleFindAsk& ask, const Turn& tu
 
 void ScheduleService::on(CallId call, const ScheduleListAsk& ask, const Turn& turn) {
     while (records_.next_deadline()) records_.on_tick(turn);  // just after a start
+    if (records_.refuses_listing(call, ask.prefix, turn)) return;
     SchedulePage page;
     std::size_t bytes = 0;
     auto each = ask.after < ask.prefix ? upcoming_.lower_bound(ask.prefix)

@@ -9,6 +9,8 @@
 #include "node/kit/carried_causes.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/reserved.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/services/agreement/agreement_service.hpp"
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_operations.hpp"
@@ -108,6 +110,9 @@ std::optional<Failed> fault_in(const WriteAsk& ask) {
                             "invalid act id: " + std::to_string(step.act.size()) +
                                 " bytes, expected 1 to " + std::to_string(act_id_max),
                             "pass the same id to begin and end");
+    }
+    if (step.if_version == undecodable_version && step.key.starts_with(group_prefix)) {
+        return Failed{record_undecodable(step.key)};
     }
     if (step.if_version && !version_in(*step.if_version)) {
         return refused_edit("version_malformed",

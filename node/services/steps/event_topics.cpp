@@ -2,6 +2,7 @@
 
 #include "base/hash.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_values.hpp"
 
@@ -71,11 +72,11 @@ void EventTopics::append(std::uint64_t number, Tag tag) {
     chunk.tags.push_back(tag);
 }
 
-void EventTopics::index(std::span<const FetchedRecord> records) {
+void EventTopics::index(std::span<const FetchedRecord> records, Effects& out) {
     indexed_end_ = records.empty() ? *indexing_ : number_in_log(records.back()) + 1;
     indexing_.reset();
     for (const FetchedRecord& record : records) {
-        const auto event = decoded<crdt::StoredEvent>(decoder_, record.value);
+        const auto event = fetched_event(decoder_, record, out);
         if (!event) continue;
         const Value contents = detail::unpacked(event->contents);
         const auto* named = contents["subject"].as<std::string>();
@@ -138,7 +139,7 @@ void EventTopics::go_on(Search search, const Turn& turn) {
 std::optional<EventTopics::Found> EventTopics::tested(const Search& search,
                                                       const FetchedRecord& record,
                                                       const Turn& turn) {
-    const auto stored = decoded<crdt::StoredEvent>(decoder_, record.value);
+    const auto stored = fetched_event(decoder_, record, turn.out);
     if (!stored) return std::nullopt;
     const auction::Wait& wait = search.wait;
     CloudEvent event = event_of(*stored, number_in_log(record), turn.now.wall);
@@ -152,7 +153,7 @@ std::optional<EventTopics::Found> EventTopics::tested(const Search& search,
 bool EventTopics::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                              const Turn& turn) {
     if (tag == topic_index_tag) {
-        index(records);
+        index(records, turn.out);
         return true;
     }
     auto read = reading_.extract(tag);

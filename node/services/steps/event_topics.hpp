@@ -71,7 +71,7 @@ private:
         std::uint64_t next = 0;  // the number of the next event to test
     };
 
-    void index(std::span<const FetchedRecord> records);
+    void index(std::span<const FetchedRecord> records, Effects& out);
     void append(std::uint64_t number, Tag tag);
     [[nodiscard]] std::optional<std::uint64_t> next_candidate(const Search& search) const;
     void go_on(Search search, const Turn& turn);

@@ -3,6 +3,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "node/kit/decision_metrics.hpp"
+#include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/agreement/lock_ids.hpp"
 #include "node/services/votes/vote_input.hpp"
@@ -60,7 +61,7 @@ VoteService::VoteService(const Cores& cores)
       causes_(cores.causes),
       self_(cores.gossip.id()),
       position_(cores.store),
-      records_(cores, vote_prefix,
+      records_(cores, vote_prefix, is_record<VoteRecord>,
                [this](const StrictRecord& stored, bool is_live, const Turn& turn) {
                    on_record(stored, is_live, turn);
                }),
@@ -77,7 +78,7 @@ void VoteService::on(CallId call, const VoteAsk& ask, const Turn& turn) {
         motion.id.empty() ? fresh_lock_id(setup_, call).substr(0, vote_name_digits) : motion.id;
     callers_[call] = {id};
     // The terms never change, so a replica is enough, and a restarted asker needs no quorum.
-    if (const Value stored = records_.read(id, turn).value; !stored.is_null()) {
+    if (const Value stored = records_.read(id, turn).value; is_record<VoteRecord>(stored)) {
         if (!has_vote_terms(stored, *terms)) {
             return answer(call, tl::unexpected(vote_id_differs(id)), turn);
         }
@@ -170,8 +171,13 @@ void VoteService::on_record(const StrictRecord& stored, bool is_live, const Turn
 
 void VoteService::wait(CallId call, std::optional<BootTime> deadline, const Turn& turn) {
     const std::string id = callers_.at(call).id;
-    const auto record = vote_record_in(records_.read(id, turn).value);
-    if (!record) return answer(call, tl::unexpected(vote_is_gone(id)), turn);
+    const Value stored = records_.read(id, turn).value;
+    if (stored.is_null()) return answer(call, tl::unexpected(vote_is_gone(id)), turn);
+    const auto record = vote_record_in(stored);
+    if (!record) {
+        return answer(call, tl::unexpected(record_undecodable(std::string(vote_prefix) + id)),
+                      turn);
+    }
     if (record->phase == VotePhase::closed || (deadline && *deadline <= turn.now.boot_time)) {
         return answer(call, vote_decision(id, *record, wall_ms(turn.now.wall)), turn);
     }
@@ -222,6 +228,7 @@ void VoteService::list(CallId call, const DecideListAsk& ask) {
     const auto then = [this, call, ask](const Result<NamePage>& page, const Turn& at) {
         callers_.erase(call);
         if (!page) return at.out.answer(call, Failed{page.error()});
+        if (records_.refuses_listing(call, {}, at)) return;
         at.out.answer(call, Ok{index_.merged(*page, ask, wall_ms(at.now.wall))});
     };
     callers_[call] = {{}, calls_.ask(ask, then)};
