@@ -3,8 +3,12 @@ starling_test(released_frames
   SOURCES frames_test.cpp ../node/village.cpp
   COMPONENTS node)
 
+starling_test(released_layouts
+  SOURCES layouts_test.cpp
+  COMPONENTS node)
+
 if(TARGET starling_program)
-  foreach(topic node mesh policy)
+  foreach(topic node mesh policy services shared_check)
     starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()
