@@ -2,10 +2,12 @@
 
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "base/value_codec.hpp"
 #include "node/core/frames.hpp"
 #include "node/core/parts.hpp"
 #include "node/core/requests.hpp"
 #include "node/kit/api_endpoint.hpp"
+#include "node/kit/public_values.hpp"
 #include "node/kit/voting.hpp"
 #include "node/links/envelope.hpp"
 #include "node/links/messages.hpp"
@@ -447,6 +449,17 @@ std::optional<Boot> NodeCore::superseded() const {
 
 std::size_t NodeCore::stored_values() const {
     return parts_->store.values().rows();
+}
+
+ValueDeadlines NodeCore::sibling_deadlines(const std::string& key) const {
+    ValueDeadlines deadlines;
+    for (const crdt::View& view : parts_->store.values().read(key)) {
+        for (const crdt::Sibling& each : view.siblings) {
+            if (each.expires_ms == 0) continue;
+            deadlines.emplace_back(value_bytes(detail::unpacked(each.value)), each.expires_ms);
+        }
+    }
+    return deadlines;
 }
 
 bool NodeCore::ready() const {

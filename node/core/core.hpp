@@ -35,6 +35,9 @@ namespace starling::node {
 
 struct FrameHeader;  // node/links/envelope.hpp
 
+// The canonical bytes of values, and when each expires in milliseconds since 1970.
+using ValueDeadlines = std::vector<std::pair<Bytes, std::uint64_t>>;
+
 // Whether a turn left input unread: then silence proves nothing and no judge's clock moves.
 enum class Backlog : std::uint8_t { drained, left };
 
@@ -103,6 +106,10 @@ public:
 
     // The values in memory, including expired ones that have not been removed yet.
     [[nodiscard]] std::size_t stored_values() const;
+
+    // The concurrent values of a key that have a deadline, including expired ones, each with that
+    // deadline. No call returns this; the simulator checks watches with it.
+    [[nodiscard]] ValueDeadlines sibling_deadlines(const std::string& key) const;
 
 private:
     FrameVerdict open(const NodeId& from, const FrameHeader& header, ByteView body, Moment now,

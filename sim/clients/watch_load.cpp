@@ -1,5 +1,9 @@
 #include "sim/clients/watch_load.hpp"
 
+#include "node/kit/carried_causes.hpp"
+
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace starling::sim {
@@ -51,6 +55,27 @@ void change(Picture& picture, StateChange&& change) {
     if (elements.empty()) picture.erase({entry.key, entry.type});
 }
 
+std::string pictured_text(const Picture& picture, const Picture::key_type& key) {
+    const auto found = picture.find(key);
+    if (found == picture.end()) return "nothing";
+    if (key.second == KeyType::counter) return std::to_string(found->second.first);
+    std::vector<std::string> texts;
+    for (const Bytes& each : found->second.second) {
+        texts.push_back(node::value_in_brief(value_from(each).value_or(Value())));
+    }
+    return fmt::format("[{}]", fmt::join(texts, ", "));
+}
+
+// REQUIRES: the pictures differ.
+std::string first_picture_difference(const Picture& shown, const Picture& listed) {
+    const auto [seen, held] = std::ranges::mismatch(shown, listed);
+    const bool is_extra =
+        held == listed.end() || (seen != shown.end() && seen->first < held->first);
+    const auto& key = is_extra ? seen->first : held->first;
+    return fmt::format("another picture of {}: the watch shows {}, the node lists {}", key.first,
+                       pictured_text(shown, key), pictured_text(listed, key));
+}
+
 }  // namespace
 
 WatchLoad::WatchLoad(const LoadSetup& setup, Findings& findings)
@@ -71,6 +96,11 @@ void WatchLoad::work(Duration now, Clients& clients) {
 
 void WatchLoad::survey(Duration /*now*/, Clients& clients) {
     for (std::uint32_t host = 0; host < clients.hosts(); ++host) ask(host, {}, clients);
+    for (const auto& [host, watch] : watches_) {
+        for (const auto& [key, seen] : watch.picture) {
+            if (seen.second.size() > 1) note_siblings(host, key);
+        }
+    }
 }
 
 void WatchLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /*last*/,
@@ -83,6 +113,7 @@ void WatchLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
         Picture& picture = watch->second.picture;
         if (record->removed) record->entry.expires_ms = 0;
         note_deadline(watch->second.deadlines, record->entry);
+        if (record->entry.conflicted) note_siblings(host, {record->entry.key, record->entry.type});
         if (record->phase == starling::Phase::caught_up) watch->second.caught_up = true;
         if (record->phase == starling::Phase::current) paint(picture, std::move(record->entry));
         if (record->phase == starling::Phase::change) {
@@ -144,11 +175,20 @@ void WatchLoad::ask(std::uint32_t host, std::string after, Clients& clients) {
     }
 }
 
+void WatchLoad::note_siblings(std::uint32_t host, const Picture::key_type& key) {
+    const auto listing = listings_.find(host);
+    if (listing == listings_.end()) return;
+    for (const auto& [value, expires_ms] : clients_->sibling_deadlines(host, key.first)) {
+        listing->second.siblings[key][value] = expires_ms;
+    }
+}
+
 void WatchLoad::take_page(std::uint32_t host, Listing& listing, EntryPage&& page) {
     listing.whole = !page.more;
     if (page.more && !page.entries.empty()) ask(host, page.entries.back().key, *clients_);
     for (Entry& entry : page.entries) {
         note_deadline(listing.deadlines, entry);
+        if (entry.conflicted) note_siblings(host, {entry.key, entry.type});
         paint(listing.picture, std::move(entry));
     }
 }
@@ -169,10 +209,19 @@ void WatchLoad::compare(std::uint32_t host, const Watch& watch, const Listing& l
     for (const auto& [key, expires_ms] : listing.deadlines) {
         if (expires_ms <= watch.clock_ms || listing.changed.contains(key)) leave_out(key);
     }
+    for (const auto& [key, deadlines] : listing.siblings) {
+        if (!shown.contains(key) || !listed.contains(key)) continue;
+        for (const auto& [value, expires_ms] : deadlines) {
+            // The writer removes a value by its own clock, which may be ahead or behind.
+            const bool is_removed =
+                listing.changed.contains(key) && !shown[key].second.contains(value);
+            if (expires_ms > watch.clock_ms && !is_removed) continue;
+            shown[key].second.erase(value);
+            listed[key].second.erase(value);
+        }
+    }
     if (shown == listed) return;
-    const auto [seen, held] = std::ranges::mismatch(shown, listed);
-    const auto& key = held != listed.end() ? held->first : seen->first;
-    findings_.violated(watches_miss_nothing, {now, host, "another picture of " + key.first});
+    findings_.violated(watches_miss_nothing, {now, host, first_picture_difference(shown, listed)});
 }
 
 }  // namespace starling::sim

@@ -58,6 +58,9 @@ private:
         std::set<std::pair<std::string, KeyType>> later;
         std::set<std::pair<std::string, KeyType>> changed;  // after it began, by anything
         Deadlines deadlines;
+        // An entry has only its winner's deadline. These are those of the concurrent values that
+        // the node stored when the listing began, or later.
+        std::map<Picture::key_type, std::map<Bytes, std::uint64_t>> siblings;
     };
 
     void work(Duration now, Clients& clients) override;
@@ -67,6 +70,7 @@ private:
     void look_after(Clients& clients);
     void read_clock(std::uint32_t host);
     void ask(std::uint32_t host, std::string after, Clients& clients);
+    void note_siblings(std::uint32_t host, const Picture::key_type& key);
     void take_page(std::uint32_t host, Listing& listing, EntryPage&& page);
     void compare(std::uint32_t host, const Watch& watch, const Listing& listing, Duration now);
 

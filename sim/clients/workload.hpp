@@ -53,6 +53,10 @@ public:
 
     // When the electorate changed last; zero if it never did.
     [[nodiscard]] virtual Duration voters_changed_at() const { return {}; }
+
+    // For checks only: NodeCore::sibling_deadlines() of that host.
+    [[nodiscard]] virtual node::ValueDeadlines sibling_deadlines(std::uint32_t host,
+                                                                 const std::string& key) const = 0;
 };
 
 // What clients did and what came of it.

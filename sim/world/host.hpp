@@ -195,6 +195,10 @@ public:
     // The protocol level that its process knows; 0 if it is down.
     [[nodiscard]] std::uint8_t level() const { return core_ ? core_->level() : std::uint8_t{0}; }
 
+    [[nodiscard]] node::ValueDeadlines sibling_deadlines(const std::string& key) const {
+        return core_ ? core_->sibling_deadlines(key) : node::ValueDeadlines();
+    }
+
     [[nodiscard]] Moment moment(Duration now) const { return clock_.at(now); }
 
     [[nodiscard]] const HostClock& clock() const { return clock_; }

@@ -114,6 +114,11 @@ private:
 
     [[nodiscard]] Duration voters_changed_at() const override { return electorates_.changed_at(); }
 
+    [[nodiscard]] node::ValueDeadlines sibling_deadlines(std::uint32_t host,
+                                                         const std::string& key) const override {
+        return hosts_.at(host)->sibling_deadlines(key);
+    }
+
     void make_hosts();
     void start_founders();
     void begin();

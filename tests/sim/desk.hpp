@@ -53,6 +53,12 @@ public:
 
     [[nodiscard]] WallTime wall_of(std::uint32_t) const override { return wall; }
 
+    [[nodiscard]] node::ValueDeadlines sibling_deadlines(std::uint32_t,
+                                                         const std::string&) const override {
+        return siblings;
+    }
+
+    node::ValueDeadlines siblings;  // of every key
     std::vector<Asked> asked;
     std::vector<std::uint32_t> killed;
     std::uint32_t host_count = 2;

@@ -186,6 +186,56 @@ TEST_CASE("a watch that missed a change is found", "[sim][watch_load]") {
     CHECK(watch_of({changed_to(3)}, true) == Names{"watches_miss_nothing"});
 }
 
+// The key has the lasting winner 1 and the loser 2. The node's clock shows 5,000 ms.
+struct WatchedConflict {
+    std::uint64_t deadline_ms = 0;  // of the loser; 0 if the node no longer stores it
+    std::vector<Value> watched{1, 2};
+    std::vector<Value> listed{1};
+    bool is_removed_after_listing = false;
+};
+
+std::string violation_in(const WatchedConflict& conflict) {
+    Findings findings;
+    WatchLoad load(setup_of(1000, 1s), findings);
+    Desk desk;
+    desk.host_count = 1;
+    desk.wall = WallTime{5s};
+    if (conflict.deadline_ms != 0) desk.siblings.emplace_back(value_bytes(2), conflict.deadline_ms);
+    const auto change_with = [](const std::vector<Value>& values) {
+        StateChange change;
+        change.phase = starling::Phase::change;
+        change.entry.key = "k";
+        change.entry.values = values;
+        change.entry.conflicted = values.size() > 1;
+        return change;
+    };
+    run(load, desk, 1s);
+    const Asked watch = desk.all_of<node::WatchAsk>().at(0);
+    answer(load, watch, change_with(conflict.watched), false);
+    run(load, desk, 10s);
+    EntryPage page;
+    page.entries.push_back(change_with(conflict.listed).entry);
+    answer(load, desk.all_of<node::ListAsk>().at(0), page);
+    if (conflict.is_removed_after_listing) answer(load, watch, change_with({1}), false);
+    load.conclude(11s);
+    return findings.results().at("watches_miss_nothing").first.value_or(Violation{}).what;
+}
+
+TEST_CASE("a watch may show an expired losing value only until its removal", "[sim][watch_load]") {
+    const std::string extra = "another picture of k: the watch shows [1, 2], the node lists [1]";
+    CHECK(violation_in({.deadline_ms = 5000}).empty());
+    CHECK(violation_in({.deadline_ms = 5001}) == extra);
+    CHECK(violation_in({.deadline_ms = 0}) == extra);
+    CHECK_FALSE(violation_in({.deadline_ms = 5000, .listed = {3}}).empty());
+}
+
+TEST_CASE("a losing value with a deadline may be removed after the listing", "[sim][watch_load]") {
+    CHECK(violation_in({.deadline_ms = 9000, .listed = {1, 2}, .is_removed_after_listing = true})
+              .empty());
+    CHECK(violation_in({.deadline_ms = 9000, .watched = {1}, .listed = {1, 2}}) ==
+          "another picture of k: the watch shows [1], the node lists [1, 2]");
+}
+
 TEST_CASE("a watch that is never told it caught up is found", "[sim][watch_load]") {
     CHECK(watch_of({changed_to(7)}, false) == Names{"watches_catch_up"});
 }
