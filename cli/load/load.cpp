@@ -100,6 +100,7 @@ Result<LoadSetup> load_setup_of(const Invocation& call) {
 }
 
 std::string spread_text(const Value& spread) {
+    if (number_at(spread, "count") == 0) return "no samples";
     const auto ms = [&](std::string_view key) {
         const auto* number = at(spread, key).as<double>();
         return number == nullptr ? 0.0 : *number;
@@ -125,9 +126,11 @@ std::string summary_text(const Value& summary) {
         count("offered"), count("completed"), count("lost"), count("completed_twice"),
         count("dead_lettered"), count("kills"), count("reassigned"), count("refused_stale_results"),
         count("resubmitted"));
-    text += "award      " + spread_text(at(summary, "award_ms")) + "\n";
+    text += "latency    " + spread_text(at(summary, "latency_ms")) + "  (request to result)\n";
+    text += "award      " + spread_text(at(summary, "award_ms")) + "  (offer to worker)\n";
     text += "  waiting  " + spread_text(at(summary, "worker_wait_ms")) + "  (for a free worker)\n";
-    text += "  auction  " + spread_text(at(summary, "auction_ms")) + "\n";
+    text +=
+        "  auction  " + spread_text(at(summary, "auction_ms")) + "  (storage, bids, delivery)\n";
     text += fmt::format("staleness  {}  ({} pairs, {} excluded)\n", spread_text(staleness),
                         number_at(staleness, "pairs"), number_at(staleness, "pairs_excluded"));
     if (count("kills") > 0) text += "detection  " + spread_text(at(summary, "detect_ms")) + "\n";

@@ -79,6 +79,7 @@ void LoadNode::turn(Clock::time_point now) {
 
 void LoadNode::attach() {
     state_ = State::attached;
+    attached_at_ = Clock::now();
     for (EventStream* each : {&members_, &serve_}) {
         if (is_attached()) each->open();
     }

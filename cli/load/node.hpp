@@ -64,6 +64,8 @@ public:
 
     [[nodiscard]] bool is_attached() const { return state_ == State::attached; }
 
+    [[nodiscard]] Clock::time_point attached_at() const { return attached_at_; }
+
     // Its watches show changes as they happen.
     [[nodiscard]] bool is_current() const;
 
@@ -105,6 +107,7 @@ private:
     std::vector<std::unique_ptr<Part>> watches_;
     State state_ = State::gone;
     Clock::time_point retry_at_{};
+    Clock::time_point attached_at_{};
     Error trouble_;
 };
 

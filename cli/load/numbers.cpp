@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 namespace starling::cli {
@@ -13,12 +12,6 @@ namespace {
 
 constexpr std::int64_t ns_per_us = 1000;  // more digits would mean nothing
 constexpr double us_per_ms = 1e3;
-constexpr double ms_per_second = 1e3;
-
-struct Bucket {
-    double bound_ms = 0;
-    std::uint64_t total = 0;  // of it and all below
-};
 
 // Counters are named without the ending that the text form gives them.
 std::string_view bare(std::string_view name) {
@@ -54,6 +47,13 @@ Value::Map Samples::document() const {
             {"count", static_cast<std::int64_t>(samples_.size())}};
 }
 
+void AwardTimes::add(Time offered, Time worker_free, Time assigned) {
+    const Time possible = std::max(offered, worker_free);
+    whole.add(assigned - offered);
+    waiting.add(possible - offered);
+    auction.add(assigned - possible);
+}
+
 void CounterSums::observe(const std::string& node, std::string_view text) {
     constexpr std::string_view prefix = "starling_";
     const bool first = !std::exchange(seen_[node], true);
@@ -78,31 +78,6 @@ std::uint64_t CounterSums::sum(std::string_view name) const {
     if (found == by_name_.end()) return sum;
     for (const auto& [node, counter] : found->second) sum += counter.grown;
     return sum;
-}
-
-double CounterSums::percentile_ms(const std::string& histogram, unsigned percent) const {
-    const std::string prefix = histogram + "_seconds_bucket{le=\"";
-    std::vector<Bucket> buckets;
-    for (const auto& [name, unused] : by_name_) {
-        if (!name.starts_with(prefix)) continue;
-        const std::string_view bound = std::string_view(name).substr(prefix.size());
-        double seconds = 0;
-        const auto read = std::from_chars(bound.data(), bound.data() + bound.size(), seconds);
-        if (read.ec == std::errc{}) buckets.push_back({seconds * ms_per_second, sum(name)});
-    }
-    std::ranges::sort(buckets, {}, &Bucket::bound_ms);
-    const std::uint64_t all = sum(histogram + "_seconds_count");
-    const double rank = static_cast<double>(all) * percent / 100;
-    Bucket below;
-    for (const Bucket& each : buckets) {
-        if (each.total > below.total && static_cast<double>(each.total) >= rank) {
-            const double part = (rank - static_cast<double>(below.total)) /
-                                static_cast<double>(each.total - below.total);
-            return below.bound_ms + (each.bound_ms - below.bound_ms) * std::max(part, 0.0);
-        }
-        below = each;
-    }
-    return below.bound_ms;
 }
 
 }  // namespace starling::cli

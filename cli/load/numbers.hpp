@@ -36,6 +36,19 @@ private:
 
 [[nodiscard]] double ms_of(std::chrono::nanoseconds duration);
 
+// The time from each task's offer to its first assignment, and its two parts. The nodes' histograms
+// cannot replace these samples: they have only buckets, and omit the tasks of a killed coordinator.
+struct AwardTimes {
+    using Time = std::chrono::steady_clock::time_point;
+
+    // The worker that received the task has had a free slot ever since `worker_free`.
+    void add(Time offered, Time worker_free, Time assigned);
+
+    Samples whole;
+    Samples waiting;  // until that worker was free
+    Samples auction;  // the rest
+};
+
 // Counters of the Prometheus text form, summed over nodes and over their restarts.
 class CounterSums {
 public:
@@ -45,9 +58,6 @@ public:
     // The growth of a counter, named without _total, since its node was first observed; of all
     // nodes together.
     [[nodiscard]] std::uint64_t sum(std::string_view name) const;
-
-    // The bound of the histogram's bucket that holds this percentile, interpolated, in ms.
-    [[nodiscard]] double percentile_ms(const std::string& histogram, unsigned percent) const;
 
 private:
     struct Counter {

@@ -70,7 +70,8 @@ void LoadRun::offer(std::size_t item) {
                                                  {"generated", std::int64_t{request.generated}}}},
                           {"estimate_ms", ms_value(service)},
                           {"run_limit_ms", ms_value(run_limit_times * service + run_limit_least)}};
-    const bool again = std::exchange(items_[item].offered, true);
+    const bool again = items_[item].offered != Clock::time_point{};
+    if (!again) items_[item].offered = Clock::now();
     if (again)
         ++resubmitted_;
     else
@@ -97,7 +98,7 @@ void LoadRun::on_offered(std::size_t item, std::size_t node, const Result<Value>
     it.task = text_at(*answer, "id");
     it.acknowledged = Clock::now();
     if (it.look_at == Clock::time_point{}) look_later(item, it.acknowledged + look_after);
-    if (it.assignments > 0) award_.add({});  // a worker had it before we knew
+    if (it.assignments > 0) handover_.add({});  // a worker had it before we knew
     ledger_.add("acknowledged",
                 {{"key", key_of(item)}, {"task", it.task}, {"node", nodes_[node]->name()}});
 }

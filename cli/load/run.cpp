@@ -130,9 +130,10 @@ void LoadRun::look_at_metrics() {
 }
 
 std::string LoadRun::progress_text() const {
-    return fmt::format("{:6.1f} s  offered {}  running {}  done {}  reassigned {}  p95 {:.0f} ms",
-                       ms_of(Clock::now() - began_) / 1000, offered_, running_.size(), completed_,
-                       reassigned_, ms_of(latency_.percentile(95)));
+    return fmt::format(
+        "{:6.1f} s  offered {}  running {}  done {}  reassigned {}  latency p95 {:.0f} ms",
+        ms_of(Clock::now() - began_) / 1000, offered_, running_.size(), completed_, reassigned_,
+        ms_of(latency_.percentile(95)));
 }
 
 void LoadRun::show_progress(Clock::time_point now) {

@@ -75,12 +75,12 @@ private:
     struct Item {
         std::string task;  // its id, once acknowledged
         Clock::time_point due{};
+        Clock::time_point offered{};  // for the first time
         Clock::time_point acknowledged{};
         Clock::time_point look_at{};  // ask a node for it then, unless it moves
         std::size_t worker = 0;       // node where its result was accepted
         std::uint32_t assignments = 0;
         std::string epoch;  // of the accepted result, as its worker knew it; empty: not told
-        bool offered = false;
         bool reassigned = false;
         bool completed = false;
         bool written = false;
@@ -103,6 +103,7 @@ private:
         std::uint64_t killed = 0;
         std::int64_t running = 0;
         std::int64_t running_max = 0;
+        Clock::time_point full_until{};  // when all its slots were last busy
     };
 
     struct Kill {
@@ -178,7 +179,8 @@ private:
     std::multimap<Clock::time_point, std::size_t> writes_again_;
     Freshness freshness_;
     CounterSums sums_;
-    Samples award_;      // acknowledged to handed to a worker, as seen here
+    AwardTimes awards_;
+    Samples handover_;   // acknowledged to handed to a worker, as seen here
     Samples latency_;    // due to completed
     Samples detection_;  // killed to dead, at each of the others
     std::vector<Kill> kills_;

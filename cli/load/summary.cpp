@@ -108,12 +108,6 @@ Value::Map LoadRun::summary() {
     staleness["pairs"] = number_value(freshness_.samples().size() + freshness_.excluded());
     staleness["pairs_excluded"] = number_value(freshness_.excluded());
     staleness["pairs_awaited"] = number_value(freshness_.awaited());
-    const auto spread = [this](const std::string& metric) {
-        return Value::Map{{"p50", sums_.percentile_ms(metric, 50)},
-                          {"p95", sums_.percentile_ms(metric, 95)},
-                          {"p99", sums_.percentile_ms(metric, 99)},
-                          {"count", number_value(sums_.sum(metric + "_seconds_count"))}};
-    };
     const double per_task = completed_ == 0 ? 0
                                             : static_cast<double>(sums_.sum("task_messages")) /
                                                   static_cast<double>(completed_);
@@ -131,10 +125,10 @@ Value::Map LoadRun::summary() {
             {"refused_stale_results", number_value(sums_.sum("results_refused_stale"))},
             {"reports_refused", number_value(reports_refused_)},
             {"kills", number_value(kills_.size())},
-            {"award_ms", spread("award")},
-            {"worker_wait_ms", spread("worker_wait")},
-            {"auction_ms", spread("auction")},
-            {"handed_over_ms", award_.document()},
+            {"award_ms", awards_.whole.document()},
+            {"worker_wait_ms", awards_.waiting.document()},
+            {"auction_ms", awards_.auction.document()},
+            {"handed_over_ms", handover_.document()},
             {"latency_ms", latency_.document()},
             {"staleness_ms", std::move(staleness)},
             {"detect_ms", detection_.document()},

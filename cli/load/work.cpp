@@ -24,7 +24,7 @@ void LoadRun::on_assigned(LoadNode& node, const Value& task) {
     const auto now = Clock::now();
     const std::int64_t attempt = number_at(task, "attempt");
     const bool first = it.assignments++ == 0;
-    if (first && it.acknowledged != Clock::time_point{}) award_.add(now - it.acknowledged);
+    if (first && it.acknowledged != Clock::time_point{}) handover_.add(now - it.acknowledged);
     if (first && attempt > 1) ++first_at_later_attempt_;
     if (!first && !it.reassigned) {
         it.reassigned = true;
@@ -33,6 +33,7 @@ void LoadRun::on_assigned(LoadNode& node, const Value& task) {
     const auto service = service_time(setup_.requests[*item]) / setup_.speed;
     look_later(*item, now + service + look_after_service);
     Totals& totals = totals_[node.number()];
+    if (first) awards_.add(it.offered, std::max(totals.full_until, node.attached_at()), now);
     ++totals.executed;
     totals.running_max = std::max(totals.running_max, ++totals.running);
     const Running run{*item, node.number(), text_at(task, "id"), text_at(task, "epoch")};
@@ -75,7 +76,9 @@ void LoadRun::finish_due(Clock::time_point now) {
     while (!running_.empty() && running_.begin()->first <= now) {
         const Running run = running_.begin()->second;
         running_.erase(running_.begin());
-        --totals_[run.node].running;
+        Totals& totals = totals_[run.node];
+        if (totals.running >= std::int64_t{setup_.slots}) totals.full_until = now;
+        --totals.running;
         finish(run);
     }
 }

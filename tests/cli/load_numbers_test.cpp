@@ -36,18 +36,16 @@ TEST_CASE("a counter that fell began anew, and what it counted before stays", "[
     CHECK(sums.sum("unknown") == 0);
 }
 
-TEST_CASE("a percentile of a histogram lies inside the bucket that holds it", "[cli][load]") {
-    CounterSums sums;
-    const auto text = [](int low, int high) {
-        return "starling_award_seconds_bucket{le=\"0.01\"} " + std::to_string(low) +
-               "\nstarling_award_seconds_bucket{le=\"0.02\"} " + std::to_string(high) +
-               "\nstarling_award_seconds_bucket{le=\"+Inf\"} " + std::to_string(high) +
-               "\nstarling_award_seconds_count " + std::to_string(high) + "\n";
-    };
-    sums.observe("ann", text(0, 0));
-    sums.observe("ann", text(50, 100));
-    CHECK(sums.percentile_ms("award", 50) == Approx(10.0));
-    CHECK(sums.percentile_ms("award", 75) == Approx(15.0));
+TEST_CASE("an award's time is split at the moment when its worker became free", "[cli][load]") {
+    AwardTimes times;
+    times.add(at(100ms), at(0ms), at(100ms) + 137us);
+    times.add(at(100ms), at(11'273ms), at(11'276ms));
+    CHECK(times.whole.percentile(50) == 137us);
+    CHECK(times.waiting.percentile(50) == 0ms);
+    CHECK(times.auction.percentile(50) == 137us);
+    CHECK(times.whole.percentile(95) == 11'176ms);
+    CHECK(times.waiting.percentile(95) == 11'173ms);
+    CHECK(times.auction.percentile(95) == 3ms);
 }
 
 TEST_CASE("a write makes one pair with each other node", "[cli][load]") {
