@@ -1,7 +1,6 @@
 #include "node/kit/activity.hpp"
 
 #include "base/limits.hpp"
-#include "node/kit/latency.hpp"
 
 #include <algorithm>
 #include <numeric>
@@ -9,7 +8,12 @@
 namespace starling::node {
 namespace {
 
-constexpr auto spread_bounds = latency_bounds();
+// Nodes exchange counts by position, so these bounds are part of the protocol.
+constexpr auto spread_bounds = [] {
+    using namespace std::chrono_literals;
+    return std::array<Duration, 15>{1ms,   2ms,   5ms,   10ms,  20ms,  30ms, 50ms, 75ms,
+                                    100ms, 150ms, 200ms, 300ms, 500ms, 1s,   5s};
+}();
 
 std::uint64_t whole_microseconds(Duration duration) {
     return static_cast<std::uint64_t>(std::max(duration, Duration{0}) /

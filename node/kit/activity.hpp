@@ -25,7 +25,7 @@
 
 namespace starling::node {
 
-// Durations, counted in the buckets of latency.hpp.
+// Durations, counted in buckets from 1 ms to 5 s and one above them.
 struct LatencySpread {
     std::vector<std::uint64_t> counts{};  // up to the highest bucket that is not empty
     std::uint64_t longest_us = 0;

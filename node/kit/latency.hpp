@@ -18,8 +18,9 @@ namespace starling::node {
 // Upper bounds; another count is of what lies above all of them.
 [[nodiscard]] constexpr auto latency_bounds() {
     using namespace std::chrono_literals;
-    return std::array<Duration, 15>{1ms,   2ms,   5ms,   10ms,  20ms,  30ms, 50ms, 75ms,
-                                    100ms, 150ms, 200ms, 300ms, 500ms, 1s,   5s};
+    return std::array<Duration, 22>{100us, 250us, 500us, 1ms,   2ms,   5ms,   10ms,  20ms,
+                                    30ms,  50ms,  75ms,  100ms, 150ms, 200ms, 300ms, 500ms,
+                                    1s,    5s,    15s,   1min,  10min, 1h};
 }
 
 // Counts a duration, and adds it to the sum in nanoseconds that stands behind the counts.
