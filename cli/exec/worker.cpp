@@ -21,6 +21,9 @@ using ReportClock = std::chrono::steady_clock;
 constexpr auto reported_within = std::chrono::seconds(5);  // once the worker leaves
 constexpr const char* worker_stopped = "stopped: the worker is shutting down";
 
+// No stop comes for an attempt that the program has already ended through the API.
+constexpr auto stop_comes_within = std::chrono::seconds(10);
+
 // Each program that waits lends its slot to another one. Beyond this many, they suspend at once.
 constexpr std::size_t waiting_programs_max = 64;
 
@@ -155,6 +158,7 @@ void Worker::end(const Value& stop) {
 void Worker::on_node_lost() {
     const std::scoped_lock held(lock_);
     for (Run& run : runs_) run.lost = true;
+    changed_.notify_all();
 }
 
 void Worker::on_run_log() {
@@ -240,8 +244,13 @@ Report Worker::report_on(Run& run) {
     const std::chrono::milliseconds limit = timeout_of(task, work_.limit);
     ProgramEnd end =
         programs_.run(json_text(at(task, "payload")) + "\n", variables, limit, &run.halt);
-    const bool halted = end.how == ProgramEnd::How::halted;
-    const std::scoped_lock held(lock_);
+    bool halted = end.how == ProgramEnd::How::halted;
+    std::unique_lock held(lock_);
+    if (end.how == ProgramEnd::How::over_limit && limit == timeout_of(task, {})) {  // I7
+        changed_.wait_for(held, stop_comes_within,
+                          [&] { return run.stopped || run.lost || run.later || ending_; });
+        halted = run.stopped;
+    }
     --taken_;
     run.has_slot = false;
     if (run.log) run.log->release(RunLog::Mark::program);

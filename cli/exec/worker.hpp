@@ -14,6 +14,8 @@
 //   I5  A program that only waits is stopped before its task is suspended, so it has ended when the
 //       node frees its slot.
 //   I6  A program goes on under a later award only if no other worker made progress in between.
+//   I7  The worker stops a program at the task's run limit, but lets the node end the attempt. A
+//       report that overtook the node's timer would record the timeout as an ordinary failure.
 //
 // One thread calls the public methods; programs run in threads of their own.
 #pragma once

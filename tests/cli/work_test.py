@@ -1,8 +1,16 @@
 #!/usr/bin/env python3
 """Tasks and their workers, as scripts use them, on a real mesh of one."""
 
+import contextlib
+import copy
+import json
+import math
 import os
+import select
+import socket
+import socketserver
 import sys
+import threading
 import time
 
 from everyday_test import Place, worker
@@ -87,14 +95,45 @@ def rests(place):
     with worker(place, "long", "sleep", "60"):
         task = place.json("task", "offer", "long", "1", "--attempts", "1", "--run-limit",
                           "100ms")["id"]
-        assert "run limit" in ended(place, task)["why"]
+        shown = ended(place, task)
+    assert "run limit" in shown["why"], shown
     place.refused(2, "bad_option", "task", "offer", "x", "1", "--backoff", "5m..1s")
     place.refused(2, "bad_option", "task", "offer", "x", "1", "--attempts", "33")
 
 
+def worker_sees_run_limit_first(place):
+    """A busy node's timer fires after the worker's. A relay forces that order."""
+    real, short = b'"run_limit_ms":900', b'"run_limit_ms":100'
+    shortened = threading.Event()
+
+    def relay(client, *_):
+        with socket.socket(socket.AF_UNIX) as node, contextlib.suppress(ConnectionError):
+            node.connect(place.socket)
+            while True:
+                source = select.select([client, node], [], [])[0][0]
+                if not (data := source.recv(65536)):
+                    return
+                if real in data:
+                    shortened.set()
+                (node if source is client else client).sendall(data.replace(real, short))
+
+    relayed = copy.copy(place)
+    relayed.socket = place.path + "/relay"
+    with socketserver.ThreadingUnixStreamServer(relayed.socket, relay) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
+        with worker(relayed, "early", "sleep", "60"):
+            task = place.json("task", "offer", "early", "1", "--attempts", "1", "--run-limit",
+                              "900ms")["id"]
+            shown = ended(place, task)
+        server.shutdown()
+    assert shortened.is_set()
+    assert "run limit" in shown["why"], shown
+    assert shown["attempts"][-1]["outcome"] == "run_limit", shown
+
+
 def letter_of(place, skill):
     """The dead letter of this skill, once its custodians know of it."""
-    deadline = time.monotonic() + 5
+    deadline = time.monotonic() + 20
     while True:
         for letter in place.json("dead", "ls")["items"]:
             if letter["skill"] == skill:
@@ -139,13 +178,13 @@ def key_again(place):
 
 
 def why_it_waits(place):
-    with worker(place, "upper", "sleep", "5"):
+    with worker(place, "upper", "sleep", "60"):
         error = place.refused(4, "timed_out", "task", "offer", "uper", "1", "--wait", "--timeout",
-                              "200ms")
+                              "2s")
         assert "no node has a worker" in error["message"] and "upper" in error["message"], error
         place.json("task", "offer", "upper", "1")
         error = place.refused(4, "timed_out", "task", "offer", "upper", "1", "--wait", "--timeout",
-                              "300ms")
+                              "2s")
         assert "no free worker" in error["message"], error
 
 
@@ -183,11 +222,34 @@ def long_results(place):
         assert "has 16777217 bytes, at most 16777216 are allowed" in str(error), error
 
 
+def load_percentiles_match_the_ledger(place):
+    path = place.path + "/ledger"
+    done = place.run("load", "--for", "300ms", "--slots", "1", "--ledger", path, "--json")
+    assert done.returncode == 0, done
+    summary = json.loads(done.stdout)
+    with open(path, encoding="utf-8") as file:
+        lines = [json.loads(line) for line in file]
+    # The load reads its clock between the previous line and this one. Lines have whole ms.
+    moments = {}
+    for previous, line in zip(lines, lines[1:]):
+        moments.setdefault((line["event"], line.get("key")), (previous["ms"], line["ms"] + 1))
+    spans = [(moments["offered", key], moments[event, key]) for event, key in moments
+             if event == "assigned"]
+    least = sorted(assigned[0] - offered[1] for offered, assigned in spans)
+    most = sorted(assigned[1] - offered[0] for offered, assigned in spans)
+    award = summary["award_ms"]
+    for percent in (50, 95, 99):
+        rank = math.ceil(len(spans) * percent / 100) - 1
+        assert least[rank] <= award[f"p{percent}"] <= most[rank], (award, least[rank], most[rank])
+    assert award["count"] == summary["offered"], summary
+
+
 def main():
     started = time.monotonic()
     with Place() as place:
-        for part in (everything_arrives, reasons, put_off, rests, dead_letters, key_again,
-                     why_it_waits, task_within_a_task, coding_agents, long_results):
+        for part in (everything_arrives, reasons, put_off, rests, worker_sees_run_limit_first,
+                     dead_letters, key_again, why_it_waits, task_within_a_task, coding_agents,
+                     long_results, load_percentiles_match_the_ledger):
             part(place)
             print(f"{part.__name__:20} {time.monotonic() - started:6.2f} s", flush=True)
 
