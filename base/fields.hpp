@@ -37,12 +37,15 @@
 #include <vector>
 
 // NOLINTBEGIN(bugprone-macro-parentheses)
+// The functions are templates, so that only the sources that call them compile the codec.
 #define STARLING_FIELDS(...)                      \
     STARLING_FIELD_LIST(__VA_ARGS__)              \
+    template <class = void>                       \
     void encode(starling::Writer& out) const {    \
         match_fields(*this);                      \
         starling::write_fields(out, __VA_ARGS__); \
     }                                             \
+    template <class = void>                       \
     void read(starling::Reader& in) {             \
         starling::read_fields(in, __VA_ARGS__);   \
     }
@@ -53,11 +56,13 @@
     static auto later_fields(const Self& /*whole*/) {                                     \
         return starling::LaterFields<Self STARLING_EACH(STARLING_MEMBER, __VA_ARGS__)>{}; \
     }                                                                                     \
+    template <class = void>                                                               \
     void encode(starling::Writer& out) const {                                            \
         match_fields(*this);                                                              \
         starling::write_all_but(later_fields(*this).omitted(*this), out,                  \
                                 STARLING_LEADING first __VA_ARGS__);                      \
     }                                                                                     \
+    template <class = void>                                                               \
     void read(starling::Reader& in) {                                                     \
         starling::read_with_later(later_fields(*this).count, in,                          \
                                   STARLING_LEADING first __VA_ARGS__);                    \

@@ -10,6 +10,16 @@ const Value nothing;
 
 }  // namespace
 
+Value::Value(const Value& other) = default;
+Value::Value(Value&& other) noexcept = default;
+Value& Value::operator=(const Value& other) = default;
+Value& Value::operator=(Value&& other) noexcept = default;
+Value::~Value() = default;
+
+bool operator==(const Value& left, const Value& right) {
+    return left.alternatives_ == right.alternatives_;
+}
+
 const Value& Value::operator[](std::string_view key) const {
     const auto* map = as<Map>();
     if (map == nullptr) return nothing;

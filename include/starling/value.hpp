@@ -98,6 +98,14 @@ public:
 
     // NOLINTEND(google-explicit-constructor)
 
+    // These are defined in the library, because their code for the recursive variant is long, and
+    // every source file would compile it again.
+    STARLING_EXPORT Value(const Value& other);
+    STARLING_EXPORT Value(Value&& other) noexcept;
+    STARLING_EXPORT Value& operator=(const Value& other);
+    STARLING_EXPORT Value& operator=(Value&& other) noexcept;
+    STARLING_EXPORT ~Value();
+
     [[nodiscard]] const Alternatives& alternatives() const { return alternatives_; }
 
     [[nodiscard]] bool is_null() const {
@@ -123,7 +131,7 @@ public:
     // column; number_inexact: neither an int64 nor a double is this number.
     [[nodiscard]] STARLING_EXPORT static Result<Value> from_json(std::string_view text);
 
-    friend bool operator==(const Value&, const Value&) = default;
+    friend STARLING_EXPORT bool operator==(const Value& left, const Value& right);
 
 private:
     [[noreturn]] STARLING_EXPORT static void refuse(std::uint64_t number);

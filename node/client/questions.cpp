@@ -49,6 +49,12 @@ std::optional<Error> fault_in_step(const WriteStep& step, std::size_t most) {
     return fault;
 }
 
+Result<EncodedCall> LengthCheck::result(Bytes request, node::Effect effect) const {
+    if (fault) return tl::unexpected<Error>(*fault);
+    if (auto large = too_large(request.size())) return tl::unexpected<Error>(std::move(*large));
+    return EncodedCall{std::move(request), effect != node::Effect::none};
+}
+
 Error stream_lagged() {
     return Error{ErrorCode::overloaded, "lagged",
                  "the stream ended because " + std::to_string(limits::events_undelivered) +

@@ -42,28 +42,31 @@ template <class Ask>
 // The limit applies to the data of an event, which stands beside its attributes.
 [[nodiscard]] std::optional<Error> fault_in_step(const WriteStep& step, std::size_t most);
 
-// The first part of an ask that is too long.
-template <class Part>
-[[nodiscard]] std::optional<Error> fault_of(const Part& part, std::size_t most) {
-    std::optional<Error> fault;
-    const auto look = [&](const auto& inner) {
-        if (!fault) fault = fault_of(inner, most);
-    };
-    if constexpr (std::same_as<Part, Value>) {
-        fault = fault_in(part, most);
-    } else if constexpr (IsVector<Part>::value) {
-        constexpr bool are_steps = std::same_as<typename Part::value_type, WriteStep>;
-        if constexpr (!std::same_as<Part, Bytes>) fault = too_many(part.size(), are_steps);
-        for (const auto& each : part) look(each);
-    } else if constexpr (IsOptional<Part>::value) {
-        if (part) look(*part);
-    } else if constexpr (std::same_as<Part, WriteStep>) {
-        fault = fault_in_step(part, most);
-    } else if constexpr (Described<Part>) {
-        each_field(part, [&](std::string_view, const auto& field) { look(field); });
+// Finds the first part of a request that is too long.
+struct LengthCheck {
+    std::size_t most = 0;  // bytes of a value
+    std::optional<Error> fault{};
+
+    template <class Part>
+    void operator()(std::string_view /*name*/, const Part& part) {
+        if (fault) return;
+        if constexpr (std::same_as<Part, Value>) {
+            fault = fault_in(part, most);
+        } else if constexpr (IsVector<Part>::value && !std::same_as<Part, Bytes>) {
+            fault = too_many(part.size(), std::same_as<typename Part::value_type, WriteStep>);
+            for (const auto& each : part) (*this)({}, each);
+        } else if constexpr (IsOptional<Part>::value) {
+            if (part) (*this)({}, *part);
+        } else if constexpr (std::same_as<Part, WriteStep>) {
+            fault = fault_in_step(part, most);
+        } else if constexpr (Described<Part>) {
+            each_field(part, *this);
+        }
     }
-    return fault;
-}
+
+    // The call, or the fault. A call over limits::call_bytes is a fault too.
+    [[nodiscard]] Result<EncodedCall> result(Bytes request, node::Effect effect) const;
+};
 
 // An answer that is read now, as the API gives it.
 template <class Answer>
@@ -76,14 +79,9 @@ template <class Answer>
 
 template <class Ask>
 [[nodiscard]] Result<EncodedCall> encoded_call(const Ask& ask) {
-    std::optional<Error> fault;
-    ask.each([&](const auto& field) {
-        if (!fault) fault = fault_of(field, value_max_of<Ask>());
-    });
-    if (fault) return tl::unexpected<Error>(std::move(*fault));
-    Bytes bytes = node::request_bytes(ask);
-    if (auto large = too_large(bytes.size())) return tl::unexpected<Error>(std::move(*large));
-    return EncodedCall{std::move(bytes), Ask::call.effect != node::Effect::none};
+    LengthCheck check{value_max_of<Ask>()};
+    ask.each([&check](const auto& field) { check({}, field); });
+    return check.result(check.fault ? Bytes() : node::request_bytes(ask), Ask::call.effect);
 }
 
 // The error that ends a stream whose reader fell limits::events_undelivered items behind.
@@ -111,22 +109,23 @@ template <class Answer>
 // The `complete` of a call that only succeeds or fails.
 inline constexpr auto unit = [](const auto& /*answer*/) { return Unit{}; };
 
-// `complete` turns the node's answer into the one that the API gives.
-template <class Ask, class Complete>
-[[nodiscard]] auto request_of(const Ask& ask, Complete complete) {
-    using Answer = typename Ask::Answer;
-    using Given = decltype(complete(given(Answer{}, BootTime{})));
-    const auto read = [complete](ByteView bytes, Duration now) -> Result<Given> {
+// This does not depend on the request, so requests with one type of answer share its code.
+template <class Answer, class Given, class Complete>
+[[nodiscard]] ReadAnswer<Given> answer_reader(Complete complete) {
+    return [complete](ByteView bytes, Duration now) -> Result<Given> {
         auto answer = decoded_answer<Answer>(bytes);
         if (!answer) return tl::unexpected<Error>(std::move(answer.error()));
         return complete(given(std::move(*answer), BootTime(now)));
     };
-    return calls::Request<Given>{encoded_call(ask), read};
 }
 
-template <class Ask>
-[[nodiscard]] auto request_of(const Ask& ask) {
-    return request_of(ask, [](auto answer) { return answer; });
+// `complete` turns the node's answer into the one that the API gives.
+template <class Ask, class Complete = std::identity>
+[[nodiscard]] auto request_of(const Ask& ask, Complete complete = {}) {
+    using Answer = typename Ask::Answer;
+    using Given = std::remove_cvref_t<decltype(complete(given(Answer{}, BootTime{})))>;
+    return calls::Request<Given>{encoded_call(ask),
+                                 answer_reader<Answer, Given>(std::move(complete))};
 }
 
 // A request that is answered with this error, and never reaches the node.

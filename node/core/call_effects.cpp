@@ -6,7 +6,7 @@ namespace starling::node {
 namespace {
 
 template <class... Asks>
-bool is_changing_call(const std::tuple<Asks...>* /*asks*/, ByteView request) {
+bool is_changing_call(const AskList<Asks...>* /*asks*/, ByteView request) {
     return ((Asks::call.effect != Effect::none && is_call<Asks>(request)) || ...);
 }
 

@@ -35,6 +35,20 @@ void refuse(const Serving& request, std::string name, std::string message, std::
                                          std::move(hint), Changed::no}});
 }
 
+void refuse_as_malformed(const Serving& request) {
+    refuse(request, "call_malformed", "the node cannot decode the request",
+           "use a client of the same version as the node");
+}
+
+void refuse_reserved_key(const Serving& request, std::string_view key) {
+    refuse(request, "invalid", "cannot change '" + std::string(key) + "': the key is reserved",
+           "use a name outside starling/, or the commands of the service that owns it");
+}
+
+void refuse_with(const Serving& request, const Error& error) {
+    request.turn.out.answer(request.call, Failed{error});
+}
+
 void refuse_for_lack_of_room(const Serving& request) {
     request.turn.out.answer(
         request.call,
@@ -43,21 +57,37 @@ void refuse_for_lack_of_room(const Serving& request) {
                      "free some disk space; the node resumes writes automatically", Changed::no}});
 }
 
-template <class S, class Ask>
-constexpr bool takes = requires(S& service, CallId call, const Ask& ask, const Turn& turn) {
-    service.on(call, ask, turn);
-};
+// ServedAsks has a base class for each request, so one deduction finds its service. Trying each
+// request on each service would take thousands of instantiations.
+template <class Ask, class S>
+struct ServedAsk {};
 
-// Most calls go to the service that takes them; those below need something of the whole node.
+template <class S, class Asks>
+struct ServedBy;
+
+template <class S, class... Asks>
+struct ServedBy<S, std::tuple<Asks...>> : ServedAsk<Asks, S>... {};
+
+template <class List>
+struct ServedAsks;
+
+template <class... S>
+struct ServedAsks<std::tuple<S...>> : ServedBy<MemberService, MemberAsks>,
+                                      ServedBy<S, typename S::Asks>... {};
+
+template <class Ask, class S>
+S& service_for(Parts& parts, const ServedAsk<Ask, S>* /*entry*/) {
+    if constexpr (std::same_as<S, MemberService>)
+        return parts.members;
+    else
+        return parts.the<S>();
+}
+
+// Most calls go to the service that lists them; those below need something of the whole node.
 template <class Ask>
 void on(const Serving& request, const Ask& ask) {
-    if constexpr (takes<MemberService, Ask>) {
-        request.parts.members.on(request.call, ask, request.turn);
-    } else {
-        request.parts.each_service([&]<class S>(S& service) {
-            if constexpr (takes<S, Ask>) service.on(request.call, ask, request.turn);
-        });
-    }
+    service_for<Ask>(request.parts, static_cast<const ServedAsks<Services>*>(nullptr))
+        .on(request.call, ask, request.turn);
 }
 
 void on(const Serving& request, const StatusAsk&) {
@@ -256,14 +286,14 @@ void on(const Serving& request, const TaskServeAsk& ask) {
 
 struct RequestRow {
     std::uint16_t number = 0;
-    void (*serve)(const Serving& request, ByteView bytes) = nullptr;
+    void (*serve)(const Serving& request, ByteView bytes, LargeRequest& large) = nullptr;
     void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
 };
 
 // The first key, register, lease or decision that the request changes among the records of a
 // service; empty if there is none.
 template <class Ask>
-std::string service_key_in(const Ask& ask) {
+std::string_view service_key_in(const Ask& ask) {
     std::string_view name;
     if constexpr (std::same_as<Ask, WriteAsk>) {
         for (const WriteStep& step : ask.steps) {
@@ -283,7 +313,7 @@ std::string service_key_in(const Ask& ask) {
         name = ask.name;
     }
     if (Ask::call.effect == Effect::none || service_range(name).empty()) return {};
-    return std::string(name);
+    return name;
 }
 
 // A write waits until its large values are copied, and behind earlier writes of its keys that wait.
@@ -304,27 +334,20 @@ void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>
     on(request, std::as_const(ask));
 }
 
+// This is compiled once for each of 160 calls, so whatever they share belongs outside it.
 template <class Ask>
-void decode_and_serve(const Serving& request, ByteView bytes) {
-    LargeRequest large(request.parts, request.turn);
+void decode_and_serve(const Serving& request, ByteView bytes, LargeRequest& large) {
     auto ask = large.decode<Ask>(bytes);
-    if (!ask) {
-        refuse(request, "call_malformed", "the node cannot decode the request",
-               "use a client of the same version as the node");
-        return;
-    }
-    if (const std::string key = service_key_in(*ask); !key.empty()) {
-        return refuse(request, "invalid", "cannot change '" + key + "': the key is reserved",
-                      "use a name outside starling/, or the commands of the service that owns it");
+    if (!ask) return refuse_as_malformed(request);
+    if (const std::string_view key = service_key_in(*ask); !key.empty()) {
+        return refuse_reserved_key(request, key);
     }
     const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
     if (needs_room && request.parts.health.is_disk_low()) {
         refuse_for_lack_of_room(request);
         return;
     }
-    if (auto fault = large.take(*ask, bytes)) {
-        return request.turn.out.answer(request.call, Failed{std::move(*fault)});
-    }
+    if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
     count_action(request.parts, *ask, request.turn.now.boot_time);
     adopt_cause(*ask, request.turn);
     if constexpr (requires { request.parts.call_steps.expect(request.call, *ask, request.turn); }) {
@@ -339,7 +362,7 @@ void serve_internal(const Serving& request, const void* ask) {
 }
 
 template <class... Asks>
-constexpr auto rows_of(const std::tuple<Asks...>*) {
+constexpr auto rows_of(const AskList<Asks...>*) {
     return std::array{
         RequestRow{Asks::call.number, decode_and_serve<Asks>, serve_internal<Asks>}...};
 }
@@ -377,7 +400,8 @@ void serve(Parts& parts, CallId call, ByteView bytes, const Turn& turn) {
             return turn.out.answer(call, Failed{std::move(*refusal)});
         }
     }
-    found->serve(request, bytes);
+    LargeRequest large(parts, in_context);
+    found->serve(request, bytes, large);
 }
 
 void serve(Parts& parts, const ServiceCalls::Step& step, const Turn& turn) {

@@ -7,13 +7,21 @@
 #include "node/core/parts.hpp"
 
 #include <tuple>
-#include <utility>
+#include <type_traits>
 
 namespace starling::node {
 
+// A list of types. A std::tuple of all requests would take long to compile.
+template <class... Asks>
+struct AskList {
+    template <class... More>
+    AskList<Asks..., More...> operator+(std::type_identity<std::tuple<More...>>) const;
+};
+
 template <class... S>
 auto asks_of(const std::tuple<S...>*)
-    -> decltype(std::tuple_cat(std::declval<MemberAsks>(), std::declval<typename S::Asks>()...));
+    -> decltype(((AskList<>{} + std::type_identity<MemberAsks>{}) + ... +
+                 std::type_identity<typename S::Asks>{}));
 
 using AllAsks = decltype(asks_of(static_cast<const Services*>(nullptr)));
 

@@ -23,7 +23,7 @@ namespace {
 using namespace std::chrono_literals;
 
 template <class... Asks>
-std::vector<Bytes> default_requests(const std::tuple<Asks...>* /*asks*/) {
+std::vector<Bytes> default_requests(const AskList<Asks...>* /*asks*/) {
     return {request_bytes(Asks{})...};
 }
 

@@ -94,7 +94,7 @@ struct Layouts {
     bool is_response = true;
 
     template <class... Asks, class... Stored>
-    Layouts(const std::tuple<Asks...>* /*asks*/, const std::tuple<Stored...>* /*records*/) {
+    Layouts(const AskList<Asks...>* /*asks*/, const std::tuple<Stored...>* /*records*/) {
         add<Error>();
         is_response = false;
         ((hash.add(std::uint64_t{Asks::call.number}), add_to_call(Asks::call, &Layouts::add<Asks>)),

@@ -363,13 +363,15 @@ struct RightsRow {
     Result<CheckedCall> (*apply)(CallCheck& check, Decoder& decoder, ByteView request) = nullptr;
 };
 
+Result<CheckedCall> undecodable_call() {
+    return failure(ErrorCode::invalid, "call_malformed", "the node cannot decode the request",
+                   "use a client of the same version as the node");
+}
+
 template <class Ask>
 Result<CheckedCall> apply_token_rule(CallCheck& check, Decoder& decoder, ByteView request) {
     auto ask = request_from<Ask>(decoder, request);
-    if (!ask) {
-        return failure(ErrorCode::invalid, "call_malformed", "the node cannot decode the request",
-                       "use a client of the same version as the node");
-    }
+    if (!ask) return undecodable_call();
     token_rule(check, *ask);
     return check.result(request_bytes(*ask));
 }
