@@ -41,9 +41,6 @@ if(STARLING_BUILD_TESTS)
   starling_find(libspdlog-dev spdlog CONFIG)     # of a program that embeds a node
   starling_find(python3 Python3 COMPONENTS Interpreter)
 endif()
-if(STARLING_BUILD_BENCH)
-  starling_find(libbenchmark-dev benchmark CONFIG)
-endif()
 
 if(starling_missing_packages)
   list(REMOVE_DUPLICATES starling_missing_packages)
