@@ -64,6 +64,10 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
   endif()
 endif()
 
+if(STARLING_UNITY AND STARLING_UNITY_SOURCES EQUAL 0)
+  include(cmake/starling_units.cmake)
+endif()
+
 target_compile_definitions(starling_base PRIVATE MSGPACK_NO_BOOST)
 target_link_libraries(starling_base PRIVATE ${STARLING_MSGPACK} ${STARLING_HASHES} PkgConfig::re2)
 target_include_directories(starling_node SYSTEM PRIVATE ${STARLING_HNSWLIB})

@@ -11,12 +11,11 @@ foreach(target IN ITEMS starling starling_program starling_simulation)
       endif()")
   endif()
 endforeach()
-cmake_host_system_information(RESULT processors QUERY NUMBER_OF_LOGICAL_CORES)
 install(CODE "
   if(starling_not_built)
     message(STATUS \"Building what is not built yet: \${starling_not_built}\")
     execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${CMAKE_BINARY_DIR}\"
-      --config \"\${CMAKE_INSTALL_CONFIG_NAME}\" --parallel ${processors}
+      --config \"\${CMAKE_INSTALL_CONFIG_NAME}\" --parallel ${starling_compilers}
       --target \${starling_not_built} COMMAND_ERROR_IS_FATAL ANY)
   endif()")
 

@@ -25,27 +25,33 @@ if(STARLING_SANITIZE)
   add_link_options(-fsanitize=${STARLING_SANITIZE})
 endif()
 
-# Parsing the headers takes most of the time that a single source needs, so large units make a cold
-# build faster. Small units make it faster to rebuild after a change.
 set(STARLING_UNITY_SOURCES 0 CACHE STRING
-  "Sources per unit when STARLING_UNITY is on; 0 compiles each component as one unit")
+  "Sources per unit when STARLING_UNITY is on; 0 takes the units of cmake/starling_units.cmake")
 set(starling_test_unit_sources 24)
 
-if(STARLING_UNITY AND PROJECT_IS_TOP_LEVEL)
-  # The compiler needs up to 3 GiB for a large unit, so memory limits how many Ninja runs at once.
-  cmake_host_system_information(RESULT starling_memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
-  math(EXPR starling_compilers "${starling_memory_mib} / 3072")
-  if(starling_compilers EQUAL 0)
-    set(starling_compilers 1)
-  endif()
+include(ProcessorCount)
+include(${CMAKE_CURRENT_LIST_DIR}/starling_jobs.cmake)
+ProcessorCount(starling_cores)
+starling_jobs(starling_compilers "" ${starling_cores})
+if("$ENV{CMAKE_BUILD_PARALLEL_LEVEL}" GREATER 0)
+  set(starling_compilers $ENV{CMAKE_BUILD_PARALLEL_LEVEL})
+endif()
+if(PROJECT_IS_TOP_LEVEL)
+  message(STATUS "Compilers at once: ${starling_compilers}")
   set_property(GLOBAL APPEND PROPERTY JOB_POOLS starling_compilers=${starling_compilers})
   set(CMAKE_JOB_POOL_COMPILE starling_compilers)
-  # GCC collects garbage from a heap of 128 MiB on, which is too often for large units.
-  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
+  set(CMAKE_JOB_POOL_LINK starling_compilers)
+endif()
+if(STARLING_UNITY AND PROJECT_IS_TOP_LEVEL)
+  # By default, GCC collects garbage whenever its heap has doubled. That wastes time on a small
+  # heap, and memory on a large one.
+  add_compile_options(
+    "$<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576;--param=ggc-min-expand=35>")
+  # GCC would inline the recursive destructor of each std::map into itself, eight levels deep.
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=max-inline-recursive-depth-auto=0>)
 endif()
 
-# starling_optimize_less(target...): for code that no request passes through. -O1 compiles in two
-# thirds of the time of -O2. Stack traces of this code name functions but no lines.
+# starling_optimize_less(target...): for code that no request passes through.
 function(starling_optimize_less)
   foreach(target IN LISTS ARGN)
     target_compile_options(${target} PRIVATE "$<$<CONFIG:Release,RelWithDebInfo>:-O1;-g0>")
@@ -62,6 +68,7 @@ function(starling_compile target)
   target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
   target_compile_options(${target} PRIVATE
     -ffp-contract=off -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=
+    -fmacro-prefix-map=../../=       # the same folder, after ccache has made the paths relative
     -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wnon-virtual-dtor
     -Wold-style-cast -Woverloaded-virtual -Wswitch-enum
     # In a unity build a local name would shadow what other files keep to themselves.
@@ -102,6 +109,13 @@ function(starling_objects out)
     list(APPEND names ${closure})
   endforeach()
   list(REMOVE_DUPLICATES names)
+  # The linker keeps the first copy of an inline function, so components with cold units come last.
+  foreach(name node runtime server sim cli)
+    if(name IN_LIST names)
+      list(REMOVE_ITEM names ${name})
+      list(APPEND names ${name})
+    endif()
+  endforeach()
   list(TRANSFORM names PREPEND starling_)
   set(${out} ${names} PARENT_SCOPE)
 endfunction()
@@ -176,17 +190,20 @@ function(starling_test name)
   if(STARLING_MUTANTS)
     list(APPEND test_SOURCES ${PROJECT_SOURCE_DIR}/tests/chosen_mutant.cpp)
   endif()
-  add_executable(${name} ${test_SOURCES})
-  starling_compile(${name})
-  set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${starling_test_unit_sources})
+  set(cases ${name}_cases)
+  add_library(${cases} OBJECT ${test_SOURCES})
+  starling_compile(${cases})
+  set_target_properties(${cases} PROPERTIES UNITY_BUILD_BATCH_SIZE ${starling_test_unit_sources})
   # What is tested is optimized; the test itself need only compile soon.
   if(STARLING_SANITIZE OR CMAKE_BUILD_TYPE MATCHES "^Rel")
-    target_compile_options(${name} PRIVATE -O0)
+    target_compile_options(${cases} PRIVATE -O0)
   endif()
+  target_link_libraries(${cases} PUBLIC tl::expected Catch2::Catch2WithMain ${test_LIBRARIES})
+  # The cases come last, so that the linker keeps the optimized copy of each inline function.
+  add_executable(${name})
+  target_link_libraries(${name} PRIVATE ${components} ${cases})
   set_target_properties(${name} PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  target_link_libraries(${name} PRIVATE
-    ${components} Catch2::Catch2WithMain ${test_LIBRARIES})
   add_test(NAME ${name} COMMAND ${name})
   starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
   if(test_COST)

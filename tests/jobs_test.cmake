@@ -1,0 +1,34 @@
+# The number of compilers on machines and in containers whose kernel files this test writes.
+#   cmake -DSCRATCH=<folder> -P jobs_test.cmake
+cmake_minimum_required(VERSION 3.25)
+include(${CMAKE_CURRENT_LIST_DIR}/../cmake/starling_jobs.cmake)
+
+# expect(jobs machine available_gib groups [file content]...), with 8 cores.
+function(expect expected machine available groups)
+  file(REMOVE_RECURSE ${SCRATCH})
+  math(EXPR available "${available} << 20")
+  file(WRITE ${SCRATCH}/proc/meminfo "MemTotal: 99999999 kB\nMemAvailable:   ${available} kB\n")
+  file(WRITE ${SCRATCH}/proc/self/cgroup "${groups}\n")
+  while(ARGN)
+    list(POP_FRONT ARGN name content)
+    file(WRITE ${SCRATCH}/sys/fs/cgroup/${name} "${content}\n")
+  endwhile()
+  starling_jobs(jobs ${SCRATCH} 8)
+  if(NOT jobs EQUAL expected)
+    message(SEND_ERROR "${machine} gets ${jobs} jobs instead of ${expected}")
+  endif()
+endfunction()
+
+math(EXPR two "2 << 30")
+math(EXPR seven "7 << 30")
+expect(8 "A large machine" 64 0::/ memory.max max)
+expect(2 "A busy laptop" 5 0::/)
+expect(1 "A small board" 1 0::/)
+expect(3 "A container" 64 0::/ memory.max ${seven})
+expect(2 "A container in use" 64 0::/
+  memory.max ${seven} memory.stat "anon_thp 0\nanon ${two}\nfile ${two}")
+expect(1 "A service in a limited slice" 64 0::/a/b a/memory.max ${two} a/b/memory.max ${seven})
+expect(3 "A container of version 1" 64 "5:cpu:/x\n4:memory:/docker/1"
+  memory/memory.limit_in_bytes ${seven})
+expect(8 "Version 1 without a limit" 64 4:memory:/
+  memory/memory.limit_in_bytes 9223372036854771712)
