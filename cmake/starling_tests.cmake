@@ -1,6 +1,18 @@
 include_guard()
 
-# Registers tests with ctest.
+# Registers tests with ctest. Each one runs through tests/support/launch.py, which isolates it,
+# records its time and checks its skips.
+#
+# The label `clockless` marks a test whose result cannot depend on how fast it runs. scripts/test
+# runs those at the lowest priority, in the time that the other tests spend waiting.
+
+if(STARLING_BUILD_TESTS)
+  # The shim of a version manager takes longer to start than Python itself.
+  execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')"
+    OUTPUT_VARIABLE Python3_EXECUTABLE COMMAND_ERROR_IS_FATAL ANY)
+  set(starling_launcher ${Python3_EXECUTABLE} -S ${PROJECT_SOURCE_DIR}/tests/support/launch.py
+    ${PROJECT_BINARY_DIR}/test_times)
+endif()
 
 # starling_label(label): the target tests_<label> builds every test program with this label.
 function(starling_label label)
@@ -9,26 +21,59 @@ function(starling_label label)
   endif()
 endfunction()
 
-# starling_script_test(name COMMAND python3 FILE.py ... [LABELS unit] [TIMEOUT 120])
+# starling_script_test(name COMMAND python3 FILE.py ... [LABELS unit] [TIMEOUT 120]
+#                      [PROPERTIES name value ...])
 function(starling_script_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "COMMAND;LABELS")
-  add_test(NAME ${name} COMMAND ${test_COMMAND})
-  starling_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
+  cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "COMMAND;LABELS;PROPERTIES")
+  list(POP_FRONT test_COMMAND program)
+  if(TARGET ${program})
+    set(program $<TARGET_FILE:${program}>)
+  endif()
+  if(test_LABELS MATCHES "^(lint|sim|swarm|tree)$")
+    list(APPEND test_LABELS clockless)
+  endif()
+  add_test(NAME ${name} COMMAND ${starling_launcher} ${name} ${program} ${test_COMMAND})
+  starling_common_test_properties(${name} "${test_LABELS}" "${test_TIMEOUT}")
+  if(test_PROPERTIES)
+    set_tests_properties(${name} PROPERTIES ${test_PROPERTIES})
+  endif()
 endfunction()
 
-# What every test gets. Exit code 77 of a script means skipped.
+# Completes the test that runs the C++ target of the same name.
 function(starling_test_properties name labels timeout)
+  # CMake has the property TEST_LAUNCHER only from version 3.29 on.
+  set_property(TARGET ${name} PROPERTY CROSSCOMPILING_EMULATOR ${starling_launcher} ${name})
+  if(NOT labels)
+    set(labels unit)
+  endif()
+  # The components below the runtime read no clock.
+  get_target_property(libraries ${name} LINK_LIBRARIES)
+  if(NOT starling_runtime IN_LIST libraries)
+    list(APPEND labels clockless)
+  endif()
+  starling_common_test_properties(${name} "${labels}" "${timeout}")
+endfunction()
+
+# `timeout` ends a test that hangs. It is given for a release build that has the machine to itself.
+function(starling_common_test_properties name labels timeout)
   if(NOT labels)
     set(labels unit)
   endif()
   if(NOT timeout)
     set(timeout 120)
   endif()
-  # A sanitizer takes up to twenty times as long, on a busy machine still longer.
+  # The tests that may take longest start first, so that no processor is idle at the end.
+  set(cost ${timeout})
   if(STARLING_SANITIZE)
     math(EXPR timeout "${timeout} * 10")
+  else()
+    math(EXPR timeout "${timeout} * 3")  # six tests share two processors
   endif()
-  set(environment STARLING_SOURCE_DIR=${PROJECT_SOURCE_DIR})
+  if(clockless IN_LIST labels)
+    math(EXPR timeout "${timeout} + 1200")  # it may get no processor until the others have ended
+  endif()
+  set(environment STARLING_SOURCE_DIR=${PROJECT_SOURCE_DIR}
+    STARLING_TEST_PROGRAMS=${PROJECT_BINARY_DIR}/tests/cluster)
   if(STARLING_SANITIZE MATCHES thread)
     set(suppressions ${PROJECT_SOURCE_DIR}/tests/tsan_suppressions.txt)
     list(APPEND environment
@@ -37,8 +82,7 @@ function(starling_test_properties name labels timeout)
   if(TARGET starling_program)
     list(APPEND environment STARLING_PROGRAM=$<TARGET_FILE:starling_program>)
   endif()
-  # Who may take longest, or says so (COST), begins first: no processor waits at the end.
   set_tests_properties(${name} PROPERTIES
-    LABELS "${labels}" TIMEOUT ${timeout} COST ${timeout} ENVIRONMENT "${environment}"
+    LABELS "${labels}" TIMEOUT ${timeout} COST ${cost} ENVIRONMENT "${environment}"
     SKIP_RETURN_CODE 77)
 endfunction()

@@ -24,12 +24,14 @@ starling_script_test(manual_checks LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.py)
 starling_script_test(comparisons LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/comparisons_test.py)
+starling_script_test(launcher LABELS tree
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/support/launch_test.py)
 starling_script_test(vocabulary LABELS cluster
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/vocabulary_test.py)
 set(snippet_folders "$<TARGET_PROPERTY:Catch2::Catch2,INTERFACE_INCLUDE_DIRECTORIES>"
   "$<TARGET_PROPERTY:tl::expected,INTERFACE_INCLUDE_DIRECTORIES>")
 list(JOIN snippet_folders "$<SEMICOLON>" snippet_folders)
-starling_script_test(cpp_snippets LABELS consumer
+starling_script_test(cpp_snippets LABELS consumer clockless
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/snippets.py ${CMAKE_CXX_COMPILER}
     "$<JOIN:${snippet_folders},:>")
 if(TARGET starling_program)
@@ -39,6 +41,11 @@ if(TARGET starling_program)
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/parity_test.py)
 endif()
 
+string(COMPARE EQUAL ${PROJECT_BINARY_DIR} ${PROJECT_SOURCE_DIR}/build/release is_release_preset)
+if(is_release_preset AND TARGET starling_program)
+  include(release_only.cmake)
+endif()
+
 # A stranger's project builds against the installed tree.
 if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.hpp)
   set(consumer_flags "")
@@ -46,11 +53,10 @@ if(STARLING_INSTALL AND EXISTS ${PROJECT_SOURCE_DIR}/include/starling/starling.h
     set(consumer_flags -fsanitize=${STARLING_SANITIZE})
   endif()
   # The preset release alone can share its objects with the preset shared.
-  string(COMPARE EQUAL "${PROJECT_BINARY_DIR}" "${PROJECT_SOURCE_DIR}/build/release" with_shared)
   starling_script_test(consumer LABELS consumer TIMEOUT 1200 COMMAND ${CMAKE_COMMAND}
     -DBUILD=${PROJECT_BINARY_DIR} -DSCRATCH=${CMAKE_CURRENT_BINARY_DIR}/consumer
     -DCOMPILER=${CMAKE_CXX_COMPILER} -DFLAGS=${consumer_flags}
-    -DSHARED=${with_shared} -DCCACHE=${STARLING_CCACHE}
+    -DSHARED=${is_release_preset} -DCCACHE=${STARLING_CCACHE}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer/run.cmake)
 endif()
 

@@ -22,7 +22,7 @@ starling_script_test(finding LABELS cluster TIMEOUT 60
 starling_script_test(machine LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/machine_test.py)
 starling_script_test(interface LABELS cluster TIMEOUT 120
-  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py)
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/interface_test.py -v)
 starling_script_test(events LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/events_test.py)
 starling_script_test(cloud_events LABELS cluster TIMEOUT 120

@@ -29,9 +29,7 @@ foreach(topic detection calm life dev dev_meshes restart load registers bad_inpu
     namespaces networks far invite results soak retention)
   starling_script_test(cluster_${topic} LABELS cluster TIMEOUT 300
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
-  # Their processes fill both cores and their timeouts are real.
-  set_tests_properties(cluster_${topic} PROPERTIES RUN_SERIAL ON)
-  get_test_property(cluster_${topic} ENVIRONMENT environment)
-  set_tests_properties(cluster_${topic} PROPERTIES ENVIRONMENT
-    "${environment};STARLING_TEST_PROGRAMS=${PROJECT_BINARY_DIR}/tests/cluster")
 endforeach()
+set_property(TEST cluster_load APPEND PROPERTY LABELS quick)
+# These saturate the machine. They run first, while clockless tests can still use their idle time.
+set_tests_properties(cluster_calm cluster_soak cluster_retention PROPERTIES RUN_SERIAL ON COST 2000)

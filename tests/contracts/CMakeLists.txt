@@ -7,5 +7,4 @@ starling_test(contracts
     PkgConfig::seccomp)
 
 # The public test suite lies beside the tree, or where STARLING_SCHEMA_SUITE says.
-add_test(NAME schema_suite COMMAND contracts "[suite]")
-starling_test_properties(schema_suite unit "")
+starling_script_test(schema_suite LABELS unit clockless COMMAND contracts "[suite]")

@@ -7,8 +7,8 @@ starling_script_test(nemesis_checkers LABELS cluster
 # A short run; scripts/nightly has the long ones.
 starling_script_test(nemesis LABELS cluster TIMEOUT 240
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py
-    --seed 4 --duration 15 --longest 5 --faults split kill stop)
-set_tests_properties(nemesis PROPERTIES RUN_SERIAL ON)
+    --seed 4 --duration 15 --longest 5 --faults split kill stop
+  PROPERTIES PROCESSORS 2)
 
 # The same program with a second level. It costs one small object and a link. A shared library
 # hides the table of levels, so it cannot be replaced there.
@@ -23,9 +23,9 @@ if(NOT BUILD_SHARED_LIBS)
   add_dependencies(tests_cluster starling_next)
   starling_script_test(rolling_upgrade LABELS cluster TIMEOUT 300
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py
-      --upgrade-to $<TARGET_FILE:starling_next>)
+      --upgrade-to $<TARGET_FILE:starling_next>
+    PROPERTIES PROCESSORS 2)
   starling_script_test(upgrade_commands LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cluster/upgrade_test.py
       $<TARGET_FILE:starling_next>)
-  set_tests_properties(rolling_upgrade upgrade_commands PROPERTIES RUN_SERIAL ON)
 endif()

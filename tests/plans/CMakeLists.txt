@@ -3,6 +3,12 @@ if(NOT TARGET starling_program)
   return()
 endif()
 
-starling_script_test(plans LABELS sim TIMEOUT 600
-  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py)
+file(GLOB_RECURSE plans CONFIGURE_DEPENDS *.plan)
+foreach(plan IN LISTS plans)
+  cmake_path(GET plan STEM name)
+  starling_script_test(plan_${name} LABELS sim TIMEOUT 100
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${plan})
+endforeach()
+set_property(TEST plan_bidders_while_runners_crash plan_crashed_before_delivery plan_equivocate
+  plan_handlers_fail_under_faults plan_moved_beyond_a_partition APPEND PROPERTY LABELS quick)
 add_dependencies(tests_sim starling_program)

@@ -1,0 +1,36 @@
+# The tests that only the preset release has. They download packages, or other presets would only
+# repeat them more slowly.
+set(scripts ${PROJECT_SOURCE_DIR}/scripts)
+
+# starling_swarm_test(name count option...): randomized scenarios from `count` fresh seeds.
+function(starling_swarm_test name count)
+  starling_script_test(${name} LABELS swarm TIMEOUT 1200
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/swarm.py ${name} ${count}
+      $<TARGET_FILE:starling_program> sim sweep --swarm --jobs 1
+      --plans-out ${PROJECT_SOURCE_DIR}/build/swarm ${ARGN})
+endfunction()
+starling_swarm_test(swarm_a 20 --double 5%)
+starling_swarm_test(swarm_b 20 --double 5%)
+starling_swarm_test(swarm_20_nodes 4 --nodes 20)  # too many for all to be neighbours
+
+starling_script_test(python_packages LABELS install TIMEOUT 600
+  COMMAND ${scripts}/python --install PROPERTIES FIXTURES_SETUP python_packages)
+file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/python/tests/test_*.py)
+foreach(file IN LISTS files)
+  string(REGEX REPLACE ".*/test_(.+)\\.py" "python_\\1" name ${file})
+  starling_script_test(${name} LABELS python TIMEOUT 180
+    COMMAND ${scripts}/python --file ${file} PROPERTIES FIXTURES_REQUIRED python_packages)
+endforeach()
+set_tests_properties(python_docs python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
+set_tests_properties(python_type_checkers PROPERTIES LABELS "python;clockless" TIMEOUT 1800)
+
+starling_script_test(console_packages LABELS install TIMEOUT 600
+  COMMAND ${scripts}/console install PROPERTIES FIXTURES_SETUP console_packages)
+starling_script_test(console_check LABELS console clockless
+  COMMAND ${scripts}/console check PROPERTIES FIXTURES_REQUIRED console_packages)
+starling_script_test(console_screens LABELS console TIMEOUT 400
+  COMMAND ${scripts}/console screens PROPERTIES FIXTURES_REQUIRED console_packages PROCESSORS 2)
+
+starling_script_test(lint_shell LABELS lint COMMAND ${scripts}/lint --shell)
+starling_script_test(lint_python LABELS lint TIMEOUT 300
+  COMMAND ${scripts}/lint_python PROPERTIES FIXTURES_REQUIRED python_packages)
