@@ -6,11 +6,15 @@ import asyncio
 import importlib.util
 import inspect
 import os
+import sys
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from starling.testing import PrivateMesh
+
+sys.path.append(str(Path(__file__).parents[2] / "tests/support"))
 
 PATIENCE = 60.0  # seconds for something that must happen, however slow the machine is
 NIGHTLY = os.environ.get("STARLING_NIGHTLY") == "1"  # slow tests run at their full size

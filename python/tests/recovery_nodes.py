@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import json
 import os
-import socket
 import subprocess
-import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+from mesh import await_true, free_ports
 
 import starling
 
@@ -32,13 +31,6 @@ def refusal(*words: object) -> str:
     done = run(*words, "--json")
     assert done.returncode != 0, done.stdout
     return done.stdout + done.stderr
-
-
-def wait_until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 class Node:
@@ -72,7 +64,7 @@ class Node:
             status = json.loads(run("status", "--json", "--node", self.address).stdout or "{}")
             return all(status.get(name) == value for name, value in fields.items())
 
-        wait_until(matches)
+        await_true(matches)
 
     def connect(self) -> starling.SyncMesh:
         return starling.connect_sync("test", node=self.address, timeout=20)
@@ -81,11 +73,9 @@ class Node:
 def make_mesh(place: Path, count: int) -> list[Node]:
     """Creates the identities and the mesh file of nodes on free loopback ports."""
     nodes = [Node(place / f"n{i}", "--mesh", place / "mesh.json") for i in range(1, count + 1)]
-    probes = [socket.create_server(("127.0.0.1", 0)) for _ in nodes]
     tokens = []
-    for node, probe in zip(nodes, probes, strict=True):
-        with probe:
-            address = f"127.0.0.1:{probe.getsockname()[1]}"
+    for node, port in zip(nodes, free_ports(count), strict=True):
+        address = f"127.0.0.1:{port}"
         tokens.append(must("id", "new", "--dir", node.directory, "--address", address)["token"])
     made = run("mesh", "init", "--members", ",".join(tokens), "--root-key", place / "mesh.root")
     assert made.returncode == 0, made.stderr

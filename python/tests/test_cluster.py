@@ -5,17 +5,15 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import socket
 import stat
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 import pytest
+from mesh import await_true, free_ports
 
 from starling import program
 
@@ -23,24 +21,7 @@ PATIENCE = 60.0
 
 
 def wait_until(what: str, is_so: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not is_so():
-        assert time.monotonic() < deadline, f"timed out: {what}"
-        time.sleep(0.05)
-
-
-def free_ports(count: int) -> list[int]:
-    """Consecutive ports below the ephemeral range, which no outgoing connection takes."""
-    for first in range(12000 + os.getpid() % 500 * 16, 32000, 16):
-        with ExitStack() as held:
-            try:
-                for port in range(first, first + count):
-                    for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
-                        held.enter_context(socket.socket(type=kind)).bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        return list(range(first, first + count))
-    raise AssertionError("no free ports")
+    await_true(is_so, what)
 
 
 class Site:

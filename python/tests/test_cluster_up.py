@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from mesh import free_ports
 
 from starling.testing import PrivateMesh
 
@@ -36,8 +36,7 @@ class Operator:
         (home / "ssh").chmod(0o755)
         self.environment = {"PATH": f"{home}:{os.defpath}", "HOME": str(home)}
         self.environment["XDG_RUNTIME_DIR"] = str(home)
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.port = free.getsockname()[1]
+        self.port = free_ports(1)[0]
 
     def run(self, action: str, *words: str) -> subprocess.CompletedProcess[str]:
         command = [self.program, "cluster", action, "--json", f"--port={self.port}", *words]

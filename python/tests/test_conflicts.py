@@ -7,18 +7,16 @@ import json
 import re
 import subprocess
 import sys
-import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import pytest
+from mesh import await_true
 
 import starling
 from starling.testing import PrivateMesh
-
-T = TypeVar("T")
 
 LADDER = {"negotiate": "30s", "arbiter": "judge", "escalate": "human"}
 RULES: dict[str, dict[str, Any]] = {
@@ -47,14 +45,6 @@ class Ladder(NamedTuple):
     twins: dict[int, starling.SyncMesh]
     twins_asked: list[int]
     hanging: list[str]
-
-
-def until(look: Callable[[], T | None]) -> T:
-    end = time.monotonic() + 60
-    while not (found := look()):
-        assert time.monotonic() < end
-        time.sleep(0.02)
-    return found
 
 
 def register_handlers(ladder: Ladder) -> None:
@@ -112,7 +102,7 @@ def ladder() -> Iterator[Ladder]:
                 subprocess.Popen([mesh.program, *words, "--", sys.executable, "-c", code])
             )
             stack.callback(script.terminate)
-        until(lambda: {"script", "picker"} <= {each.agent for each in judge.agents()})
+        await_true(lambda: {"script", "picker"} <= {each.agent for each in judge.agents()})
         owner = connect("ann", 2)
         namesakes = [connect("cid", 1), connect("cid", 2)]
         namesakes[0].on_conflict(lambda conflict: 1)
@@ -135,8 +125,10 @@ def ended(ladder: Ladder, key: str, value: Any) -> starling.Escalation:
     """The one escalation of the key, once every node shows its end and the value."""
 
     def end_at(node: starling.SyncMesh) -> starling.Escalation:
-        until(lambda: (now := node.get(key)).value == value and not now.conflicted)
-        (one,) = until(lambda: [each for each in node.escalations(key=key) if each.state != "open"])
+        await_true(lambda: (now := node.get(key)).value == value and not now.conflicted)
+        (one,) = await_true(
+            lambda: [each for each in node.escalations(key=key) if each.state != "open"]
+        )
         return one
 
     first, *others = map(end_at, ladder.nodes)
@@ -145,8 +137,8 @@ def ended(ladder: Ladder, key: str, value: Any) -> starling.Escalation:
 
 
 def question_of(ladder: Ladder, key: str) -> str:
-    question = until(lambda: "".join(e.question for e in ladder.nodes[0].escalations(key=key)))
-    until(lambda: ladder.mesh.run("inbox", "show", question).returncode == 0)
+    question = await_true(lambda: "".join(e.question for e in ladder.nodes[0].escalations(key=key)))
+    await_true(lambda: ladder.mesh.run("inbox", "show", question).returncode == 0)
     return question
 
 
@@ -180,7 +172,7 @@ def test_the_arbiter_decides_what_the_writers_do_not(ladder: Ladder, key: str, w
     assert (end.rung, end.by, ladder.nodes[0].get(key).agent) == ("arbiter", "judge", "judge")
     assert why in end.passed[0]
     assert end.passed[0] in ladder.mesh.run("conflict", "show", key).stdout
-    until(lambda: not ladder.hanging)  # a handler that is late is cancelled
+    await_true(lambda: not ladder.hanging)  # a handler that is late is cancelled
 
 
 def test_a_person_decides_what_the_arbiter_passes(ladder: Ladder) -> None:
@@ -194,15 +186,17 @@ def test_a_person_decides_what_the_arbiter_passes(ladder: Ladder) -> None:
 
 def test_an_overwritten_conflict_withdraws_its_question(ladder: Ladder) -> None:
     question = question_of(ladder, "all/overwritten")
-    until(lambda: ladder.nodes[1].get("all/overwritten").conflicted)
+    await_true(lambda: ladder.nodes[1].get("all/overwritten").conflicted)
     ladder.nodes[1].set("all/overwritten", 7)
     assert ended(ladder, "all/overwritten", 7).state == "superseded"
-    until(lambda: "withdrawn" in ladder.mesh.run("inbox", "show", question, "--json").stdout)
+    await_true(lambda: "withdrawn" in ladder.mesh.run("inbox", "show", question, "--json").stdout)
 
 
 def test_a_conflict_remains_if_every_rung_passes(ladder: Ladder) -> None:
     ann = ladder.nodes[0]
-    (end,) = until(lambda: [each for each in ann.escalations("absent/") if each.state != "open"])
+    (end,) = await_true(
+        lambda: [each for each in ann.escalations("absent/") if each.state != "open"]
+    )
     assert (end.state, len(ann.conflicts("absent/")["absent/a"])) == ("unresolved", 2)
     assert "no handler" in end.passed[0]
     with pytest.raises(starling.NotFound):
@@ -236,13 +230,13 @@ def test_a_record_that_a_shell_program_prints_stands_for_its_value(ladder: Ladde
 
 def test_an_agent_that_wrote_at_two_nodes_proposes_at_both(ladder: Ladder) -> None:
     ann = ladder.nodes[0]
-    (end,) = until(lambda: [each for each in ann.escalations("same/") if each.state != "open"])
+    (end,) = await_true(lambda: [each for each in ann.escalations("same/") if each.state != "open"])
     assert end.passed == ["negotiation: two programs named cid proposed different values"]
 
 
 def test_errors_name_a_key_with_two_types(ladder: Ladder) -> None:
     ann = ladder.nodes[0]
-    until(lambda: ann.get("types/a").value == 7)
+    await_true(lambda: ann.get("types/a").value == 7)
     with pytest.raises(starling.NotFound, match="different types"):
         ann.resolve_conflict("types/a", 1)
     with pytest.raises(starling.CounterNotDeletable, match="new key"):
@@ -250,7 +244,7 @@ def test_errors_name_a_key_with_two_types(ladder: Ladder) -> None:
 
 
 def test_another_session_is_asked_when_the_first_one_ends(ladder: Ladder) -> None:
-    first = until(lambda: ladder.twins_asked)[0]
+    first = await_true(lambda: ladder.twins_asked)[0]
     ladder.twins[first].close()
     assert ended(ladder, "moved/a", 4 - first).by == "twin"
 

@@ -13,7 +13,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
-from token_mesh import PATIENCE, PROGRAM, Client, Json, TokenMesh, until
+from mesh import await_true
+from token_mesh import PATIENCE, PROGRAM, Client, Json, TokenMesh
 
 POLICY = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
@@ -157,15 +158,15 @@ def test_a_viewer_may_use_only_reads_and_the_actions(viewers: tuple[Client, Clie
 def test_a_viewer_acts_under_its_own_name(mesh: TokenMesh, viewers: tuple[Client, Client]) -> None:
     acting, reading = viewers
     acting("PUT /v1/state/a%2Fb%20c", value=9007199254740993)
-    until(lambda: not reading.refusal("GET /v1/state/a/b%20c"))
+    await_true(lambda: not reading.refusal("GET /v1/state/a/b%20c"))
     assert reading("GET /v1/state", prefix="a/b c")["items"][0]["value"] == 9007199254740993
     assert reading.stream("GET /v1/watch", prefix="a/").next("state")["entry"]["key"] == "a/b c"
     assert acting.refusal("PUT /v1/state/a", value=1, agent="bob") == "agent_mismatch"
     assert acting.refusal("PUT /v1/state/starling/policy", value={}) == NARROW
     own = "GET /v1/tasks/" + acting("POST /v1/tasks", skill="nobody")["id"]
-    until(lambda: acting.send(own)[1].get("agent") == "erin")
+    await_true(lambda: acting.send(own)[1].get("agent") == "erin")
     foreign = mesh.local()("POST /v1/tasks", skill="nobody", agent="bob")["id"]
-    until(lambda: not acting.refusal("GET /v1/tasks/" + foreign))
+    await_true(lambda: not acting.refusal("GET /v1/tasks/" + foreign))
     acting("DELETE /v1/tasks/" + foreign)
     for route in ("dead-letters/" + "0" * 32 + "/requeue", "groups/none/requeue"):
         assert acting.send("POST /v1/" + route)[0] == 404, route
@@ -206,7 +207,7 @@ def test_the_console_continues_at_the_next_node(mesh: TokenMesh) -> None:
     survivor = mesh.local()("GET /v1/status")["id"]
     mesh.processes[1].kill()
     mesh.processes[1].wait()
-    until(lambda: viewer.send("GET /v1/status")[1].get("id") == survivor)
+    await_true(lambda: viewer.send("GET /v1/status")[1].get("id") == survivor)
 
 
 def test_a_dev_mesh_prints_a_link() -> None:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import secrets
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any, TypedDict
 
 import pytest
@@ -12,6 +11,7 @@ from conftest import PATIENCE
 from langgraph.config import get_store
 from langgraph.graph import START, StateGraph
 from langgraph.store.memory import InMemoryStore
+from mesh import await_true
 
 import starling
 from starling.langgraph import Store
@@ -43,13 +43,6 @@ def mesh(private: PrivateMesh) -> starling.SyncMesh:
 @pytest.fixture
 def prefix() -> str:
     return f"graphs-{secrets.token_hex(4)}/"
-
-
-def wait_until(condition: Callable[[], Any]) -> None:
-    give_up = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < give_up
-        time.sleep(0.01)
 
 
 def test_filters_and_namespaces_match_those_of_the_framework(mesh: Any, prefix: str) -> None:
@@ -126,7 +119,7 @@ def test_items_expire_with_their_vectors(mesh: Any, prefix: str) -> None:
     store = Store(mesh, index=INDEX, ttl={"default_ttl": 0.002}, prefix=prefix)
     store.put(("u",), "brief", {"text": "a"})
     store.put(("u",), "lasting", {"text": "b"}, ttl=None)
-    wait_until(lambda: len(mesh.ls(prefix)) == 2)
+    await_true(lambda: len(mesh.ls(prefix)) == 2)
     assert store.get(("u",), "brief") is None
     assert [item.key for item in store.search(("u",), query="a")] == ["lasting"]
 
@@ -144,7 +137,7 @@ def test_read_renews_the_time_to_live_unless_told_otherwise(
     monkeypatch.setattr(store_module, "RENEW_AFTER", 0)
     store.search(("u",), refresh_ttl=False)
     assert deadlines() == first
-    wait_until(lambda: store.get(("u",), "k") and all(map(lambda a, b: a > b, deadlines(), first)))
+    await_true(lambda: store.get(("u",), "k") and all(map(lambda a, b: a > b, deadlines(), first)))
     assert store.get(("u",), "k") == item
 
 

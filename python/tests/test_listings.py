@@ -8,10 +8,11 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from mesh import await_true
 
 import starling
 from starling.testing import PrivateMesh
@@ -23,13 +24,6 @@ POLICY = {
         "stock/eu/": {"strict": False, "conflicts": {"merge": "min"}},
     }
 }
-
-
-def until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def command(*words: str) -> subprocess.CompletedProcess[str]:
@@ -59,7 +53,7 @@ def test_tasks_are_filtered_counted_and_listed_newest_first(mesh):
     ids = [offer(mesh, "pack", key=f"box-{n}", agent="ann") for n in range(5)]
     traced = offer(mesh, "pack", agent="bob", trace=TRACE)
     mesh.cancel(ids[1])
-    until(
+    await_true(
         lambda: mesh.task_counts(skill="pack") == starling.TaskCounts(5, 0, 0, 0, 0, 0, 1, 6, True)
     )
 
@@ -81,7 +75,7 @@ def test_tasks_are_filtered_counted_and_listed_newest_first(mesh):
 @pytest.mark.parametrize(("size", "is_kept"), [(512, True), (513, False)])
 def test_a_done_task_keeps_a_short_payload(mesh, size, is_kept):
     task = offer(mesh, "echo", payload="x" * size, wait=True)
-    until(lambda: mesh.task(task).document["payload_gone"] != is_kept)
+    await_true(lambda: mesh.task(task).document["payload_gone"] != is_kept)
     shown = mesh.task(task)
     assert shown.state == "done"
     assert shown.worker == "shop"
@@ -132,11 +126,11 @@ def test_find_returns_each_kind_and_no_reserved_key(mesh):
     wanted = [("key", "heron"), ("key", "bird/heron-1"), ("key", "bird/grey/Heron")]
     wanted += [("task", task), ("question", "q-find"), ("limit", "heron-budget")]
     wanted += [("trace", "heron-trace")]
-    until(lambda: [(each.kind, each.id) for each in mesh.find("heron")] == wanted)
+    await_true(lambda: [(each.kind, each.id) for each in mesh.find("heron")] == wanted)
 
     status = mesh.status()
     assert ("node", status.id) in [(each.kind, each.id) for each in mesh.find(status.name)]
-    until(lambda: ("agent", "shop") in [(each.kind, each.id) for each in mesh.find("ECHO")])
+    await_true(lambda: ("agent", "shop") in [(each.kind, each.id) for each in mesh.find("ECHO")])
     assert mesh.find("starling/") == []
     found = told("find", "heron", "--max", "1")
     assert found["more"]
@@ -157,7 +151,9 @@ def test_questions_are_listed_by_state_with_the_latest_end_first(mesh):
         time.sleep(0.002)
         mesh.answer_question(name, "yes")
     path = "/v1/questions?prefix=end-&state=answered,expired&newest=true"
-    until(lambda: [each["id"] for each in mesh.request("GET", path)["items"]] == ["end-a", "end-b"])
+    await_true(
+        lambda: [each["id"] for each in mesh.request("GET", path)["items"]] == ["end-a", "end-b"]
+    )
     first = mesh.request("GET", path + "&max=1")
     rest = mesh.request("GET", f"{path}&after={first['last']}")
     assert first["more"]

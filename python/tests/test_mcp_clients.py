@@ -11,7 +11,6 @@ import json
 import os
 import shutil
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,6 +20,7 @@ import mcp
 import pytest
 from anyio.from_thread import start_blocking_portal
 from jsonschema import Draft202012Validator
+from mesh import await_true
 
 from starling.testing import PrivateMesh
 
@@ -101,13 +101,6 @@ def typescript_client(command: list[str]) -> Iterator[Model]:
     assert client.returncode == 0
 
 
-def until(condition: Callable[[], Any]) -> None:
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.02)
-
-
 @pytest.fixture
 def server() -> Iterator[list[str]]:
     """The command of an MCP server, in a mesh with a worker, an elector and a feature."""
@@ -141,7 +134,7 @@ def use_state(model: Model) -> None:
     assert rows == {"columns": ["k"], "rows": [[2]]}
     assert model.refusal("sql", query="delete from state")["error"] == "sql_invalid"
     assert "state" in [table["name"] for table in model("sql_schema")["items"]]
-    until(lambda: model("why", thing="a/1")["steps"])
+    await_true(lambda: model("why", thing="a/1")["steps"])
     model("state_delete", key="a/1")
     assert len(model("state_history", key="a/1")["items"]) == 3
 
@@ -175,7 +168,7 @@ def use_events_and_mail(model: Model) -> None:
 
 
 def use_locks(model: Model) -> None:
-    until(lambda: "ann" in [agent["agent"] for agent in model("agent_list")["items"]])
+    await_true(lambda: "ann" in [agent["agent"] for agent in model("agent_list")["items"]])
     act = model("act_begin", key="account/acme", action="call")
     assert model("act_end", handle=act["handle"], set={"called": True})["ended"]
     claim = model("claim_acquire", patterns=["src/**"], reason="rename")
@@ -217,7 +210,7 @@ def use_tasks(model: Model) -> None:
     assert model("schedule_list")["items"][0]["skill"] == "report"
     model("schedule_remove", name="n")
     model("skill_pause", skill="report", seconds=3600, reason="outage")
-    until(lambda: model("skill_pauses")["items"])
+    await_true(lambda: model("skill_pauses")["items"])
     assert model("skill_resume", skill="report")["was_paused"]
 
 

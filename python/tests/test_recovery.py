@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from recovery_nodes import Node, make_mesh, must, refusal, run, wait_until
+from mesh import await_true
+from recovery_nodes import Node, make_mesh, must, refusal, run
 
 import starling
 
@@ -96,7 +97,7 @@ def test_restores_keep_replaced_journals_and_write_times(place: Path, nodes: lis
     assert entry(node, "later")["value"] == 1
 
     # The time of the agreement precedes that of the first replica by a few milliseconds.
-    wait_until(lambda: entry(node, "plan/route")["version"] != first["version"])
+    await_true(lambda: entry(node, "plan/route")["version"] != first["version"])
     assert entry(node, "plan/route")["written_at"] <= first["written_at"]
     changes = node.must("history", "plan/route")["items"]
     assert max(change["written_at"] for change in changes) == first["written_at"]

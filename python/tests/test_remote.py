@@ -10,13 +10,12 @@ import socket
 import ssl
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, aclosing, suppress
 from pathlib import Path
-from typing import Any
 
 import pytest
+from mesh import await_true, free_ports
 
 import starling
 from starling.connection_string import ConnectionString, host_and_port
@@ -34,9 +33,7 @@ class Cluster:
         self.variables = {k: v for k, v in os.environ.items() if not k.startswith("STARLING_")}
         self.variables |= {"XDG_RUNTIME_DIR": str(folder), "XDG_STATE_HOME": str(folder)}
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
-        with ExitStack() as stack:
-            held = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(6)]
-            self.addresses = [f"127.0.0.1:{each.getsockname()[1]}" for each in held]
+        self.addresses = [f"127.0.0.1:{port}" for port in free_ports(6)]
 
     def found(self) -> None:
         members = [
@@ -54,7 +51,7 @@ class Cluster:
         self.url = ConnectionString.parse(json.loads(made)["url"])
 
     def await_peers(self, node: str) -> None:
-        until(lambda: self.run("endpoints", "--node", node).stdout.count("alive") == 3)
+        await_true(lambda: self.run("endpoints", "--node", node).stdout.count("alive") == 3)
         self.must("status", "--wait", "--timeout", "30s", "--node", node)
 
     def start(self, n: int) -> None:
@@ -122,13 +119,6 @@ class Cluster:
         headers += f"Authorization: Bearer {self.url.token}\r\n"
         secured.sendall(f"GET {path} HTTP/1.1\r\nHost: x\r\n{headers}\r\n".encode())
         return secured
-
-
-def until(condition: Callable[[], Any]) -> None:
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.02)
 
 
 def read_all(connection: socket.socket) -> bytes:
@@ -310,7 +300,7 @@ def test_commands_name_a_revocation_as_their_cause(cluster: Cluster) -> None:
         running = [stack.enter_context(cluster.spawn(*words, url=url)) for words in commands]
         for each in running:
             stack.callback(each.kill)
-        until(lambda: "watched" in cluster.must("group", "ls", url=url))
+        await_true(lambda: "watched" in cluster.must("group", "ls", url=url))
         cluster.must("event", "publish", "watched", "1", url=url)
         for each in running:
             assert each.stdout
@@ -359,7 +349,7 @@ def test_a_paused_worker_says_that_its_result_came_too_late(cluster: Cluster) ->
     with cluster.spawn("run", "--skill", "paused", "--", *program, url=url) as worker:
         try:
             cluster.must("task", "offer", "paused", "1", "--key", "paused", url=cluster.text(0))
-            until((cluster.folder / "began").exists)
+            await_true((cluster.folder / "began").exists)
             worker.send_signal(signal.SIGSTOP)
             (cluster.folder / "go").touch()
             with starling.connect_sync(url=cluster.text(0), timeout=60) as mesh:

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from test_cluster import PATIENCE, Site, free_ports, wait_until
+from mesh import free_ports
+from test_cluster import PATIENCE, Site, wait_until
 
 NOT_PERMITTED = 8
 

@@ -18,8 +18,9 @@ from typing import Any
 from urllib.parse import quote
 
 import pytest
+from mesh import await_true
 from sql_queries import AGENTS, SUBJECTS, TYPES, Query, key_of, value_of
-from token_mesh import TokenMesh, until
+from token_mesh import TokenMesh
 
 import starling
 from starling.testing import PrivateMesh
@@ -180,7 +181,7 @@ def test_expired_and_deleted_keys_are_absent_but_have_a_history(mesh: starling.S
     for number in range(40):  # more than a page
         mesh.set("gone/deleted", number)
     mesh.delete("gone/deleted")
-    until(lambda: not mesh.get("gone/expired"))
+    await_true(lambda: not mesh.get("gone/expired"))
     assert ask(mesh, "select key from state where key glob 'gone/*'") == []
     changes = ask(mesh, "select action, value from history where key = 'gone/deleted'")
     assert changes == [("del", "null"), *(("set", str(number)) for number in range(39, -1, -1))]
@@ -207,7 +208,7 @@ def test_a_partitioned_node_answers_and_conflicts_are_resolved_afterwards() -> N
             client.write([("set", "best/bid", value), ("set", "plain", value)])
         assert ask(other, query) == [("best/bid", "4", 0), ("plain", "4", 0)]
         three.heal()
-        until(lambda: other.get("best/bid").value == 9)
+        await_true(lambda: other.get("best/bid").value == 9)
         rows = ask(other, query)
         assert [row[:2] for row in rows] == [
             ("best/bid", "9"),

@@ -14,7 +14,8 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from token_mesh import PROGRAM, Client, Json, TokenMesh, until
+from mesh import await_true
+from token_mesh import PROGRAM, Client, Json, TokenMesh
 
 SCOPES = ("read", "write", "work", "events", "metrics")
 NARROW, FOREIGN = "scope_missing", "agent_mismatch"
@@ -64,7 +65,7 @@ def test_every_route_refuses_wrong_expired_revoked_and_narrow_tokens(mesh: Token
     revoked = mesh.admin("ops")
     revoke(mesh, revoked)
     short = mesh.local()("POST /v1/tokens", agent="ann", allow=SCOPES, expires_ms=1)["token"]
-    until(lambda: mesh.client(short).refusal("GET /v1/status"))
+    await_true(lambda: mesh.client(short).refusal("GET /v1/status"))
     bad = [(revoked, "token_revoked"), (mesh.client(short), "token_expired")]
     for token in (
         "",
@@ -308,7 +309,7 @@ def test_a_mailbox_belongs_to_its_agent(mesh: TokenMesh, pair: tuple[Client, Cli
     assert eve.refusal("POST /v1/inbox/done", work=work) == FOREIGN
     assert eve.refusal("POST /v1/groups/mail:bob/report", id=work.split("-")[0]) == FOREIGN
     assert bob("POST /v1/inbox/done", work=work)["counts"]
-    until(lambda: ann(f"GET /v1/mail/{sent['id']}")["state"] == "read")
+    await_true(lambda: ann(f"GET /v1/mail/{sent['id']}")["state"] == "read")
 
 
 def test_deliveries_questions_and_votes_belong_to_their_agent(pair: tuple[Client, Client]) -> None:
@@ -356,15 +357,15 @@ def test_a_revocation_at_another_node_ends_streams_waits_and_locks(mesh: TokenMe
     assert not ann("POST /v1/tools/act_begin", arguments=act, session="s")["is_error"]
     token = ann("GET /v1/token")["id"]
     with closing(ann.begin("GET /v1/mail", {"wait_ms": 60_000})) as waiting:
-        until(lambda: token in str(mesh.local(1)("GET /v1/tokens")))
+        await_true(lambda: token in str(mesh.local(1)("GET /v1/tokens")))
         assert mesh.run(1, "token", "revoke", token)["state"] == "revoked"
         assert json.load(waiting.getresponse())["name"] == "token_revoked"
     for stream in streams:
         name, error = list(stream.events())[-1]
         assert (name, error["name"]) == ("error", "token_revoked")
-    until(lambda: not local("GET /v1/leases/price/held")["held"])
-    until(lambda: not local("GET /v1/leases/act/price/strict/c")["held"])
-    until(lambda: "gone" not in [each["agent"] for each in local("GET /v1/agents")["items"]])
+    await_true(lambda: not local("GET /v1/leases/price/held")["held"])
+    await_true(lambda: not local("GET /v1/leases/act/price/strict/c")["held"])
+    await_true(lambda: "gone" not in [each["agent"] for each in local("GET /v1/agents")["items"]])
 
 
 def test_expiry_ends_a_stream(mesh: TokenMesh) -> None:
@@ -423,7 +424,7 @@ def test_tokens_work_without_a_quorum_and_revocations_survive_a_restart() -> Non
         stored = b"".join(path.read_bytes() for path in (mesh.place / "1").glob("journal*"))
         assert second["token"][-40:].encode() not in stored
         mesh.start(1, "--mesh", str(mesh.place / "mesh.json"))
-        until(lambda: not mesh.client(second["token"], 1).refusal("GET /v1/status"))
+        await_true(lambda: not mesh.client(second["token"], 1).refusal("GET /v1/status"))
         assert mesh.client(first["token"], 1).refusal("GET /v1/status") == "token_revoked"
         states = {each["agent"]: each["state"] for each in mesh.run(1, "token", "ls")["items"]}
         assert states == {"ann": "revoked", "bob": "active"}

@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 from conftest import PATIENCE
+from mesh import await_true
 from opentelemetry.sdk.trace import TracerProvider
-from token_mesh import until
 
 import starling
 from starling.testing import PrivateMesh
@@ -102,7 +102,7 @@ def test_blocking_client_records_a_trace_and_explains_it(dev: PrivateMesh) -> No
             mesh.set("why/blocking", 1)
             with starling.Trace("unrelated") as inner:
                 assert inner.id != outer.id
-        until(lambda: mesh.why("why/blocking").complete)
+        await_true(lambda: mesh.why("why/blocking").complete)
         story = mesh.why("why/blocking")
     assert [(step.kind, step.trace) for step in story] == [("trace", outer.id), ("write", outer.id)]
     assert story[1].causes == [outer.traceparent.split("-")[2]]
@@ -207,7 +207,7 @@ def test_a_task_is_found_by_its_key_and_by_the_digits_that_listings_show(dev: Pr
     output(dev, "task", "offer", "why-unserved", "1", "--key", "why-keyed")
     id = json.loads(output(dev, "task", "cancel", "why-keyed", "--json"))["id"]
     for thing in id, id[:8], "why-keyed":
-        until(lambda thing=thing: '"kind": "offer"' in output(dev, "why", thing, "--json"))
+        await_true(lambda thing=thing: '"kind": "offer"' in output(dev, "why", thing, "--json"))
     assert "No steps are known" in output(dev, "why", "0123456789ab")
 
 

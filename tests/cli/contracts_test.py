@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from everyday_test import Place  # noqa: E402
+from place import Place  # noqa: E402
 
 DISCOUNT = {"type": "object", "properties": {"percent": {"type": "integer"}},
             "required": ["percent"]}

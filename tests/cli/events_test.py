@@ -1,19 +1,15 @@
 #!/usr/bin/env python3
 """Events and consumer groups from the command line and over HTTP, on a real mesh of one."""
 
-import http.client
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from everyday_test import Place  # noqa: E402
-
-PATIENCE = 30
+from place import PATIENCE, Place, UnixConnection, await_true  # noqa: E402
 
 
 def listed(place, *words):
@@ -24,18 +20,11 @@ def listed(place, *words):
 
 
 def until(what, there):
-    deadline = time.monotonic() + PATIENCE
-    while not (found := there()):
-        assert time.monotonic() < deadline, what
-        time.sleep(0.05)
-    return found
+    return await_true(there, what)
 
 
 def posted(place, body, headers):
-    connection = http.client.HTTPConnection("localhost")
-    connection.sock = socket.socket(socket.AF_UNIX)
-    connection.sock.settimeout(10)
-    connection.sock.connect(place.socket)
+    connection = UnixConnection(place.socket, PATIENCE)
     connection.request("POST", "/v1/events", body, headers)
     answer = connection.getresponse()
     return answer.status, json.loads(answer.read())

@@ -1,95 +1,18 @@
 #!/usr/bin/env python3
 """Every command about state, agreement and work, on a real mesh of one."""
 
-import http.client
 import json
 import os
 import pty
-import shutil
 import signal
-import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-PROGRAM = os.environ["STARLING_PROGRAM"]
+from place import Place
+
 LIMIT = 64 * 1024
-
-
-class Place:
-    """A node in a directory of its own, gone with it."""
-
-    def __init__(self):
-        self.path = tempfile.mkdtemp(prefix="starling-")
-        self.socket = self.path + "/s"
-        self.env = {k: v for k, v in os.environ.items() if not k.startswith("STARLING_")}
-        self.env["XDG_RUNTIME_DIR"] = self.path
-        self.node = subprocess.Popen(
-            [PROGRAM, "node", "--dir", self.path + "/node", "--http", "unix:" + self.socket],
-            env=self.env, stdout=subprocess.DEVNULL)
-
-    def __enter__(self):
-        deadline = time.monotonic() + 10
-        while self.run("status", "--json").returncode != 0 or not self.json("status")["ready"]:
-            assert time.monotonic() < deadline, "the node is not ready within 10 s"
-            time.sleep(0.05)
-        return self
-
-    def __exit__(self, *_):
-        self.node.terminate()
-        self.node.wait(10)
-        shutil.rmtree(self.path)
-
-    def words(self, *words):
-        rest = list(words)
-        at = rest.index("--") if "--" in rest else len(rest)
-        return [PROGRAM, *rest[:at], "--node", "unix:" + self.socket, *rest[at:]]
-
-    def run(self, *words, given=None):
-        return subprocess.run(self.words(*words), env=self.env, input=given, text=True,
-                              capture_output=True, timeout=15, check=False)
-
-    def json(self, *words, given=None):
-        words = list(words)
-        at = words.index("--") if "--" in words else len(words)
-        done = self.run(*words[:at], "--json", *words[at:], given=given)
-        assert done.returncode == 0, (words, done.returncode, done.stderr)
-        document = json.loads(done.stdout)
-        assert document["apiVersion"] == "starling/v1"
-        return document
-
-    def refused(self, code, name, *words, given=None):
-        done = self.run(*words, "--json", given=given)
-        assert done.returncode == code, (words, done.returncode, done.stdout, done.stderr)
-        error = json.loads(done.stderr.splitlines()[-1])
-        assert error["name"] == name, error
-        return error
-
-    def http(self, method, path, body=None):
-        connection = http.client.HTTPConnection("localhost")
-        connection.sock = socket.socket(socket.AF_UNIX)
-        connection.sock.settimeout(10)
-        connection.sock.connect(self.socket)
-        connection.request(method, path, None if body is None else json.dumps(body))
-        answer = connection.getresponse()
-        return answer.status, json.loads(answer.read())
-
-    def stream(self, path, take):
-        """Hands event names and documents to take until it returns True."""
-        connection = socket.socket(socket.AF_UNIX)
-        connection.settimeout(10)
-        connection.connect(self.socket)
-        with connection, connection.makefile("rw", newline="\n") as file:
-            file.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            file.flush()
-            name = ""
-            for line in file:
-                if line.startswith("event: "):
-                    name = line[7:].strip()
-                if line.startswith("data: ") and take(name, json.loads(line[6:])):
-                    return
 
 
 def value(place, key):

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from home import PROGRAM, Home
-from leases_test import PATIENCE, await_true
+from place import PATIENCE, await_true
 
 
 def open_to_others(*paths):

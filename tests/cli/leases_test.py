@@ -4,46 +4,10 @@
 import json
 import os
 import signal
-import subprocess
 import time
 import unittest
 
-from everyday_test import PROGRAM, Place
-
-PATIENCE = 30
-
-
-def await_true(condition, what):
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline, f"{what}: not within {PATIENCE} s"
-        time.sleep(0.02)
-
-
-class Restartable(Place):
-    """Its node can be killed, and started again on the same directory."""
-
-    def kill(self):
-        self.node.kill()
-        self.node.wait(PATIENCE)
-
-    def start(self):
-        # Not in a `with`: the node outlives this call.
-        self.node = subprocess.Popen(
-            [PROGRAM, "node", "--dir", self.path + "/node", "--http", "unix:" + self.socket],
-            env=self.env, stdout=subprocess.DEVNULL)
-        await_true(lambda: self.run("status", "--json").returncode == 0, "the node to be back")
-
-    def begin(self, *words):
-        """A command that goes on."""
-        return subprocess.Popen(self.words(*words), env=self.env, text=True,
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                stderr=subprocess.PIPE)
-
-
-def finish(process):
-    out, err = process.communicate(timeout=PATIENCE)
-    return process.returncode, out, err
+from place import PATIENCE, Restartable, await_true, finish
 
 
 class Leases(unittest.TestCase):

@@ -6,7 +6,7 @@ import re
 import unittest
 import urllib.parse
 
-from leases_test import PATIENCE, Restartable, await_true, finish
+from place import PATIENCE, Restartable, await_true, finish
 from mcp_test import Stdio
 
 KEYS = ["a/1", "starling/claims", "starling/policy", "stock/1", "task/1", "user/1"]

@@ -10,8 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from everyday_test import PROGRAM
-from leases_test import PATIENCE, Restartable, await_true, finish
+from place import PATIENCE, PROGRAM, Restartable, await_true, finish
 from mcp_test import HELLO, Stdio, Web, message, told
 
 WAITS = ("sh", "-c", "echo $STARLING_CLAIM; read -r line")

@@ -10,7 +10,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(__file__))
 from events_test import until  # noqa: E402
-from everyday_test import Place  # noqa: E402
+from place import Place  # noqa: E402
 
 
 def begin(place, *words):

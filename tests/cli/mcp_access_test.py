@@ -8,7 +8,7 @@ import signal
 import socket
 import unittest
 
-from leases_test import PATIENCE, Restartable, await_true
+from place import PATIENCE, Restartable, await_true
 from mcp_test import HELLO, META, MODERN, Stdio, Web, message, told
 
 OTHER_USER = 54321

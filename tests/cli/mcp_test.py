@@ -8,8 +8,7 @@ import socket
 import subprocess
 import unittest
 
-from everyday_test import PROGRAM
-from leases_test import PATIENCE, Restartable, await_true
+from place import PATIENCE, PROGRAM, Restartable, await_true
 
 MODERN = "2026-07-28"
 META = {"io.modelcontextprotocol/protocolVersion": MODERN,

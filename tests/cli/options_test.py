@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from everyday_test import PROGRAM, Place
+from place import PROGRAM, Place
 
 # The option that has no effect, and a command line that contains it.
 REJECTED_FLAGS = [

@@ -14,7 +14,7 @@ import urllib.parse
 
 sys.path.insert(0, os.path.dirname(__file__))
 from events_test import PATIENCE, group, listed, until
-from everyday_test import PROGRAM, Place
+from place import PROGRAM, Place
 
 # Answers each event with its data. Some data trigger a fault the first time that they are seen.
 HANDLER = r"""

@@ -14,7 +14,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.dirname(__file__))
 from events_test import PATIENCE, until
-from everyday_test import PROGRAM, Place
+from place import PROGRAM, Place
 
 
 @contextlib.contextmanager

@@ -3,9 +3,11 @@ import json
 import os
 import socket
 import stat
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import Mesh, await_true, must, run, say, starling, test_program
 from rounds import alarms
 

@@ -1,8 +1,10 @@
 """What is slow is not dead: a busy machine, a slow disk and a program that hangs accuse nobody."""
 import os
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import Mesh, await_true, say, test_program
 from rounds import alarms, opinions, spinning, talker, wait_member
 

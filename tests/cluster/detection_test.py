@@ -2,8 +2,11 @@
 
 Bounds are generous; the times measured are printed. bench/detection repeats the rounds.
 """
+import os
+import sys
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import Mesh, say
 from rounds import kill_round, stop_round
 

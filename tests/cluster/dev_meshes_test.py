@@ -4,8 +4,10 @@ import os
 import pathlib
 import signal
 import subprocess
+import sys
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from dev import Dev
 from mesh import PATIENCE, await_true, end, lives, must, program, starling, start
 

@@ -3,9 +3,11 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from dev import Dev
 from mesh import PATIENCE, Mesh, ask, await_true, end, must, program, say, start, starling
 

@@ -2,9 +2,11 @@
 import json
 import os
 import subprocess
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
 from mesh import Mesh, await_true, end, must, program, say, start
 from rounds import alarms, kill_round

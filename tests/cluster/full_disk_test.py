@@ -3,9 +3,11 @@
 Runs in a mount namespace of its own, on a tmpfs of a few MiB.
 """
 import os
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
 from mesh import Mesh, await_true, must, say, starling
 from rounds import wait_member

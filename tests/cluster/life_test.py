@@ -1,8 +1,11 @@
 """A mesh's days: leaving, restarting, all at once; and what `starling members` shows of it."""
 import json
+import os
 import signal
+import sys
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import PATIENCE, Mesh, UnixConnection, ask, await_true, free_ports, must, say
 from rounds import alarms, wait_member
 
@@ -103,7 +106,7 @@ class Life(unittest.TestCase):
         with Mesh(5) as mesh:
             for node in mesh.nodes:
                 node.kill()
-            for node, port in zip(mesh.nodes, free_ports(5, after=5)):
+            for node, port in zip(mesh.nodes, free_ports(5)):
                 node.address = f"127.0.0.1:{port}"
             mesh.write_addresses()
             mesh.start(mesh.nodes)
@@ -145,7 +148,7 @@ class Life(unittest.TestCase):
                 steps.append({"key": f"last/{batch:03}", "value": batch})
                 status, text = ask(teller.socket, "/v1/state", "POST", json.dumps({"steps": steps}))
                 self.assertEqual(status, 200, text)
-            eve = mesh.admit("eve", f"127.0.0.1:{free_ports(1, after=5)[0]}", teller)
+            eve = mesh.admit("eve", f"127.0.0.1:{free_ports(1)[0]}", teller)
             eve.start()
             with await_true(lambda: begin_watch(eve, "last/"), "a watch of the newcomer") as watch:
                 eve.wait_ready()

@@ -1,8 +1,10 @@
 """`starling load` and its judge: the main job on a real mesh, and what they refuse."""
 import json
 import os
+import sys
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from dev import Dev
 from mesh import PATIENCE, must, program, run, say, starling
 

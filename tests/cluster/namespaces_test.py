@@ -3,9 +3,11 @@
 Everything lives in namespaces of this test's own and vanishes with it.
 """
 import os
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
 from mesh import Mesh, await_true, must, say
 from rounds import alarms

@@ -6,10 +6,12 @@ import contextlib
 import os
 import socket
 import struct
+import sys
 import tempfile
 import threading
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
 from mesh import Mesh, await_true, run, say, starling
 

@@ -2,9 +2,11 @@
 import json
 import os
 import shutil
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import Mesh, await_true, must
 
 TOLD = "node.disk_put_back"

@@ -1,9 +1,11 @@
 """Register clients while voters die: nothing they saw contradicts one register per key."""
 import json
 import os
+import sys
 import unittest
 
-from dev_test import Dev
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
+from dev import Dev
 from mesh import say, starling
 
 FIELDS = {"client", "key", "kind", "args", "call_ns", "return_ns", "result", "outcome"}

@@ -6,10 +6,12 @@ import signal
 import socket
 import stat
 import subprocess
+import sys
 import threading
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from dev import Dev
 from mesh import PATIENCE, Mesh, await_true, end, program, start, starling
 

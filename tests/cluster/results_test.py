@@ -2,9 +2,11 @@
 import json
 import os
 import signal
+import sys
 import time
 import unittest
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from dev import Dev
 from mesh import end, program, say, start
 

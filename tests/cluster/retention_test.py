@@ -16,6 +16,7 @@ import os
 import sys
 import time
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import Mesh, UnixConnection, ask, await_true, say
 
 MIB = 1024 * 1024

@@ -20,6 +20,7 @@ import sys
 import time
 import urllib.parse
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from mesh import Mesh, UnixConnection, ask, await_true, say
 
 MIB = 1024 * 1024

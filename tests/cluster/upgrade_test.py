@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 from dev import Dev
 from mesh import PATIENCE, Mesh, Node, UnixConnection, await_true, must, starling
 

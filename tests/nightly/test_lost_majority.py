@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "python/tests"))
-from recovery_nodes import make_mesh, run, wait_until
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/support"))
+from mesh import await_true
+from recovery_nodes import make_mesh, run
 
 
 @pytest.fixture
@@ -98,7 +100,7 @@ def test_the_journal_shrinks_after_deletions(start):
             mesh.register_delete(f"big/{i}", if_version=None)
         node.must("backup", f"{node.directory}.db")
         assert Path(f"{node.directory}.db").stat().st_size < largest / 10
-        wait_until(lambda: journal.stat().st_size < largest / 2)
+        await_true(lambda: journal.stat().st_size < largest / 2)
         mesh.set("later", "too")
     node.kill()
     node.start()

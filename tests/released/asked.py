@@ -4,7 +4,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))),
-                                "cluster"))
+                                "support"))
 
 from mesh import Node, must  # noqa: E402  (the path above)
 

@@ -24,7 +24,7 @@ import time
 
 NAMES = ["ann", "bob", "eve", "dan", "fay", "gil", "hal", "ida", "joe", "kim", "lea", "max", "ned",
          "ora", "pam", "quy", "ray", "sue", "tom", "uma"]
-PATIENCE = 30.0                      # seconds until a wait gives up; no promise of the program's
+PATIENCE = 60.0                      # seconds until a wait gives up; no promise of the program's
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _living = set()                      # processes to end at exit
@@ -42,7 +42,7 @@ def program():
 
 
 def test_program(name):
-    """A program of this folder, built beside the tests."""
+    """A program of tests/cluster, built beside the tests."""
     folder = os.environ.get("STARLING_TEST_PROGRAMS", "")
     return _executable(os.path.join(folder, name), "STARLING_TEST_PROGRAMS")
 
@@ -52,7 +52,7 @@ def _executable(path, variable):
     return path
 
 
-def await_true(condition, what, patience=PATIENCE):
+def await_true(condition, what="the condition", patience=PATIENCE):
     """Waits until the condition holds and returns what it gave."""
     deadline = time.monotonic() + patience
     while True:
@@ -61,7 +61,8 @@ def await_true(condition, what, patience=PATIENCE):
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"{what}: not within {patience:g} s")
-        time.sleep(0.01)
+        # Many conditions start a process, so a long wait polls less often.
+        time.sleep(0.01 if deadline - time.monotonic() > patience - 1 else 0.05)
 
 
 # ---------------------------------------------------------------- processes
@@ -144,17 +145,28 @@ def lives(pid):
 
 
 # ---------------------------------------------------------------- addresses
-def free_ports(count, after=0):
-    """Ports below the range of outgoing connections that nobody holds at this moment, `after` so
-    many numbers."""
-    found, port = [], 20000 + os.getpid() * 16 % 8000 + after
-    while len(found) < count:
-        port += 1
-        with contextlib.suppress(OSError), socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+def _reserve(port, held):
+    """Raises OSError if the port is reserved or in use."""
+    # `starling dev` takes the same abstract name (cli/dev/reservations.cpp).
+    held.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0starling-dev-port-{port}")
+    for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+        with socket.socket(type=kind) as probe:
             probe.bind(("127.0.0.1", port))
-            found.append(port)
-    return found
+
+
+def free_ports(count):
+    """Reserves consecutive ports until this process ends, also while their nodes are down.
+
+    They lie below the ports that the kernel gives to outgoing connections.
+    """
+    for first in range(12000 + os.getpid() % 500 * 16, 32000 - count):
+        with contextlib.suppress(OSError), contextlib.ExitStack() as held:
+            ports = list(range(first, first + count))
+            for port in ports:
+                _reserve(port, held)
+            atexit.register(held.pop_all().close)
+            return ports
+    raise AssertionError(f"there are no {count} consecutive free ports")
 
 
 # ---------------------------------------------------------------- the local interface
