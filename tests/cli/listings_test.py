@@ -6,8 +6,8 @@ import re
 import unittest
 import urllib.parse
 
-from place import PATIENCE, Restartable, await_true, finish
 from mcp_test import Stdio
+from place import PATIENCE, Restartable, await_true, finish
 
 KEYS = ["a/1", "starling/claims", "starling/policy", "stock/1", "task/1", "user/1"]
 

@@ -10,8 +10,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from place import PATIENCE, PROGRAM, Restartable, await_true, finish
 from mcp_test import HELLO, Stdio, Web, message, told
+from place import PATIENCE, PROGRAM, Restartable, await_true, finish
 
 WAITS = ("sh", "-c", "echo $STARLING_CLAIM; read -r line")
 

@@ -8,8 +8,8 @@ import signal
 import socket
 import unittest
 
-from place import PATIENCE, Restartable, await_true
 from mcp_test import HELLO, META, MODERN, Stdio, Web, message, told
+from place import PATIENCE, Restartable, await_true
 
 OTHER_USER = 54321
 POLICY = {"records": {"account/": {"strict": True}}}
