@@ -213,7 +213,8 @@ void Worker::perform(Run& run) {
         const std::scoped_lock held(lock_);
         // The award of the next attempt can arrive before the response to this report.
         const bool is_latest = report.body["epoch"] == Value(run.epoch);
-        is_overtaken = answer.has_value() && report.action != "finish" && !is_latest;
+        const bool is_finished = answer && report.action == "finish" && flag_at(*answer, "counts");
+        is_overtaken = answer.has_value() && !is_finished && !is_latest;
         run.is_unwanted = leaving_;
         run.done = !is_overtaken;
         run.log.reset();
