@@ -4,6 +4,7 @@ sizes, and the form of files.
     tidy.py ROOT          checks the tree, prints path:line: [rule] what is wrong
     tidy.py --self-test   plants violations of every rule and checks that exactly that rule fires
 """
+import os
 import re
 import statistics
 import sys
@@ -63,9 +64,16 @@ def line_of(text, position):
     return text.count("\n", 0, position) + 1
 
 
+def paths_in(root):
+    """Does not enter the skipped folders, which hold far more files than the sources."""
+    for folder, folders, names in os.walk(root):
+        folders[:] = [name for name in folders if not SKIPPED.search(name)]
+        yield from (Path(folder, name) for name in names)
+
+
 def read_tree(root):
     files = []
-    for path in sorted(root.rglob("*")):
+    for path in sorted(paths_in(root)):
         name = path.relative_to(root).as_posix()
         if SKIPPED.search(name) or not path.is_file() or path.is_symlink():
             continue

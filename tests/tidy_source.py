@@ -33,7 +33,7 @@ class Function:
 
 def blank(text):
     """The same number of lines and columns, nothing in them."""
-    return re.sub(r"[^\n]", " ", text)
+    return "\n".join(" " * len(line) for line in text.split("\n"))
 
 
 def strip_comments(text):
