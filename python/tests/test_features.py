@@ -86,13 +86,13 @@ async def test_a_failure_reaches_all_who_wait_and_is_not_stored(dev: PrivateMesh
 async def test_within_does_not_bound_a_computation_but_limit_does(dev: PrivateMesh) -> None:
     async with agents(dev, 1) as (mesh,):
 
-        @mesh.feature("slow", slots=1, limit=0.5)
+        @mesh.feature("slow", slots=1, limit=2.5)
         async def slow(seconds: str) -> str:
             await asyncio.sleep(float(seconds))
             return seconds
 
         await mesh.ready()
-        with pytest.raises(starling.FeatureFailed, match="time limit of 500 ms"):
+        with pytest.raises(starling.FeatureFailed, match="time limit of 2500 ms"):
             await get(mesh, "slow", "600")
         assert (await get(mesh, "slow", "0.01", within=0)).value == "0.01"
 

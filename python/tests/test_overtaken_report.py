@@ -55,6 +55,13 @@ async def test_starling_run_submits_a_saved_result_to_an_award_that_overtakes_it
 ) -> None:
     awarded, refused, awarded_again = asyncio.Event(), asyncio.Event(), asyncio.Event()
 
+    async def forward(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
+        with closing(target), suppress(ConnectionError):
+            while data := await source.read(65536):
+                target.write(data)
+                if b"event: task" in data:
+                    (awarded_again if refused.is_set() else awarded).set()
+
     async def relay(client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
         """Delivers the second award while the worker looks up the task of its refused result."""
         with closing(to_client), suppress(OSError):
@@ -66,12 +73,8 @@ async def test_starling_run_submits_a_saved_result_to_an_award_that_overtakes_it
                 await awarded_again.wait()
                 await asyncio.sleep(0.1)  # so that the worker reads the award first
             node, to_node = await asyncio.open_unix_connection(own.address().removeprefix("unix:"))
-            with closing(to_node):
-                to_node.write(request)
-                while data := await node.read(65536):
-                    to_client.write(data)
-                    if b"event: task" in data:
-                        (awarded_again if refused.is_set() else awarded).set()
+            to_node.write(request)
+            await asyncio.gather(forward(client, to_node), forward(node, to_client))
 
     socket = tmp_path / "relay"
     script = "echo run >> runs; until test -e go; do sleep 0.05; done; echo 7"

@@ -41,7 +41,7 @@ starling_script_test(command_options LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/options_test.py)
 starling_script_test(run_events LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run_events_test.py)
-starling_script_test(http_clients LABELS cluster TIMEOUT 240
+starling_script_test(http_clients LABELS cluster TIMEOUT 400
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/clients_test.py)
 starling_script_test(leases LABELS cluster TIMEOUT 120
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases_test.py)

@@ -451,10 +451,14 @@ def mismatches(ask):
 def clients(folder):
     found = {"curl": by_curl, "http.client": by_http_client, "urllib": by_urllib}
     if shutil.which("node"):
+        # Node.js would parse these certificates at each of its starts, and no request uses TLS.
+        os.environ.pop("NODE_EXTRA_CA_CERTS", None)
         found["Node"] = by_program("node", CLIENTS + "/ask.js")
     if shutil.which("go"):
         subprocess.run(["go", "build", "-o", folder + "/ask", CLIENTS + "/ask.go"], check=True)
         found["Go"] = by_program(folder + "/ask")
+    for missing in {"Node", "Go"} - found.keys():
+        print(f"skipped: {missing} is not installed")
     return found
 
 

@@ -15,8 +15,8 @@ from place import Place
 LIMIT = 64 * 1024
 
 
-def value(place, key):
-    items = place.json("get", key)["items"]
+def value(place, key, *options):
+    items = place.json("get", key, *options)["items"]
     assert len(items) == 1, items
     return items[0]["value"]
 
@@ -183,9 +183,9 @@ def limits(place):
     place.json("set", "large", "-", given=exact)
     assert value(place, "large") == exact
     largest = "x" * (16 * 1024 * 1024)
-    place.json("set", "large", "-", given=largest)
+    place.json("set", "large", "-", "--timeout", "1m", given=largest)
     place.refused(2, "value_too_long", "set", "large", "-", given=largest + "x")
-    assert value(place, "large") == largest
+    assert value(place, "large", "--timeout", "1m") == largest
     place.json("set", "large", "1")
     assert "no longer stored" in place.run("history", "large").stdout
     place.json("register", "cas", "large", "-", "--if-version", "0", given=exact)

@@ -6,4 +6,5 @@ endif()
 starling_cluster_program(handler_worker SOURCES worker.cpp LIBRARIES starling)
 starling_script_test(handlers LABELS cluster TIMEOUT 240
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/handlers_test.py
-    $<TARGET_FILE:handler_worker>)
+    $<TARGET_FILE:handler_worker>
+  PROPERTIES PROCESSORS 3)  # it runs 16 workers at once

@@ -24,7 +24,7 @@ if(NOT BUILD_SHARED_LIBS)
   starling_script_test(rolling_upgrade LABELS cluster TIMEOUT 300
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/run.py
       --upgrade-to $<TARGET_FILE:starling_next>
-    PROPERTIES PROCESSORS 2)
+    PROPERTIES RUN_SERIAL ON COST 2000)  # it compares the errors of two phases under equal load
   starling_script_test(upgrade_commands LABELS cluster
     COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/cluster/upgrade_test.py
       $<TARGET_FILE:starling_next>)

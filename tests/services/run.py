@@ -20,7 +20,7 @@ from contextlib import suppress
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-SCENARIO_LIMIT = 60.0
+SCENARIO_LIMIT = 400.0
 
 
 class Nodes:

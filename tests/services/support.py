@@ -24,8 +24,8 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 
-PATIENCE = 15.0  # how long a check waits for what must come; no check measures how fast it came
-CHECK_LIMIT = 30.0
+PATIENCE = 60.0  # how long a check waits for what must come; no check measures how fast it came
+CHECK_LIMIT = 120.0
 
 
 class Wrong(Exception):

@@ -70,7 +70,13 @@ def run(command: list[str], scratch: str) -> tuple[int, str]:
     """Returns the exit code and the output. Orphans of the test become children of this process."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
     test = subprocess.Popen(
-        command, env=environment_in(scratch), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        command,
+        env=environment_in(scratch),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        # Linux gives each session an equal share of the processors, so a test with many busy
+        # processes cannot starve another. A new session would undo a low priority.
+        start_new_session=os.nice(0) <= 0,
     )
     output = bytearray()
     reader = threading.Thread(target=relay, args=(test.stdout, output), daemon=True)
@@ -111,4 +117,6 @@ def main(times: str, name: str, *command: str) -> int:
 
 
 if __name__ == "__main__":
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
+        signal.signal(number, signal.default_int_handler)
     sys.exit(main(*sys.argv[1:]))

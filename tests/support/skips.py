@@ -7,11 +7,14 @@ EXIT_CODE = 77  # the whole test was skipped
 
 # Each row has the name of a test in ctest, a part of the skip's message, and why CI accepts it.
 ALLOWED = [
+    ("http_clients", "Go is not installed", "Four other clients send the same requests."),
     ("interface", "package prometheus", "It installs a server; scripts/test_hosts runs promtool."),
     ("python_decoding", "needs the type statement", "scripts/newest_python runs it."),
     ("python_langgraph_saver", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
     ("python_langgraph_serve", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
     ("python_model_panel", "STARLING_TEST_MODEL", "It downloads a language model."),
+    ("python_pydantic_ai_conformance", "needs `fastmcp`", "It tests an optional dependency."),
+    ("python_pydantic_ai_conformance", "by_start_order", "It is for another kind of engine."),
     ("python_search", "STARLING_NIGHTLY=1", "It downloads an embedding model."),
 ]
 if not (Path(__file__).resolve().parents[3] / "shared/data").exists():
