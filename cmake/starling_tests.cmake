@@ -70,7 +70,7 @@ function(starling_common_test_properties name labels timeout)
     math(EXPR timeout "${timeout} * 3")  # six tests share two processors
   endif()
   if(clockless IN_LIST labels)
-    math(EXPR timeout "${timeout} + 1200")  # it may get no processor until the others have ended
+    math(EXPR timeout "${timeout} + 3600")  # it may get no processor until the others have ended
   endif()
   set(environment STARLING_SOURCE_DIR=${PROJECT_SOURCE_DIR}
     STARLING_TEST_PROGRAMS=${PROJECT_BINARY_DIR}/tests/cluster)

@@ -20,11 +20,12 @@ ALLOWED = [
 if not (Path(__file__).resolve().parents[3] / "shared/data").exists():
     ALLOWED += [
         ("released_mesh", "there is no stored mesh", "The meshes are not in the repository."),
+        ("released_shared_check", "no stored mesh", "The meshes are not in the repository."),
         ("schema_suite", "there is no ", "The public suite is not in the repository."),
     ]
 
 SKIP = re.compile(
-    r"""^\W*skip(ped|ping)\b                # scripts and pytest -rs
+    r"""^[\s\#]*skip(ped|ping)\b            # scripts and pytest -rs
       | :\ skipped\b                        # scripts and Catch2
       | \.\.\.\ skipped\ ['"]               # unittest -v
       | \#\ skip\b                          # the test runner of Node.js
