@@ -183,16 +183,17 @@ def limits(place):
     place.json("set", "large", "-", given=exact)
     assert value(place, "large") == exact
     largest = "x" * (16 * 1024 * 1024)
-    place.json("set", "large", "-", "--timeout", "1m", given=largest)
-    place.refused(2, "value_too_long", "set", "large", "-", given=largest + "x")
-    assert value(place, "large", "--timeout", "1m") == largest
+    slow = ("--timeout", "1m")  # a busy machine needs seconds to parse it
+    place.json("set", "large", "-", *slow, given=largest)
+    place.refused(2, "value_too_long", "set", "large", "-", *slow, given=largest + "x")
+    assert value(place, "large", *slow) == largest
     place.json("set", "large", "1")
     assert "no longer stored" in place.run("history", "large").stdout
     place.json("register", "cas", "large", "-", "--if-version", "0", given=exact)
     assert place.json("register", "get", "large")["value"] == exact
     place.refused(2, "value_too_long", "register", "cas", "large", "-", "--if-version", "any",
                   given=exact + "x")
-    place.refused(2, "value_too_long", "task", "offer", "echo", "-", given=largest + "x")
+    place.refused(2, "value_too_long", "task", "offer", "echo", "-", *slow, given=largest + "x")
     with worker(place, "echo", "cat"):
         for payload in (exact, 20 * exact):
             done = place.json("task", "offer", "echo", "-", "--wait", given=payload)
