@@ -93,6 +93,7 @@ async def test_partitioned_gateway_returns_retryable_errors(nodes: PrivateMesh) 
         nodes.heal()
         while is_retryable(task := await call(far, "SendMessage", answer)):
             await asyncio.sleep(0.1)
+        assert "artifacts" in task, task
         assert task["artifacts"][0]["parts"] == [{"text": "yes"}]
         assert (await call(far, "GetTask", {"id": "0" * 32}))["code"] == TASK_NOT_FOUND
 

@@ -12,4 +12,6 @@ if(TARGET starling_program)
     starling_script_test(released_${topic} LABELS cluster TIMEOUT 240
       COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
   endforeach()
+  # It must read a deleted register before the node frees it, five seconds after its start.
+  set_tests_properties(released_node PROPERTIES RUN_SERIAL ON COST 2000)
 endif()
