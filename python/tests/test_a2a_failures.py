@@ -98,6 +98,29 @@ async def test_partitioned_gateway_returns_retryable_errors(nodes: PrivateMesh) 
         assert (await call(far, "GetTask", {"id": "0" * 32}))["code"] == TASK_NOT_FOUND
 
 
+async def test_answer_is_retryable_while_a_task_with_an_open_question_runs(
+    nodes: PrivateMesh,
+) -> None:
+    go_on = asyncio.Event()
+
+    async def busy(payload: Any, task: starling.Task) -> Any:
+        return (await asyncio.gather(refund(payload, task), task.step("busy", go_on.wait)))[0]
+
+    async with nodes.connect() as mesh:
+        mesh.skill("refund")(busy)
+        first = message("o-1") | {"configuration": {"returnImmediately": True}}
+        id = (await call(mesh, "SendMessage", first))["id"]
+        while not await mesh.questions(f"task-{id}"):
+            await asyncio.sleep(0.05)
+        answer = message("yes", taskId=id)
+        early = await call(mesh, "SendMessage", answer)
+        go_on.set()
+        assert is_retryable(early), early
+        while is_retryable(task := await call(mesh, "SendMessage", answer)):
+            await asyncio.sleep(0.1)
+        assert task["artifacts"][0]["parts"] == [{"text": "yes"}]
+
+
 @pytest.mark.parametrize("fault", ["node", "link"])
 async def test_gateway_with_a_quorum_keeps_serving(nodes: PrivateMesh, fault: str) -> None:
     async with nodes.connect() as mesh:

@@ -211,7 +211,12 @@ class SkillHandler(RequestHandler):
         return (await self._mesh.offer(self._skill, value, id=key, wait=False)).id
 
     async def _answer(self, info: TaskInfo, answer: Any, reason: str) -> None:
-        asked = await self._mesh.questions(f"task-{info.id}", all=True)
+        question = await self._open_question(info)
+        # The listing may be stale, and an earlier try of this message may just have taken effect.
+        asked = [
+            await self._mesh.question(each.id) if _is_for_caller(each) else each
+            for each in await self._mesh.questions(f"task-{info.id}", all=True)
+        ]
         for each in asked:
             if each.reason == reason:
                 _check_repetition(each.answer, answer)
@@ -220,10 +225,9 @@ class SkillHandler(RequestHandler):
             raise errors.UnsupportedOperationError(
                 f"task {info.id} has ended; send a message without a task id to start another task"
             )
-        question = await self._open_question(info)
         if question is None:
-            if info.state != "running" and not info.waits and any(map(_is_for_caller, asked)):
-                raise NoQuorum(f"task {info.id} is moving to another worker")  # I3
+            if not info.waits and any(map(_is_for_caller, asked)):
+                raise NoQuorum(f"task {info.id} has not suspended for its question yet")  # I3
             raise errors.UnsupportedOperationError(
                 f"task {info.id} does not wait for input now; follow it with GetTask"
             )
