@@ -23,6 +23,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 
 from asked import Kept, lacking  # noqa: E402  (the path above)
+from fixed_date import on_fixed_date  # noqa: E402
 from mesh import await_true, free_ports, must, say  # noqa: E402  (asked knows where it is)
 
 SHARED = os.environ.get("STARLING_SHARED", os.path.join(ROOT, os.pardir, "shared"))
@@ -123,8 +124,9 @@ def opened(release, moments=()):
         with tarfile.open(stored(release, "nodes.tar.gz")) as archive:
             archive.extractall(root)
         mesh = moved_mesh(release, root)
+        prefix = on_fixed_date(root)
         for node in nodes:
-            node.mesh_file = mesh
+            node.mesh_file, node.prefix = mesh, prefix
         if moments:
             kill_first_start(nodes, moments)
         for node in nodes:
