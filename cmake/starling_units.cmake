@@ -35,7 +35,10 @@ function(starling_unit component name)
   set(file ${PROJECT_BINARY_DIR}/units/${component}_${name}.cpp)
   file(CONFIGURE OUTPUT ${file} CONTENT "${text}")
   set_target_properties(${target} PROPERTIES SOURCES "${sources};${file}" UNITY_BUILD OFF)
-  if(unit_COLD)
+  if(unit_COLD AND STARLING_SANITIZE AND NOT STARLING_FUZZ)
+    # Optimizing instrumented code takes longer than the tests spend in these units.
+    set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS -O0)
+  elseif(unit_COLD)
     # With -Os, GCC takes the values of many std::optional for uninitialized.
     set(options -Os $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
     set_source_files_properties(${file} PROPERTIES
