@@ -22,6 +22,7 @@ foreach(file IN LISTS files)
     COMMAND ${scripts}/python --file ${file} PROPERTIES FIXTURES_REQUIRED python_packages)
 endforeach()
 set_tests_properties(python_docs python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
+set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine
 set_tests_properties(python_type_checkers PROPERTIES LABELS "python;clockless" TIMEOUT 3600)
 
 starling_script_test(console_packages LABELS install TIMEOUT 600

@@ -31,5 +31,6 @@ foreach(topic detection calm life dev dev_meshes restart load registers bad_inpu
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${topic}_test.py)
 endforeach()
 set_property(TEST cluster_load APPEND PROPERTY LABELS quick)
-# These saturate the machine. They run first, while clockless tests can still use their idle time.
-set_tests_properties(cluster_calm cluster_soak cluster_retention PROPERTIES RUN_SERIAL ON COST 2000)
+# These saturate the machine.
+set_tests_properties(cluster_calm cluster_registers cluster_soak cluster_retention
+  PROPERTIES RUN_SERIAL ON COST 2000)
