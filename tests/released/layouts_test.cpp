@@ -86,10 +86,10 @@ Bytes field_bytes(const T& value) {
 // Describes each call by its two types, each enum by its values, and each struct by its fields. A
 // field is `name:type`, and a later field is `name:type=default`.
 struct Layouts {
+    Hasher hash{"starling/v1/call-layout"};  // its input must stay as defe4e27 defined it
     std::map<std::string, Words> lines;
     std::set<std::string> enums;
     std::set<std::string> response_enums;
-    Hasher hash{"starling/v1/call-layout"};  // its input must stay as defe4e27 defined it
     std::string call_layout;
     bool is_response = true;
 
