@@ -121,7 +121,7 @@ function(starling_objects out)
   endforeach()
   list(REMOVE_DUPLICATES names)
   # The linker keeps the first copy of an inline function, so components with cold units come last.
-  foreach(name node runtime server sim cli)
+  foreach(name node runtime sim server cli)
     if(name IN_LIST names)
       list(REMOVE_ITEM names ${name})
       list(APPEND names ${name})
@@ -185,7 +185,7 @@ function(starling_program)
   endif()
   # The linker keeps the first copy of an inline function, so the fully optimized code comes first.
   target_link_libraries(starling_program PRIVATE
-    ${optimized} starling_server starling_cli starling_sim starling)
+    ${optimized} starling_sim starling_server starling_cli starling)
 endfunction()
 
 # starling_test(name SOURCES NAME_test.cpp ... COMPONENTS gossip ... [LIBRARIES rapidcheck ...]

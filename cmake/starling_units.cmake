@@ -6,14 +6,15 @@
 #
 # Units follow folders and not counts of files, so that a new file changes only one of them.
 
-# starling_unit(component name [COLD] prefix...): compiles as one unit those remaining sources of
-# the component whose path from its folder starts with a prefix, which is a regular expression. A
-# source that no unit takes is compiled alone.
+# starling_unit(component name [WARM|COLD] prefix...): compiles as one unit those remaining sources
+# of the component whose path from its folder starts with a prefix, which is a regular expression.
+# A source that no unit takes is compiled alone.
 #
-# COLD optimizes for size, which compiles about a fifth faster. It is for code in which a busy node
-# spends little time. Name such units last: the linker keeps the first copy of an inline function.
+# WARM (-O1) compiles about a quarter faster, and is for code in which a busy node spends little
+# time. COLD (-Og) takes about half as long, and is for code that only translates or starts up.
+# Name such units last: the linker keeps the first copy of an inline function.
 function(starling_unit component name)
-  cmake_parse_arguments(PARSE_ARGV 2 unit COLD "" "")
+  cmake_parse_arguments(PARSE_ARGV 2 unit "WARM;COLD" "" "")
   set(target starling_${component})
   if(NOT TARGET ${target})
     return()
@@ -35,12 +36,13 @@ function(starling_unit component name)
   set(file ${PROJECT_BINARY_DIR}/units/${component}_${name}.cpp)
   file(CONFIGURE OUTPUT ${file} CONTENT "${text}")
   set_target_properties(${target} PROPERTIES SOURCES "${sources};${file}" UNITY_BUILD OFF)
-  if(unit_COLD AND STARLING_SANITIZE AND NOT STARLING_FUZZ)
+  if((unit_WARM OR unit_COLD) AND STARLING_SANITIZE AND NOT STARLING_FUZZ)
     # Optimizing instrumented code takes longer than the tests spend in these units.
     set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS -O0)
-  elseif(unit_COLD)
-    # With -Os, GCC takes the values of many std::optional for uninitialized.
-    set(options -Os $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+  elseif(unit_WARM OR unit_COLD)
+    # At these levels, GCC takes the values of many std::optional for uninitialized.
+    set(options $<IF:$<BOOL:${unit_WARM}>,-O1,-Og>
+      $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
     set_source_files_properties(${file} PROPERTIES
       COMPILE_OPTIONS "$<$<CONFIG:Release,RelWithDebInfo>:${options}>")
   endif()
@@ -56,20 +58,21 @@ starling_unit(node kit kit/ policy/ links/ blobs/ calls/ services/limits/
 starling_unit(node state "services/(state|marks|search|scan|causes)/")
 starling_unit(node events "services/(events|groups|agreement)/")
 starling_unit(node tasks "services/(tasks|steps|gates)/")
-starling_unit(node requests COLD core/)
-starling_unit(node client COLD client/)
-starling_unit(node decisions COLD "services/(asking|consults|features|ladder|questions|votes)/")
-starling_unit(node rest COLD .)
+starling_unit(node requests WARM core/)
+starling_unit(node client WARM client/)
+starling_unit(node decisions WARM "services/(asking|consults|features|ladder|questions|votes)/")
+starling_unit(node rest WARM .)
 
 starling_unit(runtime driver api/ backend/ driver/ json/ os/ transport/)
 starling_unit(runtime rest COLD .)
 
 starling_unit(sim world world/ network/ disk/ checks/)
-starling_unit(sim clients COLD clients/)
+starling_unit(sim clients WARM clients/)
 starling_unit(sim rest COLD .)
 
 starling_unit(server http http/ common/ sql/ documents/
-  "routes/(fields|request_headers|cloud_events|routes\\.|routes_(state|events|tasks))")
+  "routes/(fields|request_headers|cloud_events|key_record_json|portable_cursor|route_scopes)"
+  "routes/routes(\\.|_(state|events|groups|tasks|steps))")
 starling_unit(server rest COLD .)
 
 starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")
