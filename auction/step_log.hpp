@@ -73,7 +73,7 @@ struct LoggedChoices {
 
 inline constexpr std::size_t wait_types_max = 16;
 
-// What a wait of the kind `owned` acquires for its task.
+// A wait of the kind `owned` acquires one of these for its task.
 enum class Owned : std::uint8_t { nothing, lock, reservation, vote };
 
 constexpr Owned last_of(Owned) {

@@ -1,4 +1,4 @@
-// What the codec (base/fields.hpp) needs to know of the public types of steps and choices.
+// Describes the public types of steps and choices to the codec (base/fields.hpp).
 // Both the calls and the auction core encode their types.
 //
 // Constants, thread safe.

@@ -1,4 +1,4 @@
-// What starling decide ask and starling task decide have in common.
+// The options and output that starling decide ask and starling task decide share.
 //
 // Not thread safe.
 #pragma once

@@ -30,7 +30,7 @@
 
 namespace starling {
 
-// What an offer does if its key names a dead letter.
+// Selects the effect of an offer whose key names a dead letter.
 enum class IfDead : std::uint8_t {
     restart,  // the task starts over, without its steps
     resume,   // the task is requeued, with its steps and the options of its earlier offer

@@ -51,7 +51,7 @@ struct TaskChoice {
     bool before_save = false;    // a run that reads Task::saved skips this choice
 };
 
-// What each request of a run carries.
+// Each request of a run carries the choices that the node has not acknowledged.
 struct RunChoices {
     std::vector<TaskChoice> choices{};
     // The run has replayed a call or read Task::saved. Otherwise its new steps reset the count of
@@ -65,7 +65,7 @@ struct StepKey {
     std::uint32_t failures = 0;  // how often the step has failed or was cancelled under this key
 };
 
-// What a run needs to repeat the choices of earlier runs.
+// A run uses this part of its assignment to repeat the choices of earlier runs.
 struct TaskReplay {
     std::vector<TaskChoice> choices{};
     std::uint32_t next_choice = 0;

@@ -106,7 +106,7 @@ class SkillTools:
             except asyncio.CancelledError:
                 await _withdraw(mesh, key, offer)
                 raise
-        # An agent that is not durable would start over after a suspension, and word its call anew.
+        # An agent that is not durable would start over after a suspension, with other arguments.
         run, pin = current_run.get(), object()
         pins = run.pins if run and name is None else set()
         pins.add(pin)

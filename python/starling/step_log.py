@@ -2,8 +2,8 @@
 
 Invariants:
   I1  The handler gets a result only after it is recorded, and in the form that a later run gets.
-  I2  A run uses a name once. A name becomes free again if the handler got no result under it, or
-      if the enclosing step has failed.
+  I2  A run uses a name once. It may reuse the name if the handler got no result under it, or if
+      the enclosing step has failed.
   I3  A choice is made by the code that gets the outcome or the cancellation, and never in a stopped
       run.
 """

@@ -1,4 +1,4 @@
-// What survives the end of a task's life: shelved subtasks, offer sources and running handlers.
+// Tests that shelved subtasks, offer sources and running handlers survive the end of a task's life.
 #include "tests/node/step_mesh.hpp"
 
 #include <catch2/catch.hpp>

@@ -17,7 +17,7 @@ namespace starling::node {
 // Whether no call may begin before a quorum has the choice. Stored results imply the others.
 [[nodiscard]] bool is_urgent(const TaskChoice& choice);
 
-// What a failed attempt adds to the log, in parts that each fit into a segment. It adds nothing if
+// Returns the log entries of a failed attempt, each of which fits into a segment. There are none if
 // there is nothing to strike, and the log already has the same step and traceback.
 [[nodiscard]] std::vector<auction::LoggedChoices> report_of_failure(const CallHistory& history,
                                                                     const FailureTrace& trace);

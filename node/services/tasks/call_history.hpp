@@ -1,4 +1,4 @@
-// What the step log of a task says about each call: its results, and the choices that still count.
+// Derives the results and the valid choices of each call from the step log of a task.
 //
 // The log only records what happened. Each reader derives the strikes from it by these rules:
 //

@@ -1,4 +1,4 @@
-// What an offer, or a parent that takes up its subtask, does with a task that already exists.
+// Decides how an offer, or a parent that resumes its subtask, treats a task that already exists.
 //
 // Invariants:
 //   I1  Only a new offer removes the steps of a dead letter, and only if its agent owns the task or
