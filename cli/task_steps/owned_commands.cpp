@@ -32,6 +32,12 @@ Result<Exit> task_lock(const Invocation& call, Terminal& terminal) {
 }
 
 Result<Exit> task_unlock(const Invocation& call, Terminal& terminal) {
+    if (const auto log = RunLog::open(); !log && log.error().name == "invalid") {
+        return failure(ErrorCode::invalid, "invalid",
+                       "only the program of the task that holds a lock can unlock it",
+                       "to free a lock from outside, find its holder with starling task locks, "
+                       "and end that task with starling task cancel");
+    }
     return end_owned_block(call, terminal, Value::Map{{"kind", "lock"}});
 }
 

@@ -428,7 +428,7 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "offer the task with a key"},
     {"E528", "step_malformed", Exit::usage,
      "The name of a step or wait is invalid, or the fields of a wait do not fit its kind.",
-     "correct the part that the message names; a name has 1 to 256 bytes"},
+     "correct the part of the call that the message names"},
     {"E529", "step_repeated", Exit::precondition,
      "The task already has a step of this name, with another value or of another kind.",
      "give each step and wait of a task its own name, such as turn-3"},

@@ -110,6 +110,24 @@ def script_keeps_its_lock_and_its_reservation_across_runs(place: Place) -> None:
     assert place.json("limit", "show", "goodwill")["free"] == 920
 
 
+def misused_unlock_or_settlement_gets_a_hint_that_fits(place: Place) -> None:
+    script = """
+        $S task lock customer misused/7
+        $S task reserve budget misused 1
+        $S task unlock misused/7 2>&1
+        $S task unlock budget 2>&1
+        $S task settle customer 1 2>&1
+        $S task sleep long 400d 2>&1; true"""
+    place.json("limit", "set", "misused", "1")
+    with serving(place, "misused", script):
+        said = reaches(place, offer(place, "misused", "misused"), "done")["result"]
+    for hint in ("not the key", "pass the name of a lock", "pass the name of a reservation"):
+        assert hint in said, said
+    assert "256 bytes" not in said, said
+    outside = place.refused(2, "invalid", "task", "unlock", "customer")
+    assert "starling task cancel" in outside["hint"], outside
+
+
 def suspension_breaks_no_pipe_and_runs_no_call_of_a_trap(place: Place) -> None:
     script = """exec bash -eo pipefail -c '
         trap "$S task step bye -- echo bye || :; $S task unlock door" EXIT
@@ -193,6 +211,7 @@ PARTS = (failure_is_repeated_after_a_suspension_a_crash_and_a_requeue,
          suspension_breaks_no_pipe_and_runs_no_call_of_a_trap,
          draining_worker_hands_over_between_steps,
          script_keeps_its_lock_and_its_reservation_across_runs,
+         misused_unlock_or_settlement_gets_a_hint_that_fits,
          failure_is_sent_again_after_a_restart_of_the_node)
 
 if __name__ == "__main__":

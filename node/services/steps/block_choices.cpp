@@ -7,6 +7,12 @@ namespace {
 
 constexpr Duration block_choice_retried_after = std::chrono::milliseconds{500};
 
+Error wrong_block(std::string message, std::string hint) {
+    Error error = step_malformed(std::move(message));
+    error.hint = std::move(hint);
+    return error;
+}
+
 }  // namespace
 
 std::optional<Error> fault_in_block_choice(RunSteps& run, const TaskChoice& choice) {
@@ -17,15 +23,21 @@ std::optional<Error> fault_in_block_choice(RunSteps& run, const TaskChoice& choi
             ? choice.how == ChoiceKind::reserved || run.history.blocks().all().contains(choice.name)
             : step->kind == TaskStepKind::owned && choice.how != ChoiceKind::reserved;
     const std::string name = printable(choice.name);
-    if (!is_held) return step_malformed("the task has no lock or reservation named '" + name + "'");
+    if (!is_held) {
+        return wrong_block("the task has no lock or reservation named '" + name + "'",
+                           "pass the name under which the task has locked or reserved, and not "
+                           "the key or the limit");
+    }
     const bool is_lock = step != nullptr && step->wait && step->wait->owned == auction::Owned::lock;
     if (choice.value["kind"] == Value("lock") && !is_lock) {
-        return step_malformed("'" + name + "' is not a lock, so it cannot be unlocked");
+        return wrong_block("'" + name + "' is not a lock, so it cannot be unlocked",
+                           "pass the name of a lock; a reservation ends with a settlement");
     }
     const bool is_map = choice.value.is_null() || choice.value.as<Value::Map>() != nullptr;
     if (is_map && choice.value["spent"].is_null()) return std::nullopt;
     if (step != nullptr && step->wait && step->wait->owned != auction::Owned::reservation) {
-        return step_malformed("'" + name + "' is not a reservation, so it cannot be settled");
+        return wrong_block("'" + name + "' is not a reservation, so it cannot be settled",
+                           "pass the name of a reservation; a lock ends when it is unlocked");
     }
     if (spent_in(choice)) return std::nullopt;
     return step_malformed("the settlement of '" + name +
