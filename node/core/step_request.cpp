@@ -14,6 +14,12 @@ bool is_refused_reservation(Decoder& decoder, ByteView body) {
     return outcome && outcome->refusal;
 }
 
+// The voters close a vote whose id names a life of a task when that life ends.
+std::string vote_id_in_step(const StepContext& step, const std::string& derived) {
+    return question_prefix_of({step.task, step.round / auction::Epoch::rounds_of_life}) +
+           derived.substr(derived.size() - step_vote_digits);
+}
+
 }  // namespace
 
 template <class... Fields>
@@ -97,14 +103,17 @@ void StepRequest::identify(AllAnswersAsk& ask) {
     fill(ask.options.id, AllAnswersAsk::call);
 }
 
-// The voters close a vote whose id names a life of a task when that life ends.
 void StepRequest::identify(VoteAsk& ask) {
     Motion& motion = ask.motion;
     add_arguments(motion.question, motion.options, motion.electors, motion.rules, motion.data,
                   step_.failures);
-    if (!fill(motion.id, VoteAsk::call)) return;
-    motion.id = question_prefix_of({step_.task, step_.round / auction::Epoch::rounds_of_life}) +
-                motion.id.substr(motion.id.size() - step_vote_digits);
+    if (fill(motion.id, VoteAsk::call)) motion.id = vote_id_in_step(step_, motion.id);
+}
+
+void StepRequest::identify(DecideShowAsk& ask) {
+    if (!is_provisional_id(ask.name)) return;
+    const auto hash = ids_.find(step_, ask.name);
+    if (hash) ask.name = vote_id_in_step(step_, derived_id(*hash));
 }
 
 void StepRequest::identify(ReserveAsk& ask) {

@@ -46,6 +46,9 @@ public:
     void identify(VoteAsk& ask);
     void identify(ReserveAsk& ask);
 
+    // A client that stops waiting for its vote knows only the provisional id.
+    void identify(DecideShowAsk& ask);
+
 private:
     template <class... Fields>
     void add_arguments(const Fields&... fields);

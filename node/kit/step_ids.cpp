@@ -20,8 +20,20 @@ std::optional<Hash256> StepIds::derive(CallId call, const StepContext& step,
         if (!name.empty()) execution.named.emplace(name_hash, *request);
         unanswered_[call] = {step.execution, *request, name_hash, is_refusal};
     }
+    return hash_of(step, *request);
+}
+
+std::optional<Hash256> StepIds::find(const StepContext& step, std::string_view name) const {
+    const auto execution = executions_.find(step.execution);
+    if (execution == executions_.end()) return std::nullopt;
+    const auto request = execution->second.named.find(short_hash(view_of(name), step.execution));
+    if (request == execution->second.named.end()) return std::nullopt;
+    return hash_of(step, request->second);
+}
+
+Hash256 StepIds::hash_of(const StepContext& step, Numbered request) {
     Hasher id("starling/v1/step-request");
-    return id.add(step.key).add(request->first).add(request->second).finish();
+    return id.add(step.key).add(request.first).add(request.second).finish();
 }
 
 std::optional<StepIds::Numbered> StepIds::next_number(Execution& execution,

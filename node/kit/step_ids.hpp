@@ -41,6 +41,9 @@ public:
                                                 std::uint64_t arguments, std::string_view name,
                                                 IsRefusal is_refusal = nullptr);
 
+    // Returns the hash that derive() has given the request of this name, unless it was refused.
+    [[nodiscard]] std::optional<Hash256> find(const StepContext& step, std::string_view name) const;
+
     // Forgets a few of the oldest executions if there are more than requests_max requests in all.
     void trim(const std::function<bool(const TaskId&)>& runs_here);
 
@@ -66,6 +69,7 @@ private:
         IsRefusal is_refusal = nullptr;
     };
 
+    [[nodiscard]] static Hash256 hash_of(const StepContext& step, Numbered request);
     [[nodiscard]] std::optional<Numbered> next_number(Execution& execution,
                                                       std::uint64_t arguments);
 

@@ -1,6 +1,7 @@
 """Starling's own calls inside a step have one effect, and their results can be recorded."""
 
 import asyncio
+import json
 import os
 import secrets
 from contextlib import suppress
@@ -130,6 +131,32 @@ async def test_a_question_that_a_failed_try_withdrew_is_asked_again(nodes):
         assert (await mesh.question(asked[0].id)).state == "withdrawn"
         with step_ids.inside(retry):
             assert (await mesh.ask_human("Again?", wait=False)).state == "open"
+
+
+@pytest.mark.parametrize("elector", ["eva", "absent"])
+async def test_a_repeated_step_gets_the_votes_that_its_tool_has_started(nodes, elector):
+    motion = {"question": "Go?", "options": ["yes", "no"], "electors": [elector], "human": True}
+    call = {"type": "tool_use", "name": "vote_start", "input": motion | {"wait_seconds": 1}}
+    async with nodes.connect("eva", timeout=PATIENCE) as mesh:
+        mesh.vote(lambda _: "yes")
+        await mesh.ready()
+
+        async def start():
+            vote = json.loads((await mesh.call_tool(call, groups=["votes"]))["content"])
+            if "error" in vote:  # a slow machine has not opened it yet
+                assert vote["changed"] == "unknown", vote
+                return None
+            return (await mesh.decision(vote["id"])).name
+
+        votes = []
+        while len(votes) < 2:
+            for context in executions(0, 0):
+                with step_ids.inside(context):
+                    votes.append(set(await asyncio.gather(start(), start())))
+            if any(None in each for each in votes):
+                votes.clear()
+        assert votes[0] == votes[1]
+        assert len(votes[0]) == 2
 
 
 async def test_commands_inside_a_step_are_counted_together(nodes):

@@ -3,6 +3,7 @@
 #include "server/common/words.hpp"
 #include "server/documents/fields.hpp"
 #include "server/tools/tools.hpp"
+#include <starling/trace.hpp>
 #include <starling/vote.hpp>
 
 #include <utility>
@@ -75,7 +76,9 @@ void start_model_vote(ToolCall& call) {
                   .id = in.text("id"),
                   .agent = call.agent,
                   .trace = call.trace};
-    if (motion.id.empty()) motion.id = random_name();
+    const CallContext context = current_context();
+    // Inside a task step, the node replaces a provisional id.
+    if (motion.id.empty()) motion.id = (context.step.empty() ? "" : "auto:") + random_name();
     motion.rules.rule = in.text("rule");
     motion.rules.rounds = call.number("rounds");
     motion.rules.within = call.seconds("within_seconds");
@@ -87,9 +90,11 @@ void start_model_vote(ToolCall& call) {
                                           if (!closed) return answer.refuse(closed.error());
                                           answer.give(shown_model_decision(*closed));
                                       }));
-    call.answer.exchange().later(wait, [&node = call.node, answer = call.answer, id = motion.id] {
+    const auto show = [&node = call.node, answer = call.answer, id = motion.id, context] {
+        const TraceScope scope(context);
         show_started_vote(node, answer, id);
-    });
+    };
+    call.answer.exchange().later(wait, show);
 }
 
 void propose_as_model(ToolCall& call) {
