@@ -8,7 +8,7 @@ from . import step_ids
 from .runs import current_run
 
 _REDELIVERED = ("task ", "event ", "message ")  # prefixes of Run.id
-_of_program: dict[tuple[str, str], int] = {}
+_of_program: dict[str, int] = {}
 
 
 def source_in_handler(id: str) -> str | None:
@@ -27,6 +27,6 @@ def source_in_handler(id: str) -> str | None:
         delivery = os.environ.get("STARLING_EVENT_ID") or os.environ.get("STARLING_TASK_ID", "")
     if not delivery:
         return None
-    counts = _of_program if run is None else run.offers
-    counts[step, id] = counts.get((step, id), 0) + 1
-    return f"{delivery} #{counts[step, id]}"
+    counts = step_ids.offer_counts() if step else _of_program if run is None else run.offers
+    counts[id] = counts.get(id, 0) + 1
+    return f"{delivery} #{counts[id]}"

@@ -68,7 +68,7 @@ class Run:
     pins: set[object] = field(default_factory=set)  # what forbids a suspension, such as a lease
     thread: threading.Thread | None = None  # of a handler that is not a coroutine
     timer: asyncio.TimerHandle | None = None
-    offers: dict[tuple[str, str], int] = field(default_factory=dict)  # counts, by step and id
+    offers: dict[str, int] = field(default_factory=dict)  # counts outside steps, by id
 
     def stop(self, why: str) -> None:
         """Tells the code to stop. Only CLOSED also ends the wait for a thread."""

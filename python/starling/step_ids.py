@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import cached_property
+from functools import cached_property, partial
+from typing import Any
 from urllib.parse import quote
 from weakref import WeakValueDictionary
 
@@ -28,6 +30,13 @@ class _Execution:
             _current.reset(self._token)
         del self._token  # it refers to the context
 
+    def __reduce__(self) -> tuple[type, tuple[str]]:
+        return _Execution, (self.context,)  # for a pool of processes
+
+    @cached_property
+    def offers(self) -> dict[str, int]:
+        return {}
+
     @cached_property
     def updates(self) -> WeakValueDictionary[object, asyncio.Lock]:
         return WeakValueDictionary()
@@ -41,6 +50,19 @@ _current: ContextVar[_Execution] = ContextVar("starling_step_ids", default=_of_p
 def inside(context: str) -> _Execution:
     """The requests of the block belong to the step with this context, or to none if it is empty."""
     return _Execution(context)
+
+
+def bound(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Returns a function whose requests belong to the current step, wherever it is called."""
+    return partial(_call_in, _current.get(), function)
+
+
+def _call_in(step: _Execution, function: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+    token = _current.set(step)
+    try:
+        return function(*args, **options)
+    finally:
+        _current.reset(token)
 
 
 def is_inside() -> bool:
@@ -60,6 +82,11 @@ def header() -> str:
 def provisional() -> str | None:
     """A new provisional id, or None outside steps."""
     return f"auto:{os.urandom(16).hex()}" if is_inside() else None
+
+
+def offer_counts() -> dict[str, int]:
+    """How often the current step has offered each id."""
+    return _current.get().offers
 
 
 def update_lock(key: str) -> asyncio.Lock:

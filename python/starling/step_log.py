@@ -20,7 +20,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar, copy_context
 from typing import Any, TypeAlias
 
-from . import step_ids
+from . import step_ids, step_pools
 from .call_names import has_exact_names, position
 from .decoding import decoded
 from .delivery import Call, Link
@@ -333,6 +333,7 @@ class StepLog:
         if self.has_choices and self.link.epoch:  # a fake task has none
             context = f"{self.link.epoch};{choices.failures_of(call.name)};"
             context += choices.key_of(call.name)
+            step_pools.install()
         token = _enclosing.set((self, call, {}))
         call.is_in_function = True
         try:

@@ -2,9 +2,13 @@
 
 import asyncio
 import json
+import multiprocessing.pool
 import os
 import secrets
-from contextlib import suppress
+import threading
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import ExitStack, nullcontext, suppress
+from contextvars import Context
 from types import SimpleNamespace
 
 import pytest
@@ -157,6 +161,56 @@ async def test_a_repeated_step_gets_the_votes_that_its_tool_has_started(nodes, e
                 votes.clear()
         assert votes[0] == votes[1]
         assert len(votes[0]) == 2
+
+
+def add_one(address, key):
+    with starling.connect_sync(node=address, timeout=PATIENCE) as mesh:
+        mesh.add(key)
+
+
+def run_in(pool, *arguments):
+    if pool is None:
+        thread = threading.Thread(target=add_one, args=arguments)
+        thread.start()
+        thread.join()
+    elif isinstance(pool, multiprocessing.pool.Pool):
+        pool.starmap(func=add_one, iterable=[arguments])
+    else:
+        pool.submit(add_one, *arguments).result()
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+@pytest.mark.parametrize(
+    "make",
+    [
+        nullcontext,
+        lambda: ThreadPoolExecutor(1),
+        lambda: multiprocessing.pool.ThreadPool(1),
+        lambda: ProcessPoolExecutor(1, multiprocessing.get_context("fork")),
+        lambda: multiprocessing.get_context("fork").Pool(1),
+    ],
+    ids=["threads", "thread executor", "thread pool", "process executor", "process pool"],
+)
+def test_work_that_a_step_gives_to_a_thread_or_a_pool_belongs_to_that_step(nodes, make):
+    address, key, pools = nodes.address(1), secrets.token_hex(8), []
+
+    def book(task):
+        def enter():
+            if not pools:  # its workers begin inside the step, but also serve others
+                pools.append(stack.enter_context(make()))
+            run_in(pools[0], address, f"{key}/inside")
+            other = threading.Thread(target=Context().run, args=(run_in, pools[0], address, key))
+            other.start()
+            other.join()
+            if task.attempt == 1:
+                raise ConnectionError
+
+        task.step("enter", enter)
+
+    with ExitStack() as stack, starling.connect_sync(node=address, timeout=PATIENCE) as mesh:
+        mesh.skill(key)(book)
+        mesh.offer(key, backoff_min_ms=1, backoff_max_ms=1)
+        assert (mesh.get(f"{key}/inside").value, mesh.get(key).value) == (1, 2)
 
 
 async def test_commands_inside_a_step_are_counted_together(nodes):
