@@ -35,6 +35,7 @@ class Choices:
         self.has_replayed = False
         self.has_read_saved = False
         self.all: list[Document] = []  # of all runs, oldest first
+        self.defaults: dict[str, list[Document]] = {}  # their parts, by call (stable_values.py)
         self._task: str = assignment.get("id", "")
         self._suffix: str = said("key_suffix", "")
         self._keys: dict[str, str] = {}
@@ -140,7 +141,9 @@ class Choices:
     def _add(self, choice: Document) -> None:
         how, name = choice["how"], choice["name"]
         self._latest[how, name] = choice
-        if how in _ENDS:
+        if how == "got" and isinstance(part := choice.get("value"), dict) and "defaults" in part:
+            self.defaults.setdefault(name, []).append(part)  # it follows the call's own `got`
+        elif how in _ENDS:
             self._tries.setdefault(name, []).append(len(self.all))
         elif how == "began":
             self._last_began = len(self.all)

@@ -22,9 +22,13 @@ from .handlers import carrier_of, is_async, name_of, parameters_of, task_places
 from .local_node import log
 from .scopes import evaluated
 from .shapes import Shape
+from .stable_values import Defaults, Stable
+from .step_log import StepLog
 
 Kind: TypeAlias = Literal["task", "event", "message", "vote"]
-_Step: TypeAlias = Callable[[Any], Any]  # makes one argument of the handler
+_Step: TypeAlias = Callable[[Shape, Any], Any]  # makes one argument of the handler
+
+DEFAULTS_STEP = "starling/defaults-{}"  # numbered, because a deploy may add fields
 
 
 class Undecodable(Reject):
@@ -41,19 +45,49 @@ def decoding(handler: Callable[..., Any], kind: Kind, validate: bool = False) ->
     if not any(steps):
         return handler
 
-    def prepared(arguments: tuple[Any, ...]) -> list[Any]:
-        try:
-            return [f(each) if f else each for f, each in zip(steps, arguments, strict=False)]
-        except ValueMismatch as mismatch:
-            raise Undecodable(mismatch.message) from mismatch
-
     async def call_async(*arguments: Any) -> Any:
-        return await handler(*prepared(arguments))
+        values, record = _prepared(steps, arguments)
+        if record is not None:
+            await record()
+        return await handler(*values)
 
     def call(*arguments: Any) -> Any:
-        return handler(*prepared(arguments))
+        values, record = _prepared(steps, arguments)
+        if record is not None:
+            record()
+        return handler(*values)
 
     return functools.wraps(handler, updated=())(call_async if is_async(handler) else call)
+
+
+def _prepared(
+    steps: list[tuple[_Step, Shape] | None], arguments: tuple[Any, ...]
+) -> tuple[list[Any], Callable[[], Any] | None]:
+    """The handler's arguments, and perhaps the step that records the defaults of a payload."""
+    task = next((x for x in arguments if isinstance(getattr(x, "_log", None), StepLog)), None)
+    name, earlier = _recorded_defaults(task._log) if task else ("", [])
+    values, new = list(arguments[: len(steps)]), list[Any]()
+    for index, step in enumerate(steps[: len(values)]):
+        if step is not None:
+            stable = Stable(step[1], earlier + new) if task else None
+            try:
+                values[index] = step[0](stable or step[1], values[index])
+            except ValueMismatch as mismatch:
+                raise Undecodable(mismatch.message) from mismatch
+            new += stable.new if stable else ()
+    if task and new and task._log.has_choices:
+        return values, functools.partial(task.step, name, lambda: new)
+    return values, None
+
+
+def _recorded_defaults(steps: StepLog) -> tuple[str, Defaults]:
+    """Also returns a free name. These steps are read, because a replay would count as progress."""
+    names: list[str] = []
+    while (name := DEFAULTS_STEP.format(len(names) + 1)) in steps.recorded:
+        names.append(name)
+    if names and len(names) == len(steps.recorded):  # for the handler, the log is empty
+        steps.choices.has_replayed = True
+    return name, [default for each in names for default in steps.recorded[each]["value"]]
 
 
 def decoding_bid(bid: Any, handler: Callable[..., Any], validate: bool) -> Any:
@@ -127,7 +161,9 @@ def _payload_shapes(handler: Callable[..., Any], validate: bool) -> list[Shape]:
     return [shape for _, _, shape in _inputs_of(handler, "task", validate) if shape is not None]
 
 
-def _steps_of(handler: Callable[..., Any], kind: Kind, validate: bool) -> list[_Step | None]:
+def _steps_of(
+    handler: Callable[..., Any], kind: Kind, validate: bool
+) -> list[tuple[_Step, Shape] | None]:
     inputs = _inputs_of(handler, kind, validate)
     if validate and not any(shape for _, _, shape in inputs):
         example = "data: Order" if kind == "task" else f"{kind}: {kind.title()}[Order]"
@@ -137,7 +173,7 @@ def _steps_of(handler: Callable[..., Any], kind: Kind, validate: bool) -> list[_
         )
     name = "payload" if kind == "task" else "data"
     return [
-        functools.partial(_in_carrier if is_carrier else _bare, shape, name, parameter)
+        (functools.partial(_in_carrier if is_carrier else _bare, name, parameter), shape)
         if shape
         else None
         for parameter, is_carrier, shape in inputs
@@ -194,7 +230,7 @@ def _carried(annotation: Any, handler: Callable[..., Any], kind: Kind) -> Any:
     return inspect.Parameter.empty
 
 
-def _bare(shape: Shape, name: str, parameter: inspect.Parameter, data: Any) -> Any:
+def _bare(name: str, parameter: inspect.Parameter, shape: Shape, data: Any) -> Any:
     try:
         return decoded(shape, data, name)
     except ValueMismatch:
@@ -203,7 +239,7 @@ def _bare(shape: Shape, name: str, parameter: inspect.Parameter, data: Any) -> A
         raise
 
 
-def _in_carrier(shape: Shape, name: str, _parameter: inspect.Parameter, given: Any) -> Any:
+def _in_carrier(name: str, _parameter: inspect.Parameter, shape: Shape, given: Any) -> Any:
     for each in given if isinstance(given, list) else [given]:
         each.data = decoded(shape, each.data, name)
     return given

@@ -8,10 +8,11 @@ missing optional field, and unknown fields. It never converts between strings, n
 from __future__ import annotations
 
 import json
+import operator
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields, is_dataclass
 from functools import partial
 from typing import Any, TypeAlias
 
@@ -91,6 +92,12 @@ def _part(shape: Shape, value: Any, step: str | int, memo: Memo) -> Any:
         return shape.decode(value, memo)
     except Mismatch as mismatch:
         raise mismatch.under(step) from mismatch.__cause__
+
+
+def _if_changed(value: Any, parts: Iterable[Any], wholes: list[Any] | dict[Any, Any]) -> Any:
+    """For whole(): the container with the recorded parts, unless all of them are as they were."""
+    new = wholes.values() if isinstance(wholes, dict) else wholes
+    return value if all(map(operator.is_, parts, new)) else plain(wholes)
 
 
 @dataclass(eq=False)
@@ -185,7 +192,8 @@ class Items(Shape):
             raise Mismatch(str(error)) from None
 
     def whole(self, value: Any) -> Any:
-        return list(map(self.item.whole, value)) if isinstance(value, list) else value
+        is_list = isinstance(value, list | tuple)
+        return _if_changed(value, value, list(map(self.item.whole, value))) if is_list else value
 
     def schema(self, definitions: Definitions) -> Schema:
         return {"type": "array", "items": self.item.schema(definitions)}
@@ -204,6 +212,11 @@ class Row(Shape):
         if type(value) is not list or not self._least <= len(value) <= len(self._items):
             raise self.mismatch(value)
         return self._build([_part(self._items[i], each, i, memo) for i, each in enumerate(value)])
+
+    def whole(self, value: Any) -> Any:
+        if not isinstance(value, list | tuple) or len(value) > len(self._items):
+            return value
+        return _if_changed(value, value, [self._items[i].whole(x) for i, x in enumerate(value)])
 
     def schema(self, definitions: Definitions) -> Schema:
         items = [each.schema(definitions) for each in self._items]
@@ -224,6 +237,11 @@ class Map(Shape):
         return self.build(
             {self._key(key): _part(self.item, each, key, memo) for key, each in value.items()}
         )
+
+    def whole(self, value: Any) -> Any:
+        if not isinstance(value, dict):
+            return value
+        return _if_changed(value, value.values(), {k: self.item.whole(x) for k, x in value.items()})
 
     def _key(self, key: str) -> Any:
         try:
@@ -311,6 +329,16 @@ class Fields(Shape):
             return self.build(found, value)
         except (ValueError, TypeError, AssertionError) as error:  # from __post_init__
             raise Mismatch(f"{self.title} refused it: {error}") from error
+
+    def whole(self, value: Any) -> Any:
+        parts = value
+        if is_dataclass(type(value)):
+            parts = {each.name: getattr(value, each.name) for each in fields(value)}
+        if not isinstance(parts, dict):
+            return value
+        known = self.fields
+        wholes = {k: known[k].shape.whole(x) if k in known else x for k, x in parts.items()}
+        return _if_changed(value, parts.values(), wholes)
 
     def fit(self, value: Any) -> int:
         """Prefers the class that knows most of the fields, and then the one that lacks fewest."""

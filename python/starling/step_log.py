@@ -22,7 +22,7 @@ from typing import Any, TypeAlias
 
 from . import step_ids, step_pools
 from .call_names import has_exact_names, position
-from .decoding import decoded
+from .decoding import decoded, shape_of
 from .delivery import Call, Link
 from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
@@ -34,6 +34,7 @@ from .named_errors import (
 )
 from .records import Document
 from .shapes import Shape
+from .stable_values import Stable, defaults_in, parts_of
 from .step_values import as_replayed, awaited, check_name
 from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
@@ -102,11 +103,18 @@ class StepLog:
 
     # ---- calls
 
+    def shape_of(self, name: str, returns: Any) -> Stable | None:
+        """The shape that decodes the result of a call. Pass it on to step() or wait()."""
+        if returns is None:
+            return None
+        parts = self.choices.defaults.get(name, ()) if isinstance(name, str) else ()
+        return Stable(shape_of(returns), defaults_in(parts))
+
     async def step(
         self,
         name: str,
         function: Callable[[], Any],
-        shape: Shape | None,
+        shape: Stable | None,
         *,
         retries: bool = False,
         in_thread: bool = False,
@@ -127,11 +135,16 @@ class StepLog:
             await self._abandon(call, error)
             raise
         return self._take(
-            call, lambda step: _typed(name, step.get("value"), shape) if typed is None else typed
+            call, lambda x: _typed(name, x.get("value"), shape) if typed is None else typed, shape
         )
 
     async def wait(
-        self, name: str, kind: str, fields: Document, read: Callable[[Document], Any] | None = None
+        self,
+        name: str,
+        kind: str,
+        fields: Document,
+        read: Callable[[Document], Any] | None = None,
+        shape: Stable | None = None,
     ) -> Any:
         """Returns the step of the wait, or `read` of it. If that raises, the wait has failed."""
         call = await self._admit(name, kind)
@@ -145,7 +158,7 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        return self._take(call, read or (lambda step: step))
+        return self._take(call, read or (lambda step: step), shape)
 
     async def save(self, state: Any) -> None:
         value = as_replayed("state", state)
@@ -374,7 +387,7 @@ class StepLog:
             self._delivery.running[work] = None
             self._delivery.spawn(store()).add_done_callback(forget)
 
-    def _take(self, call: Call, read: Callable[[Document], Any]) -> Any:
+    def _take(self, call: Call, read: Callable[[Document], Any], shape: Stable | None) -> Any:
         """Gives the handler the outcome."""
         name, step, delivery = call.name, call.outcome, self._delivery
         delivery.remove(call)
@@ -399,6 +412,8 @@ class StepLog:
             self.note("got", name, concurrent=True)
         elif call.choice is None:
             self.note("got", name)
+        for part in parts_of(shape.new) if shape and shape.new else ():
+            self.note("got", name, concurrent=True, value=part)  # that makes it urgent
         return result
 
     def _fail(self, call: Call, error: Exception, is_raised: bool = True) -> None:

@@ -13,7 +13,6 @@ import math
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from .decoding import shape_of
 from .delivery import STEPS_LOOK
 from .errors import Invalid
 from .failures import Failure, StepFailed
@@ -49,7 +48,7 @@ def run_step(
     in_thread: bool = False,
 ) -> Coroutine[Any, Any, Any]:
     """Checks the options of Task.step, and returns the coroutine of the step."""
-    shape = None if returns is None else shape_of(returns)
+    shape = log.shape_of(name, returns)
     if run_limit is not None:
         _check_seconds("run_limit", run_limit, 0.001)
     if attempts is not None:

@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Generic, Literal, TypedDict, Unpack
 from urllib.parse import quote
 
 from .bids import Bid
-from .decoding import decoded, shape_of
+from .decoding import decoded
 from .encoding import sorting_sets
 from .errors import Invalid
 from .events import Event, moment
@@ -231,7 +231,7 @@ class Task(Generic[T]):
                 f"the wait {name!r} has an empty subject",
                 "pass the subject of the event, or subject=None for any subject",
             )
-        shape = None if returns is None else shape_of(returns)
+        shape = self._log.shape_of(name, returns)
         fields = given(
             types=[type] if isinstance(type, str) else list(type),
             subject=subject,
@@ -239,7 +239,7 @@ class Task(Generic[T]):
             since_ms=None if since is None else moment(since),
         )
         event: Event[R] | None
-        event = await self._log.wait(name, "event", fields, lambda step: _event_of(step, shape))
+        event = await self._log.wait(name, "event", fields, lambda x: _event_of(x, shape), shape)
         return event
 
     async def ask_human(
@@ -263,7 +263,7 @@ class Task(Generic[T]):
         Returns:
             The answer. Its `state` is "answered", "expired" or "withdrawn".
         """
-        shape = None if returns is None else shape_of(returns)
+        shape = self._log.shape_of(name, returns)
         for unknown in sorted(more.keys() - QuestionOptions.__annotations__.keys()):
             raise TypeError(f"task.ask_human() got an unexpected keyword argument {unknown!r}")
         cited = more.get("keys", ()), more.get("votes", ())
@@ -272,7 +272,7 @@ class Task(Generic[T]):
         fields |= given(within_ms=within_ms, to=more.get("to"), details=more.get("details"))
         asked = {"question": fields | {"agent": self._log.agent}}
         answer: HumanAnswer[R]
-        answer = await self._log.wait(name, "human", asked, lambda step: _answer_of(step, shape))
+        answer = await self._log.wait(name, "human", asked, lambda x: _answer_of(x, shape), shape)
         return answer
 
     def lock(self, name: str, key: str, *, within: float | None = None) -> Block[None]:
@@ -368,19 +368,19 @@ class Task(Generic[T]):
         """
         if not isinstance(skill, str):
             raise not_a_string("skill", skill)
-        shape = None if returns is None else shape_of(returns)
         with sorting_sets(self._log.has_exact_names):
             payload, trace = as_replayed("payload", data), current_trace()
         fields = {"skill": skill, "payload": payload, **subtask_fields(options)}
         fields |= given(agent=self._log.agent or None, trace=trace and trace.id)
         if name is None:
             name = self._log.name_of_call(skill, payload)
+        shape = self._log.shape_of(name, returns)
 
         def read(step: Document) -> Any:
             ended = TaskInfo.of({**step["details"], "skill": skill, "result": step.get("value")})
             return result_of(ended, shape)
 
-        result: R = await self._log.wait(name, "subtask", {"task": fields}, read)
+        result: R = await self._log.wait(name, "subtask", {"task": fields}, read, shape)
         return result
 
 
