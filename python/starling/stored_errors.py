@@ -1,17 +1,19 @@
 """An exception as a stored value, from which a later run makes an equal one.
 
 The copy has the class, text, arguments and storable attributes of the original, two levels deep.
+The copy of an attached object borrows the methods and properties of its class.
 Only loaded classes are used: nothing is imported or unpickled. Neither direction raises.
 """
 
 from __future__ import annotations
 
 import functools
+import inspect
 import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from types import MemberDescriptorType, SimpleNamespace
+from types import FunctionType, MemberDescriptorType, SimpleNamespace
 from typing import Any
 
 from .decoding import decoded, shape_of
@@ -19,6 +21,7 @@ from .encoding import is_typed
 from .errors import Error, timeout_of
 from .records import Document
 from .runs import reason_of
+from .sorted_sets import SortedFrozenSet, SortedSet
 from .values import from_json, to_json
 
 TEXT_BYTES = 4096
@@ -119,6 +122,8 @@ def _packed(value: Any, levels: int, room: int) -> Any:
         raise ValueError("too large")
     if kind in _PLAIN:
         return value
+    if kind in (SortedSet, SortedFrozenSet):
+        kind = kind.__mro__[1]
     if kind is dict or kind in _COLLECTIONS.values():
         if len(value) > room:
             raise ValueError("too large")
@@ -132,12 +137,21 @@ def _packed(value: Any, levels: int, room: int) -> Any:
         raise TypeError("not storable")
     if isinstance(value, Exception):
         return ["error", _parts_of(value, levels - 1, room), reason_of(value)]
-    public = {name: each for name, each in _attributes_of(value).items() if name[:1] != "_"}
-    if "request" in kind.__name__.lower():  # any of its headers may be a credential
-        public.pop("headers", None)
-    if not public:  # an empty stand-in would silently compare as unequal
+    fitting = _fitting(_kept_attributes(value), levels - 1, room)
+    return ["object" if value else "false", fitting, _name_of(kind)]
+
+
+def _kept_attributes(attached: object) -> dict[str, Any]:
+    attributes, title = _attributes_of(attached), type(attached).__name__.lower()
+    kept = {name: each for name, each in attributes.items() if name[:1] != "_"}
+    if "request" in title:  # any of its headers may be a credential
+        kept.pop("headers", None)
+    if not kept:  # an empty stand-in would silently compare as unequal
         raise TypeError("not storable")
-    return ["object" if value else "false", _fitting(public, levels - 1, room)]
+    if "response" in title:  # its methods read the body from a private attribute
+        private = [name for name in attributes if name[:1] == "_" and not _CREDENTIAL(name)]
+        kept |= {name: attributes[name] for name in private if type(attributes[name]) in _PLAIN}
+    return kept
 
 
 def _lineage(kind: type) -> list[str]:
@@ -151,11 +165,23 @@ def _name_of(kind: type) -> str:
 # ---- replaying
 
 
-class _FalseObject(SimpleNamespace):
-    """Replaces an object that was false, such as a failed response of `requests`."""
+@functools.lru_cache(maxsize=64)
+def _imitation(kind: type, is_true: bool) -> type:
+    """Replaces a class whose own instances would run a finalizer on their incomplete state."""
 
-    def __bool__(self) -> bool:
-        return False
+    def borrow(copy: object, name: str) -> Any:
+        member = inspect.getattr_static(kind, name)
+        if isinstance(member, FunctionType | property | classmethod | staticmethod):
+            return member.__get__(copy, kind)
+        if isinstance(member, functools.cached_property):
+            return member.func(copy)
+        if hasattr(type(member), "__get__"):  # a slot that was not stored
+            raise AttributeError(name)
+        return member
+
+    names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__, "__class__": kind}
+    members = {"__getattr__": borrow, "__bool__": lambda _: is_true, "_replayed": ""}
+    return type(kind.__name__, (SimpleNamespace,), names | members)
 
 
 def _error_from(parts: Document, text: str) -> Exception:
@@ -241,10 +267,9 @@ def _unpacked(packed: Any) -> Any:
             return dict(map(_unpacked, items))
         case ["headers", items]:
             return _Headers(items)
-        case ["object", attributes]:
-            return SimpleNamespace(**_unpacked_all(attributes))
-        case ["false", attributes]:
-            return _FalseObject(**_unpacked_all(attributes))
+        case ["object" | "false" as tag, attributes, *names]:
+            kinds = [kind for name in names for kind in _loaded(name, object)] or [SimpleNamespace]
+            return _imitation(kinds[0], tag == "object")(**_unpacked_all(attributes))
         case ["error", parts, text]:
             return _error_from(parts, text)
         case ["typed", name, plain]:

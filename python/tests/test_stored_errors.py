@@ -80,6 +80,42 @@ def test_http_headers_are_replayed_without_credentials():
         assert (each["Retry-After"], each.get("other"), len(each)) == ("3", None, 1)
 
 
+@pytest.mark.parametrize("library", ["httpx", "requests"])
+def test_an_attached_response_keeps_its_class_and_its_methods(library):
+    http, body = pytest.importorskip(library), b'{"code": "declined"}'
+    if library == "httpx":
+        response = http.Response(402, content=body, request=http.Request("GET", "http://shop/"))
+    else:
+        response = http.Response()
+        response.status_code, response._content = 402, body
+    response._api_key = "hidden"
+    with pytest.raises(Exception, match="402") as raised:
+        response.raise_for_status()
+    assert "hidden" not in str(stored_error(raised.value))
+    copy = replayed(raised.value).response
+    assert isinstance(copy, http.Response)
+    assert replayed(replayed(raised.value)).response.text == copy.text  # from an enclosing step
+    assert (copy.json(), copy.text, copy.content) == (response.json(), response.text, body)
+    assert (bool(copy), hasattr(copy, "absent")) == (bool(response), False)
+
+
+def test_a_copy_of_an_attached_object_runs_no_finalizer_and_has_no_private_attribute():
+    class Client:
+        def __init__(self):
+            self.host, self._password = "shop", "hidden"
+
+        def url(self):
+            return f"https://{self.host}"
+
+        def __del__(self):
+            finalized.append(self.host)
+
+    finalized, error = [], ApiError(response=Client())
+    assert "hidden" not in str(stored_error(error))
+    assert replayed(error).response.url() == "https://shop"
+    assert finalized == []
+
+
 def test_a_class_that_a_handler_defines_is_caught_in_each_of_its_runs():
     def define():
         class DeclinedError(KeyError):
