@@ -74,7 +74,7 @@ class LocalNode:
     def _bind(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop: asyncio.AbstractEventLoop = loop
         self._is_bound = True
-        self._idle: list[tuple[Connection, float]] = []  # with the time since when
+        self._idle: list[tuple[Connection, float]] = []  # each with the time of its last use
         self._line: deque[asyncio.Future[None]] = deque()  # for one of CONNECTIONS_MAX
         self._busy = 0
         self._connections: set[Connection] = set()
@@ -200,13 +200,11 @@ class LocalNode:
         self, request: bytes, safe: bool, waits: float, losses: list[ConnectionLost]
     ) -> Any:
         """Sends the request until it gets a response. Each lost response is added to `losses`."""
-        began = self._loop.time()
+        began = sent = self._loop.time()
         pause = FIRST_PAUSE
         while True:
-            sent = self._loop.time()
             try:
-                reply = await (self._exchange(request, waits) if waits else self._ask(request))
-                return document_in(reply)
+                return document_in(await self._exchange(request, waits, sent))
             except Broken as broken:
                 lost = self._lost(request)
                 error: Error = lost
@@ -222,7 +220,7 @@ class LocalNode:
             if self.is_closed or self._loop.time() - began + pause > self.timeout:
                 raise error
             await asyncio.sleep(pause)
-            pause = min(2 * pause, LAST_PAUSE)
+            sent, pause = self._loop.time(), min(2 * pause, LAST_PAUSE)
 
     def _lost(self, request: bytes) -> ConnectionLost:
         method, path = (word.decode() for word in request.split(b" ", 2)[:2])
@@ -233,8 +231,7 @@ class LocalNode:
             changed="unknown",
         )
 
-    async def _ask(self, request: bytes) -> Reply:
-        """One of CONNECTIONS_MAX connections carries the request."""
+    async def _await_turn(self) -> None:
         while self._busy >= CONNECTIONS_MAX:
             turn = self._loop.create_future()
             self._line.append(turn)
@@ -244,13 +241,6 @@ class LocalNode:
                 if turn.done() and not turn.cancelled():
                     self._next_in_line()
                 raise
-        self._busy += 1
-        try:
-            return await self._exchange(request, self.timeout)
-        finally:
-            self._busy -= 1
-            if self._line:
-                self._next_in_line()
 
     def _next_in_line(self) -> None:
         while self._line:
@@ -259,27 +249,35 @@ class LocalNode:
                 turn.set_result(None)
                 return
 
-    async def _exchange(self, request: bytes, seconds: float) -> Reply:
-        now = self._loop.time()
-        connection = self._free_connection(now)
-        if connection is None:
-            connection = await self._connect()
+    async def _exchange(self, request: bytes, waits: float, now: float) -> Reply:
+        """Unless the request `waits`, one of CONNECTIONS_MAX connections carries it."""
+        is_pooled, seconds, connection = not waits, waits or self.timeout, None
+        if is_pooled and self._busy >= CONNECTIONS_MAX:
+            await self._await_turn()
             now = self._loop.time()
-        connection.deadline = end = now + seconds + GRACE
-        if self._looks is None:
-            self._look_at_deadlines()
+        self._busy += is_pooled
         try:
+            if (connection := self._free_connection(now)) is None:
+                connection, now = await self._connect(), self._loop.time()
+            connection.deadline = now + seconds + GRACE
+            if self._looks is None and seconds < math.inf:
+                self._look_at_deadlines()
             reply = await connection.ask(request)
         except Broken:
-            if self._loop.time() >= end:
+            if connection is not None and self._loop.time() >= connection.deadline:
                 raise timed_out(self.address, seconds) from None
             raise
         except BaseException:
-            connection.close()  # its answer is still to come
+            if connection is not None:
+                connection.close()  # its answer is still to come
             raise
+        finally:
+            self._busy -= is_pooled
+            if is_pooled and self._line:
+                self._next_in_line()
         connection.deadline = math.inf
         if connection.is_open:
-            self._idle.append((connection, self._loop.time()))
+            self._idle.append((connection, now if is_pooled else self._loop.time()))
         return reply
 
     def _look_at_deadlines(self) -> None:

@@ -100,7 +100,7 @@ def _is_plain(items: Iterable[Any], levels: int) -> bool:
             item = item.values()
         elif kind is not list:
             return False
-        if levels == 0 or not _is_plain(item, levels - 1):
+        if levels == 0 or (item and not _is_plain(item, levels - 1)):
             return False
     return True
 

@@ -9,6 +9,7 @@ Nothing here knows what a request means. Both belong to one event loop.
 from __future__ import annotations
 
 import asyncio
+import functools
 import math
 import re
 from collections import deque
@@ -135,6 +136,13 @@ def document_in(reply: Reply) -> Any:
     raise error_of(status, document)
 
 
+@functools.lru_cache(maxsize=256)  # most responses of a node have one of a few heads
+def _parsed_head(head: bytes) -> tuple[int, int, bool]:
+    """The status, the length of the body, and whether the connection closes after it."""
+    length = _LENGTH.search(head + b"\r\n")
+    return int(head[9:12]), int(length[1]) if length else 0, bool(_CLOSES(head))
+
+
 def _needs_reconnection(remote: Remote | None, token: str, reply: Reply) -> bool:
     """Whether the token has been renewed, or a proxy has lost the node."""
     if remote is None:
@@ -154,7 +162,6 @@ class Connection(asyncio.Protocol):
 
     __slots__ = (
         "_answer",
-        "_begin",
         "_early",
         "_end",
         "_input",
@@ -172,8 +179,8 @@ class Connection(asyncio.Protocol):
         self._lost = lost
         self._transport: asyncio.Transport | None = None
         self._answer: asyncio.Future[Reply] | None = None
-        self._input = bytearray()
-        self._begin = self._end = 0  # of the body, once the head is there
+        self._input = bytearray()  # a response that arrives in several parts
+        self._end = 0  # the length that it has at least
         self._early: Reply | None = None  # a node with too many connections does not wait
         self.is_open = False
         self.remote: Remote | None = None
@@ -204,25 +211,26 @@ class Connection(asyncio.Protocol):
         self.is_open = True
 
     def data_received(self, data: bytes) -> None:
-        self._input += data
-        if self._end == 0:
-            head = self._input.find(b"\r\n\r\n")
-            if head < 0:
+        if self._input:
+            self._input += data
+            if len(self._input) < self._end:
                 return
-            length = _LENGTH.search(self._input, 0, head + 2)
-            self._begin = head + 4
-            self._end = self._begin + (int(length[1]) if length else 0)
-        if len(self._input) < self._end:
+            data = bytes(self._input)
+            self._input.clear()
+        head, found, body = data.partition(b"\r\n\r\n")
+        status, length, closes = _parsed_head(head) if found else (0, 1, False)
+        if len(body) < length:
+            self._input += data
+            self._end = len(data) - len(body) + length
             return
-        reply = int(self._input[9:12]), bytes(self._input[self._begin : self._end])
-        if self.remote is not None and _CLOSES(self._input, 0, self._begin):
-            self.is_open = False
-            self.close()
-        self._input.clear()
-        self._end = 0
-        if _needs_reconnection(self.remote, self._token, reply):
-            self.close()
-            return
+        reply = status, body[:length]
+        if self.remote is not None:
+            is_lost = _needs_reconnection(self.remote, self._token, reply)
+            if closes or is_lost:
+                self.is_open = False
+                self.close()
+            if is_lost:
+                return
         answer, self._answer = self._answer, None
         if answer is None:
             self._early = reply

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from fake_node import DROP, HANG, fake_node
 
 import starling
+from starling.wire import Connection
 
 
 def drops_once(answer: Any) -> Any:
@@ -76,6 +79,34 @@ async def test_a_silent_node_is_an_error_in_time() -> None:
         with pytest.raises(TimeoutError):
             async with asyncio.timeout(0.01):
                 await mesh.get("a")
+
+
+async def test_only_a_request_with_a_deadline_makes_the_client_look_at_its_connections() -> None:
+    async with (
+        fake_node(lambda _, path, __: HANG if path == "/silent" else {}) as (_, where),
+        starling.connect(node=where) as mesh,
+    ):
+        node = mesh._node
+        while node._looks is not None:
+            await asyncio.sleep(0.01)
+        look = node._look_at_deadlines = Mock(wraps=node._look_at_deadlines)
+        await node.call("GET", "/quick", waits=math.inf)
+        assert not look.called
+        with pytest.raises(starling.TimedOut):
+            await node.call("GET", "/silent", waits=0.01)
+
+
+async def test_a_response_may_arrive_in_parts_of_any_size() -> None:
+    body = b"a\r\n\r\nb"
+    response = b"HTTP/1.1 201 X\r\ncontent-length: 6\r\n\r\n" + body
+    connection = Connection(asyncio.get_running_loop(), Mock())
+    connection.connection_made(Mock())
+    for size in range(1, len(response) + 1):
+        answer = connection.ask(b"")
+        for start in range(0, len(response), size):
+            assert not answer.done()
+            connection.data_received(response[start : start + size])
+        assert answer.result() == (201, body)
 
 
 async def test_an_error_of_a_newer_node_is_the_general_one() -> None:
