@@ -18,11 +18,11 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from contextvars import Context
 from functools import cached_property
-from typing import NoReturn, cast
+from typing import Any, NoReturn, cast
 
 from .choices import Choices
 from .clock import since_boot
@@ -72,6 +72,7 @@ class Attempt:
         stop: Callable[[Run, str], None],
     ) -> None:
         self.task: str = assignment["id"]
+        self.path = path_of("tasks", self.task)
         self.epoch: str = assignment["epoch"]  # names the attempt to the node
         self.suspend_after = SUSPEND_AFTER
         self.suspension: Document = {}  # the fields of the report, once the run is suspended
@@ -88,7 +89,7 @@ class Attempt:
         self._idle_since = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self._resumer: asyncio.Task[None] | None = None  # it waits for a slot
-        self._renewed = asyncio.Event()
+        self._renewed: asyncio.Event | None = None  # once the run has waited for an award
         self._warnings: set[str] = set()
         self._blocked: list[Call | None] = []  # for each wait for a lock, the step that it is in
         self._yielded = ""  # the epoch under which the permit is yielded
@@ -105,7 +106,8 @@ class Attempt:
     def renew(self, epoch: str) -> None:
         """The task was awarded again, and the run goes on."""
         self.epoch, self._confirmed = epoch, -math.inf
-        self._renewed.set()
+        if self._renewed is not None:
+            self._renewed.set()
         for call in list(self.delivery.listening.values()):
             self.forget(call)
             self.delivery.reopen(call)
@@ -118,7 +120,8 @@ class Attempt:
     def end(self) -> None:
         """The handler has ended or must stop. This cancels its waits."""
         self._is_over = True
-        self._renewed.set()
+        if self._renewed is not None:
+            self._renewed.set()
         self.delivery.end()
         if self._timer is not None:
             self._timer.cancel()
@@ -177,14 +180,13 @@ class Attempt:
             del self._awaits[job]
             job.cancel()
 
-    async def store(self, action: str, fields: Document) -> Document:
+    def store(self, action: str, fields: Document) -> Coroutine[Any, Any, Document]:
         if len(self.delivery.open) <= 1 and len(self.delivery.running) <= 1:
-            return await self._call(action, fields, has_choices=True)
-        async with self._calls:
-            return await self._call(action, fields, has_choices=True)
+            return self._call(action, fields, has_choices=True)
+        return self._store_in_turn(action, fields)
 
     async def progress(self, note: str) -> bool:
-        path = path_of("tasks", self.task, "progress")
+        path = f"{self.path}/progress"
         fields = {"note": note, "epoch": self.epoch}
         return bool((await self._node.call("POST", path, fields, safe=True)).get("counts"))
 
@@ -193,6 +195,10 @@ class Attempt:
     @cached_property
     def _calls(self) -> asyncio.Semaphore:
         return asyncio.Semaphore(CALLS_MAX)
+
+    async def _store_in_turn(self, action: str, fields: Document) -> Document:
+        async with self._calls:
+            return await self._call(action, fields, has_choices=True)
 
     async def _begin_groups(self, groups: list[list[Call]]) -> None:
         start = asyncio.create_task
@@ -236,7 +242,7 @@ class Attempt:
             choices, mark, has_more = (
                 self.choices.batch(has_result=action == "step") if has_choices else ({}, 0, False)
             )
-            path = path_of("tasks", self.task, "begin" if has_more else action)
+            path = f"{self.path}/{'begin' if has_more else action}"
             sent = {**({} if has_more else fields), **choices, "epoch": epoch}
             try:
                 report: Document = await self._node.call("POST", path, sent, safe=True, waits=waits)
@@ -253,7 +259,8 @@ class Attempt:
                 self._confirmed = -math.inf
                 await self._await_award()
                 continue
-            self.choices.acknowledge(mark)
+            if mark:
+                self.choices.acknowledge(mark)
             self.is_draining |= bool(report.get("suspend"))
             if not has_more:
                 if action in ("step", "save"):  # a quorum has checked the epoch
@@ -263,6 +270,7 @@ class Attempt:
 
     async def _await_award(self) -> None:
         """A stop notice or a new award usually ends this early."""
+        self._renewed = self._renewed or asyncio.Event()
         self._renewed.clear()
         with suppress(TimeoutError):
             async with time_limit(AWARD_WITHIN):
@@ -307,7 +315,7 @@ class Attempt:
                 return
             self._yielded, self._run.is_yielding = epoch, True
             try:
-                path = path_of("tasks", self.task, "yield")
+                path = f"{self.path}/yield"
                 fields = {"epoch": self.epoch, "yields": bool(epoch)}
                 with suppress(Error):  # an older node has no such route
                     await self._node.call("POST", path, fields, safe=True, waits=math.inf)

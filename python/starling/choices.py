@@ -65,14 +65,15 @@ class Choices:
         return self._failures.get(name, 0)
 
     def latest(self, how: str, name: str) -> Document | None:
+        """`how` is any kind but "got"."""
         return self._latest.get((how, name))
 
     # ---- replaying
 
     def next_try(self, name: str) -> int | None:
         """The index of the choice that the next call of this name replays."""
-        tries = self._tries.get(name, ())
-        while (passed := self._passed.get(name, 0)) < len(tries):
+        tries = self._tries.get(name)
+        while tries and (passed := self._passed.get(name, 0)) < len(tries):
             choice = self.all[tries[passed]]
             # A loop that resumes from the saved value has already gone past that failure.
             if not (self.has_read_saved and choice.get("before_save")):
@@ -140,8 +141,9 @@ class Choices:
 
     def _add(self, choice: Document) -> None:
         how, name = choice["how"], choice["name"]
-        self._latest[how, name] = choice
-        if how == "got" and isinstance(part := choice.get("value"), dict) and "defaults" in part:
+        if how != "got":
+            self._latest[how, name] = choice
+        if how == "got" and "value" in choice and _has_defaults(part := choice["value"]):
             self.defaults.setdefault(name, []).append(part)  # it follows the call's own `got`
         elif how in _ENDS:
             self._tries.setdefault(name, []).append(len(self.all))
@@ -205,6 +207,10 @@ class Choices:
                 return False
         self._sent = self._acknowledged = sum(n < replay.get("next_choice", 0) for n in own)
         return True
+
+
+def _has_defaults(value: object) -> bool:
+    return isinstance(value, dict) and "defaults" in value
 
 
 def _is_failure(choice: Document) -> bool:

@@ -46,6 +46,7 @@ class Call:
     kind: str
     since: float  # monotonic
     inside: Call | None  # the step whose function made it
+    task: asyncio.Task[Any] | None = None  # that awaits it
     choice: Document | None = None  # the one that it replays
     outcome: Document | Exception | None = None
     future: asyncio.Future[None] | None = None
@@ -165,13 +166,13 @@ class Delivery:
         self.dormant.add(call)
         call.timer = asyncio.get_running_loop().call_later(seconds + PATIENCE, revive)
 
-    async def begin(self, call: Call) -> None:
-        """Returns when the call has an outcome, or when the function of a step may start."""
-        if call.kind == "step" and self._needs_no_request() and self._is_alone():
+    def begin(self, call: Call) -> bool:
+        """Returns whether the function of a step may start at once. Otherwise, park() the call."""
+        if call.kind == "step" and self._needs_no_request() and self._is_alone(call):
             self._note_began(call)
-        else:
-            self.fresh[call.name] = call
-            await self.park(call)
+            return True
+        self.fresh[call.name] = call
+        return False
 
     def returned(self, call: Call) -> None:
         """The function has ended. Later outcomes wait until its result is stored."""
@@ -190,14 +191,14 @@ class Delivery:
                 return
             await asyncio.sleep(STEPS_LOOK)
 
-    async def take_turn(self, call: Call) -> None:
-        """Returns when the handler may get the outcome of a call that has one."""
-        if self._is_alone():
+    def take_turn(self, call: Call) -> bool:
+        """Returns whether the handler may get the outcome at once. Otherwise, park() the call."""
+        if is_alone := self._is_alone(call):
             self._is_after_wait = call.kind != "step"
-        else:
-            await self.park(call)
+        return is_alone
 
     async def park(self, call: Call) -> None:
+        """Returns when the call is delivered, or when the function of a step may start."""
         if self.is_over:
             raise asyncio.CancelledError
         call.future = asyncio.get_running_loop().create_future()
@@ -206,7 +207,7 @@ class Delivery:
 
     def remove(self, call: Call) -> bool:
         """Returns whether the call was open."""
-        if not self.is_open(call):
+        if self.open.get(call.name) is not call:
             return False
         del self.open[call.name]
         self.fresh.pop(call.name, None)
@@ -218,7 +219,7 @@ class Delivery:
         if self.open:
             self.poke()
         else:
-            self._replays, self._steps, self._waits = [], [], []
+            del self._replays[:], self._steps[:], self._waits[:]
         return True
 
     @contextmanager
@@ -272,6 +273,8 @@ class Delivery:
     def end(self) -> None:
         """Cancels every call that waits for its turn."""
         self.is_over = True
+        if not (self.open or self.left or self._jobs):
+            return
         for call in (*self.open.values(), *self.left):
             if call.future is not None:
                 call.future.cancel()
@@ -332,14 +335,14 @@ class Delivery:
                 return turns >= SETTLE_MAX
         return True
 
-    def _is_alone(self) -> bool:
+    def _is_alone(self, call: Call) -> bool:
         """Whether the handler itself awaits its only call, so that it has settled already."""
         run = self.run
         return (
             len(self.open) == 1
             and run is not None
             and not (self._blocks or run.is_lent or run.stopped)
-            and asyncio.current_task() is run.job
+            and call.task is run.job
             and (not run.has_tasks or self._has_settled(0))
         )
 

@@ -100,6 +100,8 @@ def arguments_of(handler: Callable[..., Any]) -> Arguments:
     wanted = task_places(handler)
     if wanted == [False]:
         return lambda data, task: (data,)
+    if wanted == [False, True]:
+        return lambda data, task: (data, task)
     return lambda data, task: tuple(task if is_task else data for is_task in wanted)
 
 

@@ -199,7 +199,7 @@ class Serving:
 
     async def _execute(self, run: Run, arguments: tuple[Any, ...]) -> Outcome:
         """Calls the handler as soon as the run has a slot (I1, I2)."""
-        current_run.set(run)
+        token = current_run.set(run)
         handler, is_coroutine = self._handler, self._is_async  # adopt() may change them meanwhile
         run.is_cancellable = True
         try:
@@ -232,6 +232,7 @@ class Serving:
                 self._lending.release(run)
             if run.timer is not None:
                 run.timer.cancel()
+        current_run.reset(token)  # the job's context would keep the run in a cycle
         if run.job is not None and run.job.cancelling():
             with suppress(asyncio.CancelledError):  # one may be pending; it must not hit the report
                 await asyncio.sleep(0)

@@ -37,7 +37,7 @@ from .slots import Slots
 from .step_log import StepLog
 from .task import Task
 from .tracing import handle
-from .wire import path_of, query_of
+from .wire import query_of
 
 DESCRIPTION_MAX = 1024  # bytes; nodes refuse a longer one
 REMEMBERED_MAX = 256  # results that came too late, in case their tasks come again
@@ -273,7 +273,7 @@ class Skill(Serving):
             if not has_more:
                 return fields
             with suppress(Invalid):  # the report matters more than the choices
-                await self._post(path_of("tasks", attempt.task, "begin"), fields | {"epoch": epoch})
+                await self._post(f"{attempt.path}/begin", fields | {"epoch": epoch})
             if epoch == attempt.epoch:
                 choices.acknowledge(mark)
         return {}
@@ -288,7 +288,7 @@ class Skill(Serving):
             choices = await self._last_choices(run, action)
             epoch = fields["epoch"] = attempt.epoch
             try:
-                counts = await self._post(path_of("tasks", task.id, action), fields | choices)
+                counts = await self._post(f"{attempt.path}/{action}", fields | choices)
             except FinishUnknown:
                 return False  # the node keeps the result and goes on offering it
             except PASSING:

@@ -9,8 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable
-from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, Token
 from functools import cached_property, partial
 from typing import Any
 from urllib.parse import quote
@@ -26,8 +25,7 @@ class _Execution:
 
     def __exit__(self, *_: object) -> None:
         self.context = ""  # for tasks that the block has left running
-        with suppress(ValueError):  # the garbage collector closes coroutines in any context
-            _current.reset(self._token)
+        reset(self._token)
         del self._token  # it refers to the context
 
     def __reduce__(self) -> tuple[type, tuple[str]]:
@@ -50,6 +48,13 @@ _current: ContextVar[_Execution] = ContextVar("starling_step_ids", default=_of_p
 def inside(context: str) -> _Execution:
     """The requests of the block belong to the step with this context, or to none if it is empty."""
     return _Execution(context)
+
+
+def reset(token: Token[Any]) -> None:
+    try:
+        token.var.reset(token)
+    except ValueError:  # the garbage collector closes coroutines in any context
+        return
 
 
 def bound(function: Callable[..., Any]) -> Callable[..., Any]:

@@ -35,7 +35,7 @@ from .named_errors import (
 from .records import Document
 from .shapes import Shape
 from .stable_values import Stable, defaults_in, parts_of
-from .step_values import as_replayed, awaited, check_name
+from .step_values import as_replayed, check_name
 from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
 from .values import UNFIT, from_json, to_json
@@ -123,14 +123,16 @@ class StepLog:
         call = await self._admit(name, "step")
         call.retries, typed = retries, None
         try:
-            await self._open(call)
+            if not self._open(call):
+                await self._delivery.park(call)
             if call.outcome is None:
-                self._delivery.running[call] = None if in_thread else asyncio.current_task()
+                self._delivery.running[call] = None if in_thread else call.task
                 try:
                     typed = await self._execute(call, function, shape)
                 finally:
                     del self._delivery.running[call]
-                await self._delivery.take_turn(call)
+                if not self._delivery.take_turn(call):
+                    await self._delivery.park(call)
         except BaseException as error:
             await self._abandon(call, error)
             raise
@@ -154,7 +156,8 @@ class StepLog:
             call.fits = functools.partial(self._fits, read)
         self._opened.add(name)
         try:
-            await self._open(call)
+            if not self._open(call):
+                await self._delivery.park(call)
         except BaseException as error:
             await self._abandon(call, error)
             raise
@@ -162,7 +165,8 @@ class StepLog:
 
     async def save(self, state: Any) -> None:
         value = as_replayed("state", state)
-        await self._check()
+        await self.link.check()
+        self._refuse_if_ended()
         work = Call("", "save", 0.0, None)
         await self.link.resume()
         self._delivery.running[work] = asyncio.current_task()
@@ -246,8 +250,7 @@ class StepLog:
 
     # ---- the stages of a call
 
-    async def _check(self) -> None:
-        await self.link.check()
+    def _refuse_if_ended(self) -> None:
         if self._has_ended and (self._delivery.is_over or current_step() is None):
             raise TaskEnded(
                 f"the handler of task {self._task} has ended, so it has no further steps",
@@ -255,7 +258,8 @@ class StepLog:
             )
 
     async def _admit(self, name: str, kind: str) -> Call:
-        await self._check()
+        await self.link.check()
+        self._refuse_if_ended()
         check_name(name)
         inside = _enclosing.get()
         step = inside[1] if inside and inside[0] is self else None
@@ -274,15 +278,15 @@ class StepLog:
         else:
             self._used.add(name)
             self.choices.has_replayed |= name in self.choices.earlier
-            return Call(name, kind, time.monotonic(), step)
+            return Call(name, kind, time.monotonic(), step, asyncio.current_task())
         raise StepRepeated(
             f"{problem} {name!r}",
             'give each step and wait its own name, such as f"turn-{n}"',
             code="E529",
         )
 
-    async def _open(self, call: Call) -> None:
-        """Returns when the call is delivered, or when the function of a step may start."""
+    def _open(self, call: Call) -> bool:
+        """Returns whether the call is delivered, or the function of a step may start, at once."""
         delivery, step = self._delivery, self.recorded.get(call.name)
         delivery.add(call)
         if (index := self.choices.next_try(call.name)) is not None:
@@ -290,19 +294,19 @@ class StepLog:
             if choice["how"] == "gave_up":
                 call.choice, call.outcome = choice, step if call.kind == "step" else None
                 delivery.keep_pending(call, _pending_ms(choice) / 1000)
-                return await delivery.park(call)
+                return False
             error = choice.get("value")
             call.outcome = replayed_error(error) if choice["how"] == "failed" else step
             if call.outcome is not None:  # a requeue may have removed the result
                 call.choice, call.is_unfit = choice, isinstance(error, dict) and "unfit" in error
                 delivery.replay(call, index)
-                return await delivery.take_turn(call)
+                return delivery.take_turn(call)
         # Only the node knows whether the result of a wait belongs to an earlier try.
         if step is None or (call.kind != "step" and self.choices.was_tried(call.name)):
             self.recorded.pop(call.name, None)
-            return await delivery.begin(call)
+            return delivery.begin(call)
         delivery.ended(call, step)
-        return await delivery.park(call)
+        return False
 
     def _fits(self, read: Callable[[Document], Any], step: Document) -> bool:
         try:
@@ -352,11 +356,12 @@ class StepLog:
         try:
             with step_ids.inside(context):
                 value = function()
-                return await awaited(value) if hasattr(type(value), "__await__") else value
+                while hasattr(type(value), "__await__"):
+                    value = await value
+                return value
         finally:
             call.is_in_function = False
-            with suppress(ValueError):  # the garbage collector closes coroutines in any context
-                _enclosing.reset(token)
+            step_ids.reset(token)
 
     async def _store(self, fields: Document) -> Document:
         name = fields["name"]
@@ -408,7 +413,7 @@ class StepLog:
                 self._used.discard(name)
             self._fail(call, error)
             raise
-        if call.choice is None and len(delivery.open) > call.depth:
+        if call.choice is None and delivery.open and len(delivery.open) > call.depth:
             self.note("got", name, concurrent=True)
         elif call.choice is None:
             self.note("got", name)
@@ -465,8 +470,7 @@ def _setting(variable: ContextVar[Any], value: Any) -> Iterator[None]:
     try:
         yield
     finally:
-        with suppress(ValueError):
-            variable.reset(token)
+        step_ids.reset(token)
 
 
 def _pending_ms(gave_up: Document) -> int:

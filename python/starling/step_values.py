@@ -17,7 +17,8 @@ JSON_MAX = 6 * 16 * 1024 * 1024  # a node may close the connection instead of re
 def check_name(name: str, most: int = NAME_BYTES) -> None:
     if not isinstance(name, str):
         raise not_a_string("name of a step", name)
-    if not 0 < (size := len(name.encode(errors="replace"))) <= most:
+    size = len(name) if name.isascii() else len(name.encode(errors="replace"))
+    if not 0 < size <= most:
         raise StepMalformed(
             f"invalid step name {name!r:.60}: {size} bytes, expected 1 to {most}",
             "use a short name, such as turn-3",

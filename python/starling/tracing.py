@@ -248,7 +248,8 @@ def follow(delivery: Mapping[str, Any]) -> None:
 
     It is for tasks that the client owns. Code that runs in the user's context needs following().
     """
-    _current.set(None)
+    if _current.get() is not None:
+        _current.set(None)
     _Scope(_cause_of(delivery), is_span=True).drop_tokens()
 
 

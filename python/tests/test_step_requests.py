@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
 import math
+import weakref
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any
@@ -313,3 +315,19 @@ async def test_a_time_limit_in_cleanup_differs_from_a_cancellation(is_cancelled_
     job = asyncio.create_task(clean_up())
     with pytest.raises(asyncio.CancelledError if is_cancelled_again else TimeoutError):
         await job
+
+
+async def test_a_finished_run_is_freed_without_the_garbage_collector() -> None:
+    async def handler(task: Task[Any]) -> None:
+        jobs.add(asyncio.current_task())
+        await task.step("one", lambda: 1)
+
+    jobs: weakref.WeakSet[Any] = weakref.WeakSet()
+    gc.disable()
+    try:
+        async with working(handler) as worker:
+            worker.award("e1")
+            await worker.sends("finish")
+        assert not jobs
+    finally:
+        gc.enable()
