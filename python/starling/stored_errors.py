@@ -151,6 +151,8 @@ def _kept_attributes(attached: object) -> dict[str, Any]:
     if "response" in title:  # its methods read the body from a private attribute
         private = [name for name in attributes if name[:1] == "_" and not _CREDENTIAL(name)]
         kept |= {name: attributes[name] for name in private if type(attributes[name]) in _PLAIN}
+        if "_content" in kept:  # httpx decodes it again, and there may be room for only one
+            kept.pop("_text", None)
     return kept
 
 

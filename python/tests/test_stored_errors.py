@@ -82,13 +82,14 @@ def test_http_headers_are_replayed_without_credentials():
 
 @pytest.mark.parametrize("library", ["httpx", "requests"])
 def test_an_attached_response_keeps_its_class_and_its_methods(library):
-    http, body = pytest.importorskip(library), b'{"code": "declined"}'
+    http, body = pytest.importorskip(library), json.dumps({"why": "x" * 3000}).encode()
     if library == "httpx":
         response = http.Response(402, content=body, request=http.Request("GET", "http://shop/"))
     else:
         response = http.Response()
         response.status_code, response._content = 402, body
     response._api_key = "hidden"
+    assert response.text  # httpx then has the body twice
     with pytest.raises(Exception, match="402") as raised:
         response.raise_for_status()
     assert "hidden" not in str(stored_error(raised.value))
