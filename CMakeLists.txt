@@ -58,6 +58,8 @@ if(STARLING_BUILD_PROGRAMS OR STARLING_BUILD_TESTS)
   starling_console()
   starling_component(cli    cli         server sim)
   starling_optimize_less(starling_cli)
+  include(cmake/starling_preload.cmake)
+  starling_preload()
   if(STARLING_SANITIZE AND NOT STARLING_FUZZ)
     # Optimizing instrumented code takes longer than the tests of these two run.
     target_compile_options(starling_server PRIVATE -O0)

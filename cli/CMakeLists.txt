@@ -137,6 +137,11 @@ target_sources(starling_cli PRIVATE
   member_texts.cpp
   option_rules.cpp
   signals.cpp
+  sim_serve/commands.cpp
+  sim_serve/front.cpp
+  sim_serve/host_backend.cpp
+  sim_serve/served_mesh.cpp
+  sim_serve/story_page.cpp
   simulate/bench.cpp
   simulate/child.cpp
   simulate/guard.cpp

@@ -63,16 +63,17 @@ std::span<const Command> commands() {
               removal_commands(),    ssh_cluster_commands(), token_commands(),
               sim_run_commands(),    sim_sweep_commands(),   sim_shrink_commands(),
               sim_report_commands(), sim_replay_commands(),  sim_bench_commands(),
-              sim_scale_commands(),  new_agent_commands(),   acp_commands(),
-              mcp_commands(),        about_commands(),       policy_commands(),
-              contract_commands(),   act_commands(),         conflict_commands(),
-              claim_commands(),      limit_commands(),       help_commands(),
-              openapi_commands(),    event_commands(),       group_commands(),
-              mail_commands(),       wait_commands(),        backup_commands(),
-              transfer_commands(),   mark_commands(),        inbox_commands(),
-              doctor_commands(),     overview_commands(),    search_commands(),
-              cause_commands(),      schedule_commands(),    pause_commands(),
-              step_commands(),       owned_commands(),       upgrade_commands()}) {
+              sim_scale_commands(),  sim_serve_commands(),   new_agent_commands(),
+              acp_commands(),        mcp_commands(),         about_commands(),
+              policy_commands(),     contract_commands(),    act_commands(),
+              conflict_commands(),   claim_commands(),       limit_commands(),
+              help_commands(),       openapi_commands(),     event_commands(),
+              group_commands(),      mail_commands(),        wait_commands(),
+              backup_commands(),     transfer_commands(),    mark_commands(),
+              inbox_commands(),      doctor_commands(),      overview_commands(),
+              search_commands(),     cause_commands(),       schedule_commands(),
+              pause_commands(),      step_commands(),        owned_commands(),
+              upgrade_commands()}) {
             joined.insert(joined.end(), table.begin(), table.end());
         }
         return joined;

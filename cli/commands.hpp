@@ -70,6 +70,7 @@ namespace starling::cli {
 [[nodiscard]] std::span<const Command> sim_replay_commands();  // simulate/replay.cpp
 [[nodiscard]] std::span<const Command> sim_bench_commands();   // simulate/bench.cpp
 [[nodiscard]] std::span<const Command> sim_scale_commands();   // simulate/scale.cpp
+[[nodiscard]] std::span<const Command> sim_serve_commands();   // sim_serve/commands.cpp
 [[nodiscard]] std::span<const Command> new_agent_commands();   // cli/commands/new_agent.cpp
 [[nodiscard]] std::span<const Command> acp_commands();         // acp/command.cpp
 [[nodiscard]] std::span<const Command> about_commands();       // cli/commands/about.cpp

@@ -133,7 +133,7 @@ std::vector<OptionRule> common_rules() {
         {{"export"}, {"node", "timeout"}, OptionRule::excludes, {"backup"}},
         {{"id new", "id show", "mesh init", "restore", "journal check", "bench check", "new",
           "sim check", "sim replay", "sim diff", "sim shrink", "sim report", "sim bench",
-          "hook claude-code", "dev ls", "cluster secret"},
+          "sim serve", "sim library", "sim draw", "hook claude-code", "dev ls", "cluster secret"},
          {"node", "timeout"},
          OptionRule::unused,
          {},

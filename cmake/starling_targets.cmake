@@ -176,13 +176,8 @@ function(starling_program)
   set_target_properties(starling_program PROPERTIES
     OUTPUT_NAME starling INSTALL_RPATH "\$ORIGIN/${libraries_from_programs}")
   starling_compile(starling_program)
-  get_target_property(library_type starling TYPE)
-  if(library_type STREQUAL SHARED_LIBRARY)
-    # The shared library hides what the simulator is made of; the program brings its own.
-    starling_objects(optimized node journal)
-  else()
-    starling_objects(optimized runtime)
-  endif()
+  # A shared library hides what the simulator is made of, so the program brings its own objects.
+  starling_objects(optimized runtime)
   # The linker keeps the first copy of an inline function, so the fully optimized code comes first.
   target_link_libraries(starling_program PRIVATE
     ${optimized} starling_sim starling_server starling_cli starling)

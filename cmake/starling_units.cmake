@@ -76,4 +76,5 @@ starling_unit(server http http/ common/ sql/ documents/
 starling_unit(server rest COLD .)
 
 starling_unit(cli commands COLD commands/ causes/ inbox/ task_steps/ transfer/ help/ "[^/]+$")
+starling_unit(cli sim_serve COLD sim_serve/)
 starling_unit(cli rest COLD .)

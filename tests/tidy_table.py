@@ -17,12 +17,13 @@ MAY_INCLUDE = {                      # a folder sees itself and these
     "agents": {"base", "public", "calls", "node", "sim"} | CORES,
     "server": {"base", "public", "calls"},
     "cli": {"base", "public", "calls", "server", "sim"},
+    "sim_serve": {"base", "public", "calls", "node", "runtime", "server", "sim", "cli"},
     "examples": {"public"},
     "consumer": {"public"},
 }
 PLACES = {                           # longest first: where a path belongs
     "include/starling": "public", "starling": "public", "runtime": "runtime", "server": "server",
-    "node/calls": "calls", "sim/agents": "agents",
+    "node/calls": "calls", "sim/agents": "agents", "cli/sim_serve": "sim_serve",
     "tests/cluster": "cluster", "tests/consumer": "consumer",
     "base": "base", "crdt": "crdt", "gossip": "gossip", "quorum": "quorum", "auction": "auction",
     "node": "node", "journal": "journal", "sim": "sim", "cli": "cli", "tests": "tests",
@@ -53,7 +54,7 @@ README_FOLDERS = [
     "console", "journal", "sim", "sim/agents", "tests", "bench", "examples"]
 
 DETERMINISTIC = {"public", "base", "calls", "node", "sim", "agents"} | CORES
-LIBRARY = DETERMINISTIC | {"journal", "runtime", "server", "cli"}
+LIBRARY = DETERMINISTIC | {"journal", "runtime", "server", "cli", "sim_serve"}
 SHIPPED = LIBRARY | {"examples"}
 SIM_MAIN = {"sim/main.cpp"}
 SIM_DISK = {"sim/disk/platter_vfs.hpp", "sim/disk/platter_vfs.cpp"}   # SQLite on a simulated disk

@@ -19,6 +19,7 @@ using namespace std::chrono_literals;
 constexpr std::size_t request_read_bytes = 16 * 1024;
 constexpr auto silent_after = 200ms;  // a request follows its connection sooner than that
 constexpr auto accept_pause = 200ms;
+constexpr std::chrono::milliseconds sweep_every = 1s;  // for heartbeats and stalled connections
 
 Error http_error(ErrorCode code, std::string name, std::string message) {
     return Error{code, std::move(name), std::move(message), "", Changed::no};
@@ -182,11 +183,10 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
     std::vector<pollfd> fds = polled();
     const std::size_t own = fds.size();
     for (const Pollable* each : others) fds.push_back({each->fd(), each->events(), 0});
-    constexpr std::chrono::milliseconds sweep = 1s;
     const bool more = std::ranges::any_of(clients_, [](const auto& each) {
         return may_read(each.second) && !each.second.in_request && !each.second.input.empty();
     });
-    auto wait = more ? 0ms : clients_.empty() ? timeout : std::min(timeout, sweep);
+    auto wait = more ? 0ms : clients_.empty() ? timeout : std::min(timeout, sweep_every);
     if (fds.front().fd < 0) wait = std::min<std::chrono::milliseconds>(wait, accept_pause);
     if (::poll(fds.data(), fds.size(), static_cast<int>(until_due(wait).count())) > 0) {
         auto fd = fds.begin() + static_cast<std::ptrdiff_t>(doors_.size() + watched_.size());
@@ -206,6 +206,18 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
     send_heartbeats();
     drop_stalled();
     drop_gone();
+}
+
+std::optional<std::chrono::milliseconds> HttpServer::idle_for() const {
+    const bool has_work = std::ranges::any_of(clients_, [](const auto& each) {
+        const Client& client = each.second;
+        const bool waits = client.state == State::reading && !client.in_request;
+        return client.gone || (waits && may_read(client) && !client.input.empty());
+    });
+    std::vector<pollfd> fds = polled();
+    if (has_work || ::poll(fds.data(), fds.size(), 0) > 0) return 0ms;
+    if (clients_.empty() && due_.empty()) return std::nullopt;
+    return until_due(sweep_every);
 }
 
 void HttpServer::accept_all(const Door& door) {

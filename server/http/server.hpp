@@ -169,6 +169,10 @@ public:
     // Serves what is there, waiting up to `timeout` for something.  Looks after `others`, too.
     void turn(std::chrono::milliseconds timeout, const std::vector<Pollable*>& others = {});
 
+    // How long turn() has nothing to do unless a client or a watched descriptor acts; nothing if
+    // there is no such limit. For a caller on virtual time, which cannot let turn() wait.
+    [[nodiscard]] std::optional<std::chrono::milliseconds> idle_for() const;
+
     // Its Unix socket is not where it was made: somebody removed it.
     [[nodiscard]] bool is_lost() const;
 

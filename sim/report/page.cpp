@@ -136,7 +136,10 @@ std::string sheet_json(const Sheet& sheet) {
 }  // namespace
 
 std::string page_of(const ToldRun& run, const std::string& again) {
-    const Sheet sheet = sheet_of(run, again);
+    return page_of(sheet_of(run, again));
+}
+
+std::string page_of(const Sheet& sheet) {
     return fmt::format(
         "<!doctype html>\n"
         R"(<html lang="en"><head><meta charset="utf-8">)"

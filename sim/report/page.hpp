@@ -13,8 +13,12 @@
 
 namespace starling::sim {
 
+struct Sheet;
+
 // Made by CMake from console/src/styles.
 extern const std::string_view report_style;
+
+[[nodiscard]] std::string page_of(const Sheet& sheet);
 
 // `again` is the command that repeats the run.
 [[nodiscard]] std::string page_of(const ToldRun& run, const std::string& again);
