@@ -1,7 +1,8 @@
-"""Tools for testing agents. They need neither pytest nor a running mesh.
+"""Tools for testing agents. They need no running mesh, and only `simulate` needs pytest.
 
 `PrivateMesh` starts real nodes that nothing else can find, and injects faults. The pytest fixture
-`starling_mesh` provides one. The fakes and `call` run a handler without any node.
+`starling_mesh` provides one. The fakes and `call` run a handler without any node. `simulate`
+runs agents on a simulated mesh under many schedules of faults.
 """
 
 from .fakes import FakeBidRequest as FakeBidRequest
@@ -12,3 +13,7 @@ from .fakes import call as call
 from .fakes import call_sync as call_sync
 from .private_mesh import PrivateMesh as PrivateMesh
 from .running_agent import RunningAgent as RunningAgent
+from .simulation.api import Simulation as Simulation
+from .simulation.api import SimulationError as SimulationError
+from .simulation.api import SimulationFailed as SimulationFailed
+from .simulation.api import simulate as simulate

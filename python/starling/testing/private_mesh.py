@@ -45,7 +45,7 @@ exit "$code"
 """
 
 
-def _is_redirected(variable: str) -> bool:
+def is_redirected(variable: str) -> bool:
     return variable.startswith("STARLING_") and variable != "STARLING_PROGRAM"
 
 
@@ -72,7 +72,7 @@ class PrivateMesh:
             "XDG_RUNTIME_DIR": str(self.directory / "run"),
             "XDG_STATE_HOME": str(self.directory / "state"),
         }
-        inherited = {name: text for name, text in os.environ.items() if not _is_redirected(name)}
+        inherited = {name: text for name, text in os.environ.items() if not is_redirected(name)}
         self.environment: dict[str, str] = inherited | self._variables  # for subprocesses
         self._faults: list[tuple[str, ...]] = []  # the commands since the last heal()
         self._cleanup = ExitStack()
@@ -184,7 +184,7 @@ class PrivateMesh:
         It sets XDG_RUNTIME_DIR and XDG_STATE_HOME in `os.environ`, removes the STARLING_* variables
         other than STARLING_PROGRAM, and restores them all afterwards.
         """
-        names = [*filter(_is_redirected, os.environ), *self._variables]
+        names = [*filter(is_redirected, os.environ), *self._variables]
         before = {name: os.environ.pop(name) for name in names if name in os.environ}
         os.environ.update(self._variables)
         try:

@@ -1,0 +1,190 @@
+"""The public names: the decorator, the object that a test receives, and the two exceptions.
+
+It imports none of the machinery, because pytest loads it into every session.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import math
+import os
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from ...errors import Invalid
+
+if TYPE_CHECKING:
+    from .stage import Stage
+
+ALL_FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
+NODES_MIN, NODES_MAX = 3, 64  # with fewer, no fault of a node would spare a quorum
+MARK = "_starling_simulated"  # an attribute of a decorated test
+
+
+class SimulationFailed(AssertionError):
+    """A test passed its first run, and failed with a seed. The message tells the story."""
+
+
+class SimulationError(Exception):
+    """A test failed without faults, or did something that cannot be simulated."""
+
+
+@dataclass(frozen=True)
+class Settings:
+    seeds: int
+    nodes: int
+    faults: tuple[str, ...]
+    within: float
+    policy: Mapping[str, Any] | None
+
+
+@dataclass(frozen=True)
+class Test:
+    """A test function with its arguments from pytest."""
+
+    body: Callable[[Simulation], Any]
+    settings: Settings
+
+
+explore: Callable[[Test], None] | None = None  # the explorer sets it, in its own process
+
+
+def simulate(
+    *,
+    seeds: int = 100,
+    nodes: int = 3,
+    faults: Iterable[str] = ALL_FAULTS,
+    within: float = 600.0,
+    policy: Mapping[str, Any] | None = None,
+) -> Callable[[Callable[..., Any]], Callable[..., None]]:
+    """Makes a pytest test run on a simulated mesh: once without faults, then once for each seed.
+
+    The test is a coroutine function or a plain function. Its first parameter receives a
+    `Simulation`, and pytest supplies the others. `starling.connect()` in the test reaches node 1.
+
+    Args:
+        seeds: How many schedules of faults to try.
+        nodes: The size of the mesh, from 3 to 64.
+        faults: The kinds of faults: `kill` and `pause-agent` for agents, and `crash`, `pause`,
+            `partition` and `delay` for nodes. The default is all, and it may be empty.
+        within: After how many virtual seconds a run that has not ended fails.
+        policy: The mesh's policy, as for `mesh.apply_policy()`.
+
+    Raises:
+        Invalid: An argument is out of range, or the test has no parameter for the simulation.
+    """
+    kinds = (faults,) if isinstance(faults, str) else tuple(faults)
+    for kind in kinds:
+        if kind not in ALL_FAULTS:
+            raise Invalid(f"unknown fault {kind!r}", f"use {', '.join(ALL_FAULTS)}")
+    if type(seeds) is not int or seeds < 0:
+        raise Invalid(f"invalid seeds={seeds!r}", "use a whole number, 0 or more")
+    if type(nodes) is not int or not NODES_MIN <= nodes <= NODES_MAX:
+        raise Invalid(f"invalid nodes={nodes!r}", f"use {NODES_MIN} to {NODES_MAX}")
+    _check_seconds("within", within)
+    ordered = tuple(kind for kind in ALL_FAULTS if kind in kinds)
+    return functools.partial(_decorate, Settings(seeds, nodes, ordered, within, policy))
+
+
+def _decorate(settings: Settings, function: Callable[..., Any]) -> Callable[..., None]:
+    parameters = list(inspect.signature(function).parameters.values())
+    place = 1 if parameters and parameters[0].name == "self" else 0
+    if len(parameters) <= place:
+        raise Invalid(f"{function.__name__} has no parameter", "add the parameter sim")
+    del parameters[place]
+
+    @functools.wraps(function)
+    def simulated(*instance: Any, **fixtures: Any) -> None:
+        if explore is None:
+            raise SimulationError(
+                f"{function.__name__} needs pytest with Starling's plugin; "
+                "run: pytest -p starling.testing.plugin"
+            )
+        explore(Test(functools.partial(function, *instance, **fixtures), settings))
+
+    vars(simulated).update({"__signature__": inspect.Signature(parameters), MARK: True})
+    return simulated
+
+
+class Simulation:
+    """One run of a simulated test. `simulate` passes it to the test."""
+
+    def __init__(self, stage: Stage) -> None:
+        self._stage = stage
+
+    def start(self, target: str, *, node: int) -> None:
+        """Starts an agent in a process of its own, which faults can kill and pause.
+
+        If the agent raises, it restarts after a second. If it returns, it stays ended.
+
+        Args:
+            target: `"module:name"` of an `Agent`, a coroutine function or a function. The process
+                imports the module again, so it shares no variable with the test.
+            node: The number of the node that it connects to, from 1. Faults spare node 1.
+
+        Raises:
+            Invalid: The target has another form, or the node does not exist.
+        """
+        _check_target(target)
+        nodes = self._stage.settings.nodes
+        if type(node) is not int or not 1 <= node <= nodes:
+            raise Invalid(f"the mesh has no node {node!r}", f"use a number from 1 to {nodes}")
+        self._stage.start(target, node)
+
+    def fake(self, target: str, function: Callable[..., Any], *, takes: float = 0.1) -> None:
+        """Replaces a function in the agents that are started later.
+
+        Args:
+            target: `"module:name"` of a function or coroutine function.
+            function: A plain function that does not wait. It runs in the test, so its state
+                survives crashes, and a failed assertion in it fails the run. Its arguments,
+                results and other exceptions are pickled.
+            takes: A call takes 0.5 to 1.5 times this many seconds, and `function` runs near the
+                middle.
+
+        Raises:
+            Invalid: The target has another form, or `function` is not a plain function.
+        """
+        _check_target(target)
+        _check_seconds("takes", takes)
+        if not callable(function) or inspect.iscoroutinefunction(function):
+            raise Invalid(
+                f"the fake of {target} is not a plain function",
+                "define it with def, and pass its duration as takes=",
+            )
+        self._stage.fake(target, function, takes)
+
+    def recorded(self, target: str, path: str | os.PathLike[str]) -> None:
+        """Replaces a function with recorded results, in the agents that are started later.
+
+        `pytest --sim-record` calls the real function and writes the file. In other runs, a call
+        returns what was recorded for its arguments, after the recorded time. A call with other
+        arguments fails the run.
+
+        Args:
+            target: `"module:name"` of a function or coroutine function.
+            path: The file of the recording. It can contain pickles, so it must be trusted.
+
+        Raises:
+            Invalid: The target has another form.
+        """
+        _check_target(target)
+        self._stage.recorded(target, os.path.abspath(path))
+
+    async def settle(self, seconds: float = 30.0) -> None:
+        """Waits until the last fault of the run has ended, and then for `seconds` more."""
+        _check_seconds("seconds", seconds)
+        await self._stage.settle(seconds)
+
+
+def _check_target(target: str) -> None:
+    module, _, name = target.partition(":") if isinstance(target, str) else ("", "", "")
+    if not all(module.split(".")) or "/" in module or not name.isidentifier():
+        raise Invalid(f"invalid target {target!r}", 'write "module:name", such as "shop:agent"')
+
+
+def _check_seconds(name: str, seconds: float) -> None:
+    if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
+        raise Invalid(f"invalid {name}={seconds!r}", "pass a number of seconds, 0 or more")
