@@ -182,8 +182,10 @@ target_sources(starling_cli PRIVATE
   ${CMAKE_CURRENT_BINARY_DIR}/new_agent_text.cpp
 )
 
-# The agent that `starling new` writes: the Python package has the file.
+# The agent that `starling new` writes: the Python package has the file, and that of its test.
 set(new_agent ${PROJECT_SOURCE_DIR}/python/starling/new_agent.txt)
+set(new_agent_test ${PROJECT_SOURCE_DIR}/python/starling/new_agent_test.txt)
 file(READ ${new_agent} new_agent_text)
+file(READ ${new_agent_test} new_agent_test_text)
 configure_file(commands/new_agent_text.cpp.in new_agent_text.cpp @ONLY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${new_agent})
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${new_agent} ${new_agent_test})

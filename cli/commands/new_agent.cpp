@@ -15,7 +15,8 @@
 
 namespace starling::cli {
 
-extern const std::string_view new_agent_text;  // CMakeLists.txt makes it
+extern const std::string_view new_agent_text;  // CMakeLists.txt makes both
+extern const std::string_view new_agent_test_text;
 
 namespace {
 
@@ -79,15 +80,51 @@ std::optional<FoundPython> python_with_package() {
     return std::nullopt;
 }
 
+// Checks everything that could fail, so that the agent is not written without its test.
+Result<std::string> test_path_for(const std::string& path, bool for_older_package) {
+    const fs::path agent(path);
+    if (agent.extension() != ".py" ||
+        agent.stem().string().find_first_of(".:") != std::string::npos) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "--test: a test cannot import " + printable(path),
+                       "choose a name such as agent.py, with no other dot and no colon");
+    }
+    if (for_older_package) {
+        return failure(ErrorCode::invalid, "bad_option",
+                       "--test: the installed Python package is too old to simulate agents",
+                       "upgrade the package starling-mesh");
+    }
+    const std::string test = agent.parent_path() / ("test_" + agent.filename().string());
+    std::error_code unknown;
+    if (!fs::exists(fs::symlink_status(test, unknown))) return test;
+    return failure(ErrorCode::failed, "file_exists", printable(test) + " already exists",
+                   "choose another name; files are never overwritten");
+}
+
+Result<void> write_agent_test(const std::string& test, const std::string& agent) {
+    constexpr std::string_view target = "TARGET";
+    std::string text(new_agent_test_text);
+    text.replace(text.find(target), target.size(),
+                 json_text(fs::path(agent).stem().string() + ":agent"));
+    return write_new_text(test, text);
+}
+
 Result<Exit> new_agent(const Invocation& call, Terminal& terminal) {
     const std::string& path = call.words.front();
     const auto python = python_with_package();
-    const auto text = text_for(path, python && python->has_older_package);
+    const bool is_older = python && python->has_older_package;
+    const auto text = text_for(path, is_older);
     if (!text) return tl::unexpected(text.error());
-    const auto written = write_new_text(path, *text);
+    const auto test = call.has("test") ? test_path_for(path, is_older) : std::string();
+    if (!test) return tl::unexpected(test.error());
+    auto written = write_new_text(path, *text);
+    if (written && !test->empty()) written = write_agent_test(*test, path);
     if (!written) return tl::unexpected(written.error());
-    terminal.result({{"path", path}, {"python", python ? Value(python->program) : Value()}},
-                    [&] { return "wrote " + printable(path); });
+    Value::Map document{{"path", path}, {"python", python ? Value(python->program) : Value()}};
+    if (!test->empty()) document["test"] = *test;
+    terminal.result(std::move(document), [&] {
+        return "wrote " + printable(path) + (test->empty() ? "" : " and " + printable(*test));
+    });
     if (!python) {
         terminal.note(
             "missing: the Python package; in a checkout of Starling: "
@@ -96,6 +133,11 @@ Result<Exit> new_agent(const Invocation& call, Terminal& terminal) {
     terminal.note(fmt::format("next: starling dev, in another terminal; then {} {}",
                               shell_word(python ? python->program : own),
                               shell_word(printable(path))));
+    if (!test->empty()) {
+        terminal.note(fmt::format("test: {} -m pytest {}",
+                                  shell_word(python ? python->program : own),
+                                  shell_word(printable(*test))));
+    }
     return Exit::ok;
 }
 
@@ -104,7 +146,9 @@ const std::vector<Command> new_agent_table{
      .group = "work",
      .summary = "create a runnable Python agent",
      .usage = "PATH",
-     .examples = {"starling new agent.py"},
+     .options = {{"test", "", "also write a simulated test for pytest beside it", "", 0, false,
+                  true}},
+     .examples = {"starling new agent.py", "starling new agent.py --test"},
      .notes = "The agent is named after its file. An existing file is never overwritten.",
      .run = new_agent},
 };
