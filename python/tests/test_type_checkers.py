@@ -15,6 +15,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 MISTAKES = ROOT / "python" / "tests" / "typed_programs" / "mistakes.py"
 PROGRAMS = [str(each) for each in (MISTAKES, *sorted(ROOT.glob("examples/python/*.py")))]
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "starling", "mypy-users")
 
 Errors = dict[tuple[str, int], str]  # messages by file name and line
 
@@ -30,7 +31,7 @@ def run(folder: Path, *words: str, **environment: str) -> str:
 
 
 def mypy(folder: Path) -> Errors:
-    output = run(folder, "mypy", "--strict", "--cache-dir=/dev/null", MYPYPATH=str(ROOT / "python"))
+    output = run(folder, "mypy", "--strict", f"--cache-dir={CACHE}", MYPYPATH=str(ROOT / "python"))
     errors = re.findall(r"^(.+?):(\d+): error: (.*)", output, re.M)
     return {(Path(file).name, int(line)): message for file, line, message in errors}
 
