@@ -56,6 +56,17 @@ Result<std::optional<Duration>> read_orders(ServedMesh& mesh, std::uint32_t node
     return std::optional<Duration>();
 }
 
+void print_boot_offsets(const ServedMesh& mesh, std::uint32_t nodes, Terminal& terminal) {
+    std::string text = "boot";
+    Value::List offsets;
+    for (std::uint32_t host = 0; host < nodes; ++host) {
+        const std::int64_t offset = mesh.boot_offset(host).count();
+        offsets.emplace_back(offset);
+        text += ' ' + std::to_string(offset);
+    }
+    terminal.item({{"boot_ns", std::move(offsets)}}, [&] { return text; });
+}
+
 void print_stop(const MeshStop& stop, Terminal& terminal) {
     std::string text = std::to_string(stop.now.count());
     Value::List crashed;
@@ -85,17 +96,19 @@ Result<Exit> sim_serve(const Invocation& call, Terminal& terminal) {
     auto plan = read_plan(call.words[0]);
     if (!plan) return tl::unexpected(plan.error());
     if (auto fine = check_servable(*plan); !fine) return tl::unexpected(fine.error());
-    auto* clock = static_cast<std::int64_t*>(::dlsym(RTLD_DEFAULT, "starling_sim_now"));
+    const VirtualClocks clocks{
+        static_cast<std::int64_t*>(::dlsym(RTLD_DEFAULT, "starling_sim_now")),
+        static_cast<std::int64_t*>(::dlsym(RTLD_DEFAULT, "starling_sim_boot"))};
     auto* random = static_cast<std::uint64_t*>(::dlsym(RTLD_DEFAULT, "starling_sim_random"));
-    if (clock == nullptr || random == nullptr) {
+    if (clocks.now == nullptr || clocks.boot == nullptr || random == nullptr) {
         return failure(ErrorCode::failed, "system_failed",
                        "the library with the virtual clocks is not preloaded",
                        "run starling sim library sim.so, and set LD_PRELOAD=./sim.so");
     }
-    *clock = 0;
     *random = plan->seed << 1U | 1U;
     const std::uint32_t nodes = plan->nodes;
-    ServedMesh mesh(std::move(*plan), call.words[1], *clock);
+    ServedMesh mesh(std::move(*plan), call.words[1], clocks);
+    print_boot_offsets(mesh, nodes, terminal);
     const auto hash = mesh.run([&](const MeshStop& stop) {
         print_stop(stop, terminal);
         return read_orders(mesh, nodes);
@@ -134,7 +147,8 @@ const std::vector<Command> sim_serve_table{
      .examples = {"starling sim serve my.plan sockets"},
      .notes = "starling.testing.simulate runs this command, with the library of starling sim "
               "library in LD_PRELOAD. Node N serves the HTTP API at DIR/node-N. The scenario's "
-              "load and duration do not apply. Time advances only at the input line run "
+              "load and duration do not apply. The first line of output has each node's "
+              "CLOCK_BOOTTIME at time 0. Time advances only at the input line run "
               "TIME, in nanoseconds. The mesh then runs until that time or until a client may "
               "have input, and prints the time. After the line crash NODE COUNT TIME, the node "
               "crashes instead of sending its COUNTth response, unless TIME comes first; its "

@@ -2,7 +2,7 @@
 // Python interpreter. It replaces the C library's clocks and randomness, which also reaches native
 // extensions and names that were imported earlier.
 //
-// Each process sets the two variables itself. Until it does, the functions ask the kernel.
+// Each process sets the three variables itself. Until it does, the functions ask the kernel.
 // The library needs nothing but the C library. Not thread safe: one thread runs at a time.
 #include "cli/sim_serve/virtual_clocks.hpp"
 
@@ -21,6 +21,7 @@
 
 extern "C" {
 STARLING_PRELOADED std::int64_t starling_sim_now = -1;     // nanoseconds; negative: real clocks
+STARLING_PRELOADED std::int64_t starling_sim_boot = 0;     // CLOCK_BOOTTIME at time 0
 STARLING_PRELOADED std::uint64_t starling_sim_random = 0;  // a generator's state; 0: real entropy
 }
 
@@ -54,9 +55,11 @@ STARLING_PRELOADED int clock_gettime(clockid_t clock, timespec* time) noexcept {
     if (starling_sim_now < 0) return static_cast<int>(kernel()(SYS_clock_gettime, clock, time));
     const bool is_wall =
         clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE || clock == CLOCK_TAI;
-    time->tv_sec = starling_sim_now / second + (is_wall ? starling::cli::virtual_epoch_seconds
-                                                        : starling::cli::virtual_uptime_seconds);
-    time->tv_nsec = starling_sim_now % second;
+    const std::int64_t origin = clock == CLOCK_BOOTTIME ? starling_sim_boot
+                                : is_wall ? starling::cli::virtual_epoch_seconds * second
+                                          : starling::cli::virtual_uptime_seconds * second;
+    time->tv_sec = (origin + starling_sim_now) / second;
+    time->tv_nsec = (origin + starling_sim_now) % second;
     return 0;
 }
 

@@ -12,12 +12,21 @@ constexpr Duration world_step = std::chrono::milliseconds{100};  // it runs this
 
 }  // namespace
 
-ServedMesh::ServedMesh(sim::Plan plan, std::string directory, std::int64_t& clock)
+ServedMesh::ServedMesh(sim::Plan plan, std::string directory, VirtualClocks clocks)
     : world_(std::move(plan)),
       directory_(std::move(directory)),
-      clock_(clock),
+      clocks_(clocks),
       stations_(world_.plan().nodes) {
     world_.engage(*this);
+}
+
+Duration ServedMesh::boot_offset(std::uint32_t host) const {
+    return world_.host(host).moment(world_.now()).boot_time.time_since_epoch() - world_.now();
+}
+
+void ServedMesh::show_clocks_of(std::uint32_t host) {
+    *clocks_.now = world_.now().count();
+    *clocks_.boot = boot_offset(host).count();
 }
 
 // A world cannot be interrupted, so the stops happen inside it, in act().
@@ -29,7 +38,6 @@ Result<std::string> ServedMesh::run(Conductor conductor) {
 
 void ServedMesh::act(Duration now, sim::Clients& clients) {
     if (!next_) return;
-    clock_ = now.count();
     const auto next = serve_all(now, clients);
     next_ = next.value_or(std::nullopt);
     if (next_) return;
@@ -60,6 +68,7 @@ Result<Duration> ServedMesh::serve(std::uint32_t host, Duration now, sim::Client
         crashed_.push_back(host);
     }
     if (clients.state_of(host) != sim::ProcessState::running) return now + absent_host_polled_every;
+    show_clocks_of(host);
     if (!station.front) {
         station.front = std::make_unique<Front>(
             std::make_unique<HostBackend>(clients, world_.host(host), host));
@@ -75,7 +84,7 @@ void ServedMesh::on_answer(std::uint32_t host, CallId call, ByteView body, bool 
                            Duration now) {
     Station& station = stations_[host];
     if (!station.front) return;
-    clock_ = now.count();
+    show_clocks_of(host);
     next_ = now;
     station.is_touched = true;
     HostBackend& backend = station.front->backend();

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "cli/sim_serve/front.hpp"
+#include "cli/sim_serve/virtual_clocks.hpp"
 #include "sim/world/world.hpp"
 
 #include <cstdint>
@@ -41,8 +42,11 @@ public:
     // Returns the time of the next stop at the latest, or nothing to end the run.
     using Conductor = std::function<Result<std::optional<Duration>>(const MeshStop& stop)>;
 
-    // The sockets are `directory`/node-1 and so on. `clock` is that of the preloaded library.
-    ServedMesh(sim::Plan plan, std::string directory, std::int64_t& clock);
+    // The sockets are `directory`/node-1 and so on.
+    ServedMesh(sim::Plan plan, std::string directory, VirtualClocks clocks);
+
+    // What the host's boot-time clock shows, less the world's time.
+    [[nodiscard]] Duration boot_offset(std::uint32_t host) const;
 
     // Returns the trace hash. Errors: the conductor's, and those of a socket that cannot be made.
     [[nodiscard]] Result<std::string> run(Conductor conductor);
@@ -69,13 +73,15 @@ private:
 
     [[nodiscard]] sim::LoadCounts counts() const override { return {}; }
 
+    void show_clocks_of(std::uint32_t host);
+
     // Each returns when it must be called again.
     [[nodiscard]] Result<Duration> serve(std::uint32_t host, Duration now, sim::Clients& clients);
     [[nodiscard]] Result<std::optional<Duration>> serve_all(Duration now, sim::Clients& clients);
 
     sim::World world_;
     std::string directory_;
-    std::int64_t& clock_;
+    VirtualClocks clocks_;
     std::vector<Station> stations_;
     Conductor conductor_;
     std::optional<Duration> next_ = Duration{0};  // nothing once the run has ended

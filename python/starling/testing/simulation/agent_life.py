@@ -35,6 +35,7 @@ class Birth:
     label: str  # selects its random stream
     replacements: tuple[Replacement, ...]
     now: int | None  # None on a real mesh
+    boot_clock: int  # that of its node, at time 0
     learns_imports: bool
 
 
@@ -53,6 +54,7 @@ class AgentLife:
         if birth.now is not None:
             hashes.restart()
             baton.begin(birth.label, birth.now, self._idle)
+            baton.set_boot_clock(birth.boot_clock)
             waits.on_send = self._on_send
             Guard(os.path.dirname(birth.address.removeprefix("unix:")), self._link.refuse)
         self._tell_about_handlers()

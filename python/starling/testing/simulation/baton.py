@@ -58,6 +58,7 @@ class Baton:
         """Raises ValueError if the library is not preloaded."""
         process = ctypes.CDLL(None)
         self._clock = ctypes.c_int64.in_dll(process, "starling_sim_now")
+        self._boot = ctypes.c_int64.in_dll(process, "starling_sim_boot")
         self._entropy = ctypes.c_uint64.in_dll(process, "starling_sim_random")
 
     def seed(self, label: str) -> None:
@@ -73,6 +74,9 @@ class Baton:
         self._idle = idle
         self._holder = self.add_seat()
         self._holder.ident = _thread.get_ident()
+
+    def set_boot_clock(self, at_start: int) -> None:
+        self._boot.value = at_start
 
     def set_now(self, now: int) -> None:
         self.now = self._clock.value = now

@@ -61,6 +61,7 @@ class Conductor(Stage):
         baton.on_nested_wait = self._refuse_wait
         Guard(SOCKETS, self._refuse)
         time.sleep(POLICY_AT / SECOND)
+        baton.set_boot_clock(self._mesh.boot_clocks[0])
         asyncio.run(self._apply_policy())
         time.sleep(max(0, START - baton.now) / SECOND)
         waits.on_send = self._on_send
@@ -127,7 +128,7 @@ class Conductor(Stage):
         """Runs the agent until all its threads wait, it ends, or a fault strikes."""
         process, agent.is_paused = agent.process, False
         if process is None:
-            process = self._spawn(agent, baton.now)
+            process = self._spawn(agent, baton.now, self._mesh.boot_clocks[agent.node - 1])
         else:
             process.channel.send(baton.now, agent.reply)
         self._pulse.show(baton.now, process.pid)

@@ -13,7 +13,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -27,6 +27,7 @@ from .processes import Channel
 QUIET_SECONDS = 2.0  # a shorter test shows no progress
 LOG_EVERY = 30.0  # seconds between lines of progress, if the output is not a terminal
 LOG_CHARACTERS = 4000
+TEARDOWN_SECONDS = 10.0  # for the fixtures of an interrupted test
 
 _START = (
     "import json, sys; sys.path[:] = json.loads(sys.argv[1]); "
@@ -141,6 +142,10 @@ def _await_explorer(config: pytest.Config, assignment: Assignment) -> tuple[str,
         while (message := ours.receive())[:1] == ("progress",):
             if not assignment.options.is_replay:
                 progress.show(message[1])
+    except KeyboardInterrupt:
+        with suppress(subprocess.TimeoutExpired):
+            explorer.wait(TEARDOWN_SECONDS)  # Ctrl-C has reached it too
+        raise
     finally:
         progress.erase()
         explorer.kill()  # its runs end with it

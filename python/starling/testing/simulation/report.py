@@ -35,7 +35,11 @@ def line_of(event: Event, outcome: Outcome) -> Line:
 
 def _story(outcome: Outcome, context: int) -> list[Line]:
     """Omits the requests that the client makes by itself, and what is far from any fault."""
-    events = [each for each in outcome.events if each.kind != "request" or each.place]
+    events = [
+        each
+        for each in outcome.events
+        if each.kind != "request" or (each.place and each.text != "GET /v1/status")
+    ]
     kept = {i for i, each in enumerate(events) if each.kind == "waits"}
     end = len(events) - len(kept)
     kept.update(range(end - 2 * context, end))

@@ -60,11 +60,15 @@ class Search:
             return self._run_real()
         given = None if self._options.plan is None else self._read_plan(self._options.plan)
         self._show("run without faults")
-        calm = self._run_calm()
-        if given is not None:
-            return self._replay(given)
-        if self._options.seed == 0:
-            return self._replay(self._calm)
+        # A first run finds the packages that agents import, so that later ones inherit them.
+        first = self._pool.one(Job(self._calm, learns_imports=True))
+        baton.seed(self._assignment.node_id)
+        sources.preload(dict.fromkeys(first.imports))
+        if given is not None or self._options.seed == 0:
+            return self._replay(given or self._calm)
+        calm = first if first.ending.verdict == "error" else self._pool.one(Job(self._calm))
+        if calm.ending.verdict == "passed" and first.ending.verdict != "passed":
+            calm = first
         if calm.ending.verdict != "passed":
             return self._told(self._calm, calm, "without faults")
         plan_of = self._planner(calm)
@@ -83,15 +87,6 @@ class Search:
             return Verdict(kind, message or "passed on a real mesh", outcome.output)
         parts = f"{message} (on a real mesh)", report.story_text(outcome), details
         return Verdict("error", _joined(*parts), outcome.output)
-
-    def _run_calm(self) -> Outcome:
-        """A first run finds the packages that agents import, so that later ones inherit them."""
-        first = self._pool.one(Job(self._calm, learns_imports=True))
-        if first.ending.verdict == "error":
-            return first
-        baton.seed(self._assignment.node_id)
-        sources.preload(dict.fromkeys(first.imports))
-        return self._pool.one(Job(self._calm))
 
     def _planner(self, calm: Outcome) -> Callable[[int], Plan]:
         kinds = self._settings.faults

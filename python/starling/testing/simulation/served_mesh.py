@@ -48,6 +48,8 @@ class ServedMesh:
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._orders, self._stops = self._process.stdin, self._process.stdout
+        # A node and its clients share the clock by which locks expire.
+        self.boot_clocks = [int(word) for word in self._stops.readline().split()[1:]]
         self._stops.readline()  # the stop at time 0
 
     def aim(self, node: int, responses: int, until: int) -> None:

@@ -151,7 +151,7 @@ class Stage(ABC):
 
     # ---- agents and their messages
 
-    def _spawn(self, agent: StartedAgent, now: int | None) -> Process:
+    def _spawn(self, agent: StartedAgent, now: int | None, boot_clock: int = 0) -> Process:
         agent.lives += 1
         if agent.lives > 1:
             self._note(agent.actor, "note", "restarts")
@@ -161,6 +161,7 @@ class Stage(ABC):
             f"seed {self._job.plan.seed}, {agent.actor}, life {agent.lives}",
             agent.replacements,
             now,
+            boot_clock,
             self._job.learns_imports,
         )
         agent.process = Process(*self._spawner.spawn(birth))

@@ -12,6 +12,7 @@ import queue
 import select
 import selectors
 import socket
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -175,6 +176,11 @@ def install() -> None:
         (socket.socket, "send", _sending(socket.socket.send)),
         (socket.socket, "sendall", _sending(socket.socket.sendall)),
     ]
+    package = __name__.partition(".")[0]
+    own = [vars(each) for name, each in sys.modules.items() if name.rpartition(".")[0] == package]
     for owner, name, replacement in replacements:
-        getattr(owner, name)  # fails if another version of Python has renamed it
+        original = getattr(owner, name)  # fails if another version of Python has renamed it
         setattr(owner, name, replacement)
+        for names in own:  # this package is loaded already, with its `from queue import ...`
+            if names.get(name) is original:
+                names[name] = replacement
