@@ -1,4 +1,4 @@
-// The clocks of the preloaded library: what they show when a simulation begins, and how to set them.
+// The clocks of the preloaded library: what they show at first, and how to set them.
 //
 // Not thread safe.
 #pragma once

@@ -5,6 +5,7 @@ Errors: SimulationFailed and SimulationError, with the explorer's text.
 
 from __future__ import annotations
 
+import ctypes
 import json
 import os
 import shlex
@@ -29,6 +30,7 @@ LOG_EVERY = 30.0  # seconds between lines of progress, if the output is not a te
 LOG_CHARACTERS = 4000
 TEARDOWN_SECONDS = 10.0  # for the fixtures of an interrupted test
 
+_MFD_CLOEXEC = 1
 _START = (
     "import json, sys; sys.path[:] = json.loads(sys.argv[1]); "
     f"from {__package__}.explorer import main; main(int(sys.argv[2]), int(sys.argv[3]))"
@@ -98,7 +100,10 @@ def _library(found: str, folder: str) -> int:
             f"{found} cannot simulate Python agents; install the program that belongs to this "
             f"package. It said: {done.stderr.strip()}"
         )
-    descriptor = os.memfd_create("starling-sim")
+    # conda's Python lacks os.memfd_create().
+    descriptor = int(ctypes.CDLL(None).memfd_create(b"starling-sim", _MFD_CLOEXEC))
+    if descriptor < 0:
+        return os.open(path, os.O_RDONLY)
     os.write(descriptor, path.read_bytes())
     return descriptor
 
