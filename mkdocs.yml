@@ -33,6 +33,7 @@ nav:
       - guides/refund-pipeline.md
       - guides/votes.md
       - guides/testing.md
+      - guides/python-simulation.md
   - Routing and running work:
       - guides/bids.md
       - guides/asking.md
@@ -106,6 +107,7 @@ nav:
       - internals/architecture.md
       - internals/protocol.md
       - internals/testing.md
+      - internals/python-simulation.md
       - Design:
           - internals/design/node.md
           - internals/design/membership.md

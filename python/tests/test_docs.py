@@ -60,7 +60,8 @@ class Shell:
         self._bash = subprocess.Popen(
             ["bash", "-euo", "pipefail"],
             cwd=folder,
-            env={**mesh.environment, "PATH": path},
+            # No example uses the plugin of LangSmith, which is slow to import.
+            env={**mesh.environment, "PATH": path, "PYTEST_ADDOPTS": "-p no:langsmith_plugin"},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             bufsize=0,

@@ -21,9 +21,10 @@ INTRODUCTION = """This page lists the public names of the `starling` package. Du
 seconds. `SyncMesh` has the methods of `Mesh` without `await`. For examples, start with the
 [tutorial](../start.md) and the [guides](../README.md#guides)."""
 
-TESTING = """This module has the two functions and the classes that follow, up to the exceptions.
+TESTING = """This module has the functions and the classes that follow, up to the exceptions.
 Its pytest fixture `starling_mesh` is a `PrivateMesh`. See
-[testing an agent](../guides/testing.md)."""
+[testing an agent](../guides/testing.md) and
+[simulating Python agents](../guides/python-simulation.md)."""
 
 
 def definition(thing: Any) -> tuple[Any, list[str]]:
