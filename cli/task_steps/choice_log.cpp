@@ -56,7 +56,7 @@ bool ChoiceLog::continues(const Value& later) {
 
 std::optional<Value> ChoiceLog::take_earlier(const std::string& name) {
     const std::string taken = RunLog::kind_for("taken", name);
-    const bool skips_old = log_.has("saved_read", {});
+    const bool skips_old = has_read_saved();
     for (const Value& each : log_.all(RunLog::kind_for("earlier", name), log_.all(taken).size())) {
         log_.append(taken, {});
         if (skips_old && flag_at(each, "before_save")) continue;
@@ -84,7 +84,7 @@ void ChoiceLog::note_replay() {
 
 void ChoiceLog::note_saved_read() {
     note_replay();
-    if (!log_.has("saved_read", {})) log_.append("saved_read", {});
+    if (!has_read_saved()) log_.append("saved_read", {});
 }
 
 std::size_t ChoiceLog::acknowledged(const Value& award) {

@@ -45,6 +45,9 @@ public:
     void note_replay();
     void note_saved_read();
 
+    // Such a run may have skipped calls of earlier runs.
+    [[nodiscard]] bool has_read_saved() { return log_.has("saved_read", {}); }
+
     [[nodiscard]] bool has_unsent_gave_up(const Value& award);
 
     // I2. Returns the count to acknowledge when the response counts, or zero.

@@ -4,6 +4,7 @@
 #include "cli/commands/votes.hpp"
 #include "cli/task_steps/step_client.hpp"
 #include "server/common/json.hpp"
+#include "server/common/places.hpp"
 #include "server/common/words.hpp"
 #include <starling/limit.hpp>
 
@@ -37,6 +38,12 @@ Result<Exit> task_unlock(const Invocation& call, Terminal& terminal) {
                        "only the program of the task that holds a lock can unlock it",
                        "to free a lock from outside, find its holder with starling task locks, "
                        "and end that task with starling task cancel");
+    }
+    if (const auto step = environment_value(step_name_variable); step && !step->empty()) {
+        return failure(ErrorCode::invalid, "step_malformed",
+                       "the step " + printable(*step) +
+                           " cannot unlock, because it may run again without the lock",
+                       "unlock after the step");
     }
     return end_owned_block(call, terminal, Value::Map{{"kind", "lock"}});
 }

@@ -319,6 +319,13 @@ Result<void> StepClient::release(const std::string& name, Value value) {
     if (log_.has("stopping", {})) return program_is_stopping();
     if (log_.has("released", name)) return {};
     if (auto valid = StepOptions().check(name); !valid) return valid;
+    // The node would accept the name in a later run, because an earlier one has used it further on.
+    if (!log_.has("wait", name) && !choices().has_read_saved()) {
+        return failure(ErrorCode::invalid, "step_malformed",
+                       "this run has no lock or reservation named '" + printable(name) + "'",
+                       "lock or reserve first, and pass the name that you used there, and not the "
+                       "key or the limit");
+    }
     choices().note("released", name, {{"value", std::move(value)}});
     return post("begin", {}).map([&](const Value&) { log_.append("released", name); });
 }

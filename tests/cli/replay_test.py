@@ -128,6 +128,21 @@ def misused_unlock_or_settlement_gets_a_hint_that_fits(place: Place) -> None:
     assert "starling task cancel" in outside["hint"], outside
 
 
+def unlock_before_the_lock_or_inside_a_step_is_refused_in_every_run(place: Place) -> None:
+    script = """
+        $S task unlock door; echo $?
+        $S task lock door early/1
+        $S task step open -- sh -c '$S task unlock door; echo $?; $S task lock b early/2; echo $?'
+        $S task wait-event go early.go > /dev/null
+        $S task locks early/ | grep -c early/"""
+    with serving(place, "early", script, "--suspend-after", "0s"):
+        task = offer(place, "early", "early")
+        reaches(place, task, "waiting", "event")
+        place.json("event", "publish", "early.go", "1")
+        result = reaches(place, task, "done")["result"]
+    assert result.split() == ["2", "2", "2", "1"], result
+
+
 def suspension_breaks_no_pipe_and_runs_no_call_of_a_trap(place: Place) -> None:
     script = """exec bash -eo pipefail -c '
         trap "$S task step bye -- echo bye || :; $S task unlock door" EXIT
@@ -212,6 +227,7 @@ PARTS = (failure_is_repeated_after_a_suspension_a_crash_and_a_requeue,
          draining_worker_hands_over_between_steps,
          script_keeps_its_lock_and_its_reservation_across_runs,
          misused_unlock_or_settlement_gets_a_hint_that_fits,
+         unlock_before_the_lock_or_inside_a_step_is_refused_in_every_run,
          failure_is_sent_again_after_a_restart_of_the_node)
 
 if __name__ == "__main__":
