@@ -7,29 +7,67 @@ instead. The node replaces it, and gives a resent request the same replacement.
 from __future__ import annotations
 
 import asyncio
+import importlib
 import os
 from collections.abc import Callable
 from contextvars import ContextVar, Token
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Any
 from urllib.parse import quote
 from weakref import WeakValueDictionary
 
+from .clock import since_boot
 
-class _Execution:
+LEFTOVER_SECONDS = 3600.0  # as long as a node remembers the id of a write
+
+
+class Execution:
+    """One try of a step's function, which the tasks, threads and jobs that it starts refer to.
+
+    If it succeeds, they leave the step. If it fails or is cancelled, the next try makes their calls
+    again, so they keep their ids for LEFTOVER_SECONDS.
+    """
+
+    _until: float | None = None
+    _success: Any = None  # a pipe that becomes readable, for other processes
+
     def __init__(self, context: str) -> None:
-        self.context = context
+        self._context = context
 
     def __enter__(self) -> None:
         self._token = _current.set(self)
 
-    def __exit__(self, *_: object) -> None:
-        self.context = ""  # for tasks that the block has left running
+    def __exit__(self, failure: object, *_: object) -> None:
+        if failure is not None:
+            self._until = since_boot() + LEFTOVER_SECONDS
+        else:
+            self._context = ""
+            if self._success is not None:
+                self._success[1].send_bytes(b"")
         reset(self._token)
         del self._token  # it refers to the context
 
-    def __reduce__(self) -> tuple[type, tuple[str]]:
-        return _Execution, (self.context,)  # for a pool of processes
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Execution, (self.context(),)  # for a pool of processes
+
+    def context(self) -> str:
+        if self._until is not None and since_boot() > self._until:
+            return ""
+        return self._context
+
+    def run(self, function: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+        token = _current.set(self)
+        try:
+            return function(*arguments, **options)
+        finally:
+            _current.reset(token)
+
+    def for_process(self) -> Execution:
+        """The same execution for a process that is about to start."""
+        if self._success is None:
+            pipe = importlib.import_module("multiprocessing").Pipe(duplex=False)
+            vars(self).setdefault("_success", pipe)  # another thread may have been faster
+        return _OfParent(self.context(), self._success)
 
     @cached_property
     def offers(self) -> dict[str, int]:
@@ -40,14 +78,31 @@ class _Execution:
         return WeakValueDictionary()
 
 
+class _OfParent(Execution):
+    """It has both ends of the pipe, so that a crash of the parent does not look like a success."""
+
+    def __init__(self, context: str, success: Any) -> None:
+        self._context, self._success = context, success
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        if importlib.import_module("multiprocessing.context").get_spawning_popen() is None:
+            return super().__reduce__()  # a pool's queue cannot carry the pipe
+        return _OfParent, (self._context, self._success)
+
+    def context(self) -> str:
+        if self._context and self._success[0].poll():
+            self._context = ""
+        return self._context
+
+
 # A program that `starling task step` starts is inside that step as a whole.
-_of_program = _Execution(os.environ.get("STARLING_STEP_CONTEXT", ""))
-_current: ContextVar[_Execution] = ContextVar("starling_step_ids", default=_of_program)
+_of_program = Execution(os.environ.get("STARLING_STEP_CONTEXT", ""))
+_current: ContextVar[Execution] = ContextVar("starling_step_ids", default=_of_program)
 
 
-def inside(context: str) -> _Execution:
+def inside(context: str) -> Execution:
     """The requests of the block belong to the step with this context, or to none if it is empty."""
-    return _Execution(context)
+    return Execution(context)
 
 
 def reset(token: Token[Any]) -> None:
@@ -57,30 +112,21 @@ def reset(token: Token[Any]) -> None:
         return
 
 
-def bound(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Returns a function whose requests belong to the current step, wherever it is called."""
-    return partial(_call_in, _current.get(), function)
-
-
-def _call_in(step: _Execution, function: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
-    token = _current.set(step)
-    try:
-        return function(*args, **options)
-    finally:
-        _current.reset(token)
+def execution() -> Execution:
+    return _current.get()
 
 
 def is_inside() -> bool:
-    return bool(_current.get().context)
+    return bool(_current.get().context())
 
 
 def current() -> str:
     """The context of the current step, or "" outside steps."""
-    return _current.get().context
+    return _current.get().context()
 
 
 def header() -> str:
-    context = _current.get().context
+    context = _current.get().context()
     return f"Starling-Step: {quote(context)}\r\n" if context else ""
 
 
