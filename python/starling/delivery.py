@@ -24,7 +24,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol, TypeAlias, cast
 
 from .choices import Choices
 from .errors import Error
@@ -246,6 +246,28 @@ class Delivery:
         self._jobs.add(job)
         job.add_done_callback(self._jobs.discard)
         return job
+
+    async def uninterrupted(self, work: Coroutine[Any, Any, None]) -> None:
+        """Only the end of the run interrupts the work. A cancellation acts at the next await."""
+        job, caller = self.spawn(work), cast("asyncio.Task[Any]", asyncio.current_task())
+        earlier = caller.cancelling()
+
+        def cancel_again() -> None:
+            if caller.cancelling() > earlier:  # a timeout whose block has ended takes it back
+                caller.uncancel()
+                caller.cancel()
+
+        with self.blocked():
+            while not job.done():
+                try:
+                    await asyncio.wait([job])
+                except asyncio.CancelledError:
+                    if self.is_over or (self.run and self.run.stopped):
+                        job.cancel()
+                        raise
+            if caller.cancelling() > earlier:
+                asyncio.get_running_loop().call_soon(cancel_again)
+        job.result()
 
     async def leave(self, grace: float) -> None:
         """The handler has ended. Its running steps and their calls go on for `grace` seconds."""

@@ -22,23 +22,18 @@ from typing import Any, TypeAlias
 
 from . import step_ids, step_pools
 from .call_names import has_exact_names, position
-from .decoding import decoded, shape_of
+from .decoding import shape_of
 from .delivery import Call, Link
 from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
-from .named_errors import (
-    StepRepeated,
-    StepsFull,
-    TaskEnded,
-    UpgradeNeeded,
-)
+from .named_errors import StepRepeated, TaskEnded, UpgradeNeeded
 from .records import Document
 from .shapes import Shape
-from .stable_values import Stable, defaults_in, parts_of
-from .step_values import as_replayed, check_name
+from .stable_values import Defaults, Stable, defaults_in, parts_of
+from .step_values import as_replayed, check_name, may_pass, typed_result
 from .stored import is_identical
 from .stored_errors import replayed_error, stored_error
-from .values import UNFIT, from_json, to_json
+from .values import from_json, to_json
 
 SKILL_IN_NAME = 48  # characters of a skill in the default name of a subtask
 
@@ -136,9 +131,12 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        return self._take(
-            call, lambda x: _typed(name, x.get("value"), shape) if typed is None else typed, shape
+        result = self._take(
+            call, lambda x: typed_result(name, x.get("value"), shape) if typed is None else typed
         )
+        if shape and shape.new:
+            await self._record_defaults(name, shape.new)
+        return result
 
     async def wait(
         self,
@@ -161,7 +159,10 @@ class StepLog:
         except BaseException as error:
             await self._abandon(call, error)
             raise
-        return self._take(call, read or (lambda step: step), shape)
+        result = self._take(call, read or (lambda step: step))
+        if shape and shape.new:
+            await self._record_defaults(name, shape.new)
+        return result
 
     async def save(self, state: Any) -> None:
         value = as_replayed("state", state)
@@ -329,7 +330,7 @@ class StepLog:
             finally:
                 self._delivery.returned(call)
             value = as_replayed(f"step {name}: result", shape.whole(result) if shape else result)
-            typed = None if shape is None else _typed(name, value, shape)
+            typed = None if shape is None else typed_result(name, value, shape)
             fields = {"name": name, "value": value}
             if self.has_choices:
                 fields["took_ms"] = int(1000 * (time.monotonic() - began))
@@ -341,7 +342,7 @@ class StepLog:
                 self._store_anyway(fields)
                 raise
         except Exception as error:
-            call.outcome, call.is_unfit = error, has_returned and not _may_pass(error)
+            call.outcome, call.is_unfit = error, has_returned and not may_pass(error)
             return None
         return typed
 
@@ -392,7 +393,7 @@ class StepLog:
             self._delivery.running[work] = None
             self._delivery.spawn(store()).add_done_callback(forget)
 
-    def _take(self, call: Call, read: Callable[[Document], Any], shape: Stable | None) -> Any:
+    def _take(self, call: Call, read: Callable[[Document], Any]) -> Any:
         """Gives the handler the outcome."""
         name, step, delivery = call.name, call.outcome, self._delivery
         delivery.remove(call)
@@ -417,9 +418,14 @@ class StepLog:
             self.note("got", name, concurrent=True)
         elif call.choice is None:
             self.note("got", name)
-        for part in parts_of(shape.new) if shape and shape.new else ():
-            self.note("got", name, concurrent=True, value=part)  # that makes it urgent
         return result
+
+    async def _record_defaults(self, name: str, defaults: Defaults) -> None:
+        """I1. The choices already say that the handler got the result, so it must get it."""
+        for part in parts_of(defaults):
+            self.note("got", name, concurrent=True, value=part)  # that makes it urgent
+        if self.has_choices:
+            await self._delivery.uninterrupted(self.flush())
 
     def _fail(self, call: Call, error: Exception, is_raised: bool = True) -> None:
         self._delivery.may_be_failing = True
@@ -477,15 +483,6 @@ def _pending_ms(gave_up: Document) -> int:
     """A timeout may also span earlier calls, which replay at once. The run's age bounds it."""
     value = gave_up.get("value")
     return int((isinstance(value, dict) and value.get("run_ms")) or gave_up.get("open_ms", 0))
-
-
-def _may_pass(error: Exception) -> bool:
-    """Whether the node, and not the value, is why a result was not stored."""
-    return isinstance(error, Error) and not isinstance(error, (*UNFIT, ValueMismatch, StepsFull))
-
-
-def _typed(name: str, value: Any, shape: Shape | None) -> Any:
-    return value if shape is None else decoded(shape, value, "result", f"step {name!r}")
 
 
 def _steps_in(assignment: Document) -> dict[str, Document]:

@@ -6,7 +6,10 @@ from collections.abc import Awaitable
 from contextlib import suppress
 from typing import Any
 
-from .named_errors import StepMalformed, ValueTooLong
+from .decoding import decoded
+from .errors import Error, ValueMismatch
+from .named_errors import StepMalformed, StepsFull, ValueTooLong
+from .shapes import Shape
 from .values import UNFIT, from_json, snapshot, to_json
 from .wire import not_a_string
 
@@ -60,3 +63,12 @@ def _sorted(value: Any) -> Any:
 
 def _key_bytes(key: str) -> bytes:
     return key.encode(errors="surrogateescape")
+
+
+def may_pass(error: Exception) -> bool:
+    """Whether the node, and not the value, is why a result was not stored."""
+    return isinstance(error, Error) and not isinstance(error, (*UNFIT, ValueMismatch, StepsFull))
+
+
+def typed_result(name: str, value: Any, shape: Shape | None) -> Any:
+    return value if shape is None else decoded(shape, value, "result", f"step {name!r}")

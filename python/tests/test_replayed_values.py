@@ -1,16 +1,18 @@
 """Each run of a task gets the same typed values, with the same order and the same defaults."""
 
+import asyncio
 import copy
 import pickle
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import NamedTuple, TypedDict
+from typing import Any, NamedTuple, TypedDict
 from uuid import UUID, uuid4
 
 import pydantic
 import pytest
 
 import starling
+from starling.attempts import Attempt
 from starling.testing import FakeTask, call
 
 WORDS = [f"word-{number:02}" for number in range(30)]
@@ -156,6 +158,68 @@ async def test_defaults_survive_suspensions_failures_and_a_requeue(dev, is_block
         await mesh.requeue_dead_letter(dead.value.id)
         await mesh.result(dead.value.id)
     assert seen == [seen[0]] * 3
+
+
+@pytest.mark.parametrize("kind", ["step", "event", "subtask", "answer"])
+async def test_a_default_survives_a_worker_that_ends_as_soon_as_it_has_seen_it(
+    dev: object, kind: str
+) -> None:
+    name, seen, has_seen = f"seen-{kind}", list[Line](), asyncio.Event()
+
+    async def handler(task: starling.Task[None]) -> None:
+        if kind == "step":
+            seen.append(await task.step("read", dict, returns=Line))
+        elif kind == "event":
+            seen.append((await task.wait_event("read", name, returns=Line)).data)
+        elif kind == "subtask":
+            seen.append(await task.offer(f"{name}-echo", {}, returns=Line))
+        else:
+            asked = await task.ask_human("read", "Pay?", default={}, within=1, returns=Line)
+            seen.append(asked.answer)
+        if not has_seen.is_set():
+            has_seen.set()
+            await asyncio.Future()
+
+    async with starling.connect("ann") as mesh:
+        mesh.skill(f"{name}-echo")(lambda data: data)
+        await mesh.publish(name, {})
+        async with starling.connect("bob") as first:
+            first.skill(name)(handler)
+            await mesh.offer(name, id=name, wait=False, backoff_min_ms=1, backoff_max_ms=1)
+            await has_seen.wait()
+        mesh.skill(name)(handler)
+        await mesh.result(name)
+    assert seen == [seen[0]] * 2
+
+
+@pytest.mark.parametrize("goes_on", [False, True])
+async def test_a_timeout_while_defaults_are_stored_acts_after_the_call_has_returned(
+    dev: object, monkeypatch: pytest.MonkeyPatch, goes_on: bool
+) -> None:
+    store, limits, seen = Attempt.store, list[asyncio.Timeout](), list[object]()
+
+    async def store_late(self: Attempt, action: str, fields: Any) -> Any:
+        if self.choices.defaults and limits:
+            limits.pop().reschedule(0)
+        return await store(self, action, fields)
+
+    async def handler(task: starling.Task[None]) -> None:
+        try:
+            async with asyncio.timeout(None) as limit:
+                limits.append(limit)
+                seen.append(type(await task.step("read", dict, returns=Line)))
+                assert limit.expired()
+                if goes_on:
+                    await asyncio.Future()
+        except TimeoutError:
+            seen.append("timeout")
+        await task.step("next", lambda: asyncio.sleep(0))
+
+    monkeypatch.setattr(Attempt, "store", store_late)
+    async with starling.connect("ann") as mesh:
+        mesh.skill(f"late-{goes_on}")(handler)
+        await mesh.offer(f"late-{goes_on}", attempts=1)
+    assert seen == ([Line, "timeout"] if goes_on else [Line])
 
 
 @dataclass
