@@ -2,6 +2,7 @@
 
 Decoding alone does not achieve that. The order of a set differs between processes, and a missing
 field may get a random or current default. So sets are sorted, and such defaults are recorded.
+A default that may be a credential is never recorded, so it is refused if it is random.
 """
 
 from __future__ import annotations
@@ -13,8 +14,12 @@ import operator
 from collections import deque
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from datetime import date, time, timedelta
+from numbers import Number
 from typing import Any, NamedTuple, TypeAlias
+from uuid import UUID
 
+from .decoding import shape_of
 from .encoding import is_model, plain
 from .records import Document
 from .shapes import Memo, Mismatch, Shape
@@ -23,9 +28,22 @@ from .stored import as_stored
 from .values import from_json, to_json
 
 PART_BYTES = 15 * 1024  # the value of a choice has at most 16 KiB
+ATTRIBUTE = "starling/attribute"  # in a path, before a name that decoding cannot set
+LEVELS_COMPARED = 8  # a default may refer to itself
+
+_NO_SECRETS = (date, time, timedelta, float, UUID)  # the private attributes that are recorded
 
 _Path: TypeAlias = tuple[str | int, ...]
 Defaults: TypeAlias = list[list[Any]]  # pairs of a path in the stored value, and what is put there
+
+
+class _Default(NamedTuple):
+    value: Any
+    record: Any = None  # that has it as the attribute `name`
+    name: str = ""
+
+
+_Made: TypeAlias = dict[_Path, _Default]
 
 
 class Stable(Shape):
@@ -45,25 +63,63 @@ class Stable(Shape):
         return self._decode(value)
 
     def _decode(self, value: Any) -> Any:
-        made: dict[_Path, Any] = {}
-        typed = _settled(self._shape.decode(value, {}), value, (), made)
+        typed, made = self._with_defaults(value)
         self.new = self._recordable(value, made) if made else []
-        if not self.new:
-            return typed
-        value = _completed(value, self.new)  # exactly as a later run decodes it
-        return _settled(self._shape.decode(value, {}), value, (), {})
+        if self.new:
+            value = _completed(value, self.new)  # exactly as a later run decodes it
+            typed, made = self._with_defaults(value)
+        if left := [path for path in made if not self._restore(path, made[path])]:
+            again = self._with_defaults(value)[1]
+            for path in left:
+                is_random = path in again and _differ(made[path].value, again[path].value)
+                self._record_attribute(path, made[path], is_random)
+        return typed
 
-    def _recordable(self, value: Any, made: dict[_Path, Any]) -> Defaults:
-        """Omits the defaults that a later run would not get back, such as a masked secret."""
+    @functools.cached_property
+    def _earlier_by_path(self) -> dict[_Path, Any]:
+        return {tuple(path): default for path, default in self._earlier}
+
+    def _with_defaults(self, value: Any) -> tuple[Any, _Made]:
+        made: _Made = {}
+        return _settled(self._shape.decode(value, {}), value, (), made), made
+
+    def _recordable(self, value: Any, made: _Made) -> Defaults:
+        """Omits the defaults that decoding would not give back, such as a masked secret."""
         defaults: Defaults = []
         for path, default in made.items():
-            with suppress(Exception):
-                defaults.append([list(path), as_stored(plain(default))])
-        again: dict[_Path, Any] = {}
+            if not _is_private(default):
+                with suppress(Exception):
+                    defaults.append([list(path), as_stored(plain(default.value))])
+        if not defaults:
+            return []
+        again: _Made = {}
         with suppress(Mismatch):
-            _settled(self._shape.decode(_completed(value, defaults), {}), value, (), again)
-        kept = {path for path in again if _is_equal(again[path], made.get(path))}
+            typed = self._shape.decode(_completed(value, defaults), {})
+            _settled(typed, value, (), again)
+        kept = {x for x in again.keys() & made.keys() if _is_copy(again[x].value, made[x].value)}
         return [each for each in defaults if tuple(each[0]) in kept]
+
+    def _restore(self, path: _Path, default: _Default) -> bool:
+        """Returns whether an earlier run has recorded this attribute, and it still fits."""
+        value, record, name = default
+        with suppress(Exception):
+            stored = self._earlier_by_path[*path[:-1], ATTRIBUTE, name]
+            _set(record, name, _settled(shape_of(type(value)).decode(stored, {}), stored, (), {}))
+            return True
+        return False
+
+    def _record_attribute(self, path: _Path, default: _Default, is_random: bool) -> None:
+        """For a default that decoding cannot set. A constant one may be a key, and is left out."""
+        value, record, name = default
+        is_wanted = isinstance(value, _NO_SECRETS) or (is_random and not _is_private(default))
+        if is_wanted and record is not None:
+            with suppress(Exception):
+                stored = as_stored(plain(value))
+                if _is_equal(shape_of(type(value)).decode(stored, {}), value):
+                    self.new.append([[*path[:-1], ATTRIBUTE, name], stored])
+                    return
+        if is_random:
+            raise _refusal(default)
 
 
 def parts_of(defaults: Defaults) -> Iterator[Document]:
@@ -85,7 +141,7 @@ def defaults_in(parts: Iterable[Document]) -> Defaults:
 
 def _completed(value: Any, defaults: Defaults) -> Any:
     holder = [copy.deepcopy(value)]
-    for path, default in defaults:
+    for path, default in defaults:  # a path with ATTRIBUTE leads nowhere
         keys = [0, *path]
         with suppress(LookupError, TypeError):
             functools.reduce(operator.getitem, keys[:-1], holder)[keys[-1]] = as_stored(default)
@@ -113,14 +169,14 @@ def _fields_of(kind: Any) -> list[_Field]:
     return fields
 
 
-def _settled(typed: Any, value: Any, path: _Path, made: dict[_Path, Any]) -> Any:
+def _settled(typed: Any, value: Any, path: _Path, made: _Made) -> Any:
     """Sorts the sets in `typed`, the decoded form of `value`, and adds its defaults to `made`."""
     kind = type(typed)
     if kind is set or kind is frozenset:
         items = [_settled(item, plain(item), (), {}) for item in typed]
         has_records = type(value) is list and any(type(item) is dict for item in value)
         if has_records and plain(typed) != value:  # a member has no position for a path
-            made[path] = typed
+            made[path] = _Default(typed)
         return SortedSet(items) if kind is set else SortedFrozenSet(items)
     if typed is value or type(value) not in (list, dict):
         return typed
@@ -137,7 +193,7 @@ def _settled(typed: Any, value: Any, path: _Path, made: dict[_Path, Any]) -> Any
     return typed
 
 
-def _settled_items(typed: Any, value: list[Any], path: _Path, made: dict[_Path, Any]) -> Any:
+def _settled_items(typed: Any, value: list[Any], path: _Path, made: _Made) -> Any:
     items = list(typed)
     for index, (item, stored) in enumerate(zip(typed, value, strict=False)):
         if type(stored) in (list, dict):
@@ -147,15 +203,74 @@ def _settled_items(typed: Any, value: list[Any], path: _Path, made: dict[_Path, 
     return getattr(typed, "_make", type(typed))(items)
 
 
-def _settle_fields(record: Any, value: Document, path: _Path, made: dict[_Path, Any]) -> None:
+def _settle_fields(record: Any, value: Document, path: _Path, made: _Made) -> None:
     for name, keys, is_optional, constant in _fields_of(record.__class__):
         part = getattr(record, name, None)
         key = next((key for key in keys if key in value), keys[0])
-        is_empty = part is None or (isinstance(part, list | dict | set) and not part)
-        if is_optional and not (key in value or is_empty or _is_equal(part, constant)):
-            made[*path, key] = part
+        if is_optional and key not in value and _is_computed(part, constant):
+            made[*path, key] = _Default(part, record, name)
         if (settled := _settled(part, value.get(key), (*path, key), made)) is not part:
-            object.__setattr__(record, name, settled)  # the class may be frozen
+            _set(record, name, settled)
+    for name, part in _private_of(record).items():
+        declared = record.__private_attributes__.get(name)
+        if _is_computed(part, getattr(declared, "default", None)):
+            made[*path, name] = _Default(part, record, name)
+
+
+def _is_computed(part: Any, constant: Any) -> bool:
+    is_empty = part is None or (isinstance(part, list | dict | set) and not part)
+    return not (is_empty or _is_equal(part, constant))
+
+
+def _private_of(record: Any) -> dict[str, Any]:
+    return getattr(record, "__pydantic_private__", None) or {}
+
+
+def _is_private(default: _Default) -> bool:
+    return default.name in _private_of(default.record)
+
+
+def _set(record: Any, name: str, value: Any) -> None:
+    if name in (private := _private_of(record)):
+        private[name] = value
+    else:
+        object.__setattr__(record, name, value)  # the class may be frozen
+
+
+def _is_copy(one: Any, other: Any) -> bool:
+    """Whether they are equal apart from private attributes, which are recorded separately."""
+    with suppress(Exception):
+        return _is_equal(one, other) or (
+            type(one) is type(other)
+            and plain(one) == plain(other)
+            and not _differ(one, other, with_private=False)
+        )
+    return False
+
+
+def _differ(one: Any, other: Any, with_private: bool = True, levels: int = LEVELS_COMPARED) -> bool:
+    """Whether their data differs. Objects such as locks and clients are not data."""
+    if is_model(type(one)) or dataclasses.is_dataclass(one):
+        names = [each.name for each in _fields_of(one.__class__)]
+        names += _private_of(one) if with_private else ()
+        one, other = ([getattr(x, name, None) for name in names] for x in (one, other))
+    elif isinstance(one, dict) and isinstance(other, dict):
+        one, other = list(one.items()), list(other.items())
+    if isinstance(one, list | tuple | deque) and isinstance(other, list | tuple | deque):
+        pairs = zip(one, other, strict=False)
+        return levels > 0 and any(_differ(*pair, with_private, levels - 1) for pair in pairs)
+    is_data = isinstance(one, (str, bytes, Number, set, frozenset, *_NO_SECRETS))
+    is_secret = hasattr(type(one), "get_secret_value")
+    return (is_data or is_secret) and _is_equal(one, copy.copy(one)) and not _is_equal(one, other)
+
+
+def _refusal(default: _Default) -> TypeError:
+    name = f"{type(default.record).__name__}.{default.name}" if default.name else "a set's member"
+    return TypeError(
+        f"the default of {name} would differ in each run of the task, and it is not recorded, "
+        "because it may be a secret or cannot be stored; give it a fixed default, make it an "
+        "ordinary field, or compute it in the step that uses it"
+    )
 
 
 def _is_equal(one: Any, other: Any) -> bool:

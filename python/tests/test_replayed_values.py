@@ -3,6 +3,7 @@
 import asyncio
 import copy
 import pickle
+import threading
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, NamedTuple, TypedDict
@@ -39,6 +40,11 @@ class Invoice(pydantic.BaseModel, extra="forbid"):
     tags: frozenset[str] = frozenset()
     made: datetime = pydantic.Field(default_factory=datetime.now, alias="madeAt")
     secret: pydantic.SecretStr = pydantic.Field(default_factory=lambda: pydantic.SecretStr("key"))
+
+
+@pydantic.dataclasses.dataclass
+class Stamp:
+    code: str = field(init=False, default_factory=lambda: uuid4().hex)
 
 
 class Pair(NamedTuple):
@@ -92,6 +98,7 @@ async def test_sets_that_are_derived_from_a_result_are_in_order():
     ("kind", "value"),
     [
         (Line, {}),
+        (Stamp, {}),
         (Order | None, {"lines": [{}, {"price": 2}]}),
         (Invoice, {"orders": {"7": {"lines": [{}]}}}),
         (Named, {"pair": [[], {}]}),
@@ -220,6 +227,66 @@ async def test_a_timeout_while_defaults_are_stored_acts_after_the_call_has_retur
         mesh.skill(f"late-{goes_on}")(handler)
         await mesh.offer(f"late-{goes_on}", attempts=1)
     assert seen == ([Line, "timeout"] if goes_on else [Line])
+
+
+class Session(pydantic.BaseModel, extra="forbid"):
+    id: UUID = pydantic.Field(default_factory=uuid4)
+    key: pydantic.SecretStr = pydantic.Field(default_factory=lambda: pydantic.SecretStr("hunter2"))
+    _token: str = pydantic.PrivateAttr(default_factory=lambda: "hunter2")
+    _lock: Any = pydantic.PrivateAttr(default_factory=threading.Lock)
+    _opened: datetime = pydantic.PrivateAttr(default_factory=datetime.now)
+    _label: str = ""
+
+    def model_post_init(self, _context: object) -> None:
+        self._label = f"session {self.id}"
+
+
+class Visit(pydantic.BaseModel):
+    id: UUID = pydantic.Field(default_factory=uuid4)
+    _nonce: UUID = pydantic.PrivateAttr(default_factory=uuid4)
+
+
+@dataclass
+class Ticket:
+    session: Session
+    visit: Visit = field(default_factory=Visit)
+
+
+async def test_private_times_and_uuids_are_recorded_but_credentials_are_not() -> None:
+    async def handler(payload: Ticket, task: starling.Task[Any]) -> str:
+        result = await task.step("read", lambda: {"session": {}}, returns=Ticket)
+        stored.append(repr((task._log.choices.all, task._log.recorded)))
+        return repr([(x, x.session._opened, x.visit._nonce) for x in (payload, result)])
+
+    stored = list[str]()
+    assert len(set(await runs_of(handler, FakeTask({"session": {}})))) == 1
+    assert "hunter2" not in "".join(stored)
+
+
+class RandomSecret(pydantic.BaseModel):
+    key: pydantic.SecretStr = pydantic.Field(
+        default_factory=lambda: pydantic.SecretStr(uuid4().hex)
+    )
+
+
+class RandomPrivate(pydantic.BaseModel):
+    _token: str = pydantic.PrivateAttr(default_factory=lambda: uuid4().hex)
+
+
+@dataclass
+class Vault:
+    inner: RandomSecret = field(default_factory=RandomSecret)
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"), [(RandomSecret, "key"), (RandomPrivate, "_token"), (Vault, "inner")]
+)
+async def test_a_random_default_that_may_be_a_secret_is_refused(kind: type, name: str) -> None:
+    async def handler(task: starling.Task[None]) -> None:
+        with pytest.raises(TypeError, match=rf"{kind.__name__}\.{name} "):
+            await task.step("read", dict, returns=kind)
+
+    await call(handler, FakeTask(None))
 
 
 @dataclass
