@@ -2,7 +2,7 @@
 
 Decoding alone does not achieve that. The order of a set differs between processes, and a missing
 field may get a random or current default. So sets are sorted, and such defaults are recorded.
-A default that may be a credential is never recorded, so it is refused if it is random.
+A default that may be a credential is never recorded, so a random one causes a warning.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import copy
 import dataclasses
 import functools
+import logging
 import operator
 from collections import deque
 from collections.abc import Iterable, Iterator
@@ -119,7 +120,7 @@ class Stable(Shape):
                     self.new.append([[*path[:-1], ATTRIBUTE, name], stored])
                     return
         if is_random:
-            raise _refusal(default)
+            _warn_of_random(f"{type(record).__name__}.{name}" if name else "a set's member")
 
 
 def parts_of(defaults: Defaults) -> Iterator[Document]:
@@ -264,12 +265,14 @@ def _differ(one: Any, other: Any, with_private: bool = True, levels: int = LEVEL
     return (is_data or is_secret) and _is_equal(one, copy.copy(one)) and not _is_equal(one, other)
 
 
-def _refusal(default: _Default) -> TypeError:
-    name = f"{type(default.record).__name__}.{default.name}" if default.name else "a set's member"
-    return TypeError(
-        f"the default of {name} would differ in each run of the task, and it is not recorded, "
-        "because it may be a secret or cannot be stored; give it a fixed default, make it an "
-        "ordinary field, or compute it in the step that uses it"
+@functools.cache
+def _warn_of_random(name: str) -> None:
+    """Released programs may have such a field, so it is not refused."""
+    logging.getLogger("starling").warning(
+        "the default of %s differs in each run of the task, and it is not recorded, because it "
+        "may be a secret or cannot be stored; give it a fixed default, make it an ordinary field, "
+        "or compute it in the step that uses it",
+        name,
     )
 
 

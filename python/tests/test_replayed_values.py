@@ -281,12 +281,15 @@ class Vault:
 @pytest.mark.parametrize(
     ("kind", "name"), [(RandomSecret, "key"), (RandomPrivate, "_token"), (Vault, "inner")]
 )
-async def test_a_random_default_that_may_be_a_secret_is_refused(kind: type, name: str) -> None:
+async def test_a_random_default_that_may_be_a_secret_causes_one_warning(
+    kind: type, name: str, caplog: pytest.LogCaptureFixture
+) -> None:
     async def handler(task: starling.Task[None]) -> None:
-        with pytest.raises(TypeError, match=rf"{kind.__name__}\.{name} "):
-            await task.step("read", dict, returns=kind)
+        for step in "first", "second":
+            assert isinstance(await task.step(step, dict, returns=kind), kind)
 
     await call(handler, FakeTask(None))
+    assert caplog.text.count(f"the default of {kind.__name__}.{name} differs") == 1
 
 
 @dataclass
