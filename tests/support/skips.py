@@ -16,6 +16,7 @@ ALLOWED = [
     ("python_pydantic_ai_conformance", "needs `fastmcp`", "It tests an optional dependency."),
     ("python_pydantic_ai_conformance", "by_start_order", "It is for another kind of engine."),
     ("python_search", "STARLING_NIGHTLY=1", "It downloads an embedding model."),
+    ("python_simulation", "STARLING_NIGHTLY=1", "scripts/newest_frameworks runs it."),
 ]
 if not (Path(__file__).resolve().parents[3] / "shared/data").exists():
     ALLOWED += [
