@@ -42,6 +42,13 @@ bool leads_to(const PathParts& parts, std::string_view path) {
     return path.size() > parts.front.size() && path.starts_with(parts.front);
 }
 
+// Rules out most rows within a few characters, which is cheaper than to find their parts.
+bool has_same_front(const Route& route, std::string_view path) {
+    const auto is_same = [](char own, char other) { return own == other && own != '{'; };
+    const auto* rest = std::ranges::mismatch(route.path, path, is_same).in1;
+    return rest == route.path.end() || *rest == '{';
+}
+
 // HEAD gets what GET would, without the body.
 bool takes_method(const Route& route, const HttpRequest& request) {
     return route.method == request.method || (request.method == "HEAD" && route.method == "GET");
@@ -156,6 +163,7 @@ std::uint64_t wall_clock_ms() {
 const Route* route_of(std::span<const Route> rows, const HttpRequest& request) {
     const Route* found = nullptr;
     for (const Route& route : rows) {
+        if (!has_same_front(route, request.shape)) continue;
         const PathParts parts = parts_of(route);
         if (!takes_method(route, request) || !leads_to(parts, request.shape)) continue;
         if (!std::string_view(request.shape).substr(parts.front.size()).ends_with(parts.tail)) {
