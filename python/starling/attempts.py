@@ -243,7 +243,8 @@ class Attempt:
                 self.choices.batch(has_result=action == "step") if has_choices else ({}, 0, False)
             )
             path = f"{self.path}/{'begin' if has_more else action}"
-            sent = {**({} if has_more else fields), **choices, "epoch": epoch}
+            sent = choices if has_more else fields | choices
+            sent["epoch"] = epoch
             try:
                 report: Document = await self._node.call("POST", path, sent, safe=True, waits=waits)
             except _REPEATED as error:

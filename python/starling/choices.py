@@ -7,11 +7,12 @@ Invariants:
   I2  A replayed choice is not sent again.
   I3  A node without /begin gets no choices.
   I4  The results of a first sequence of successful steps imply its choices, so these can wait.
+      Until something reads them, only their names are kept.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from typing import Any
 
 from .records import Document
@@ -19,7 +20,10 @@ from .values import to_json
 
 BATCH_MAX = 1000  # choices in one request
 BATCH_BYTES = 256 * 1024
+IMPLIED_MAX = 64  # names that a new call searches
 
+_NO_NAMES = frozenset[str]()
+_IN_SEQUENCE = ("began", "got")
 _ENDS = ("got", "failed", "gave_up")
 _OF_CALLS = ("began", "got", "failed", "struck", "rejected")  # a failing run still sends these
 
@@ -31,10 +35,11 @@ class Choices:
         replay = assignment.get("replay")
         self.are_stored = replay is not None  # by the node
         said = (replay or {}).get
-        self.unfit = set(said("unfit", ()))  # waits whose values have ended an earlier life
+        unfit = said("unfit")  # waits whose values have ended an earlier life
+        self.unfit: Set[str] = set(unfit) if unfit else _NO_NAMES
         self.has_replayed = False
         self.has_read_saved = False
-        self.all: list[Document] = []  # of all runs, oldest first
+        self._all: list[Document] = []  # of all runs, oldest first
         self.defaults: dict[str, list[Document]] = {}  # their parts, by call (stable_values.py)
         self._task: str = assignment.get("id", "")
         self._suffix: str = said("key_suffix", "")
@@ -48,6 +53,7 @@ class Choices:
         self._first = self._next = said("next_choice", 0)
         self._is_sequence = self._first == 0
         self._own: list[Document] = []
+        self._implied: list[str] = []  # I4: `began` and `got` alternate
         self._droppable: set[int] = set()  # by number
         self._sent = self._acknowledged = self._urgent = 0  # lengths of prefixes of `_own`
         for each in said("keys", ()):
@@ -55,7 +61,13 @@ class Choices:
             self._failures[each["name"]] = each.get("failures", 0)
         for choice in said("choices", ()):
             self._add(choice)
-        self.earlier = {each["name"] for each in (*self.all, *assignment.get("steps", ()))}
+        calls = (*self._all, *assignment.get("steps", ()))
+        self.earlier: Set[str] = {each["name"] for each in calls} if calls else _NO_NAMES
+
+    @property
+    def all(self) -> list[Document]:
+        self._expand()
+        return self._all
 
     def key_of(self, name: str) -> str:
         return self._keys.get(name) or f"{self._task}/{name}{self._suffix}"
@@ -66,15 +78,18 @@ class Choices:
 
     def latest(self, how: str, name: str) -> Document | None:
         """`how` is any kind but "got"."""
+        self._expand()
         return self._latest.get((how, name))
 
     # ---- replaying
 
     def next_try(self, name: str) -> int | None:
         """The index of the choice that the next call of this name replays."""
+        if name in self._implied:
+            self._expand()
         tries = self._tries.get(name)
         while tries and (passed := self._passed.get(name, 0)) < len(tries):
-            choice = self.all[tries[passed]]
+            choice = self._all[tries[passed]]
             # A loop that resumes from the saved value has already gone past that failure.
             if not (self.has_read_saved and choice.get("before_save")):
                 return tries[passed]
@@ -83,9 +98,10 @@ class Choices:
 
     def will_fail(self, name: str) -> bool:
         index = self.next_try(name)
-        return index is not None and self.all[index]["how"] != "got"
+        return index is not None and self._all[index]["how"] != "got"
 
     def was_tried(self, name: str) -> bool:
+        self._expand()
         return name in self._passed
 
     def pass_try(self, name: str) -> None:
@@ -95,7 +111,7 @@ class Choices:
         """Strikes the `gave_up` that the handler has not repeated, and later ones of that name."""
         tries, passed = self._tries[name], self._passed.get(name, 0)
         for index in tries[passed:]:
-            if self.all[index]["how"] == "gave_up":
+            if self._all[index]["how"] == "gave_up":
                 tries.remove(index)
                 self.note("struck", name)
 
@@ -107,33 +123,50 @@ class Choices:
 
         This forgets the same failures and cancellations as the node does.
         """
+        self._expand()
         names = self._nested.pop(step, set())
         for name in list(names):
             names |= self.rewind(name)
             self._passed.pop(name, None)
             tries = self._tries.get(name, [])
-            ends = [self.all[index] for index in tries]
+            ends = [self._all[index] for index in tries]
             if any(map(_is_failure, ends)) and not any(each.get("retries") for each in ends):
                 tries.clear()
-            tries[:] = [n for n in tries if self.all[n]["how"] != "gave_up" or n < self._last_began]
+            tries[:] = [
+                n for n in tries if self._all[n]["how"] != "gave_up" or n < self._last_began
+            ]
         return names
 
     # ---- recording
 
     def note(self, how: str, name: str, *, keep: bool = False, **fields: Any) -> None:
         """With `keep`, the choice is also sent if the run fails."""
-        choice = {"number": self._next, "how": how, "name": name, **fields}
+        implied = self._implied
+        if fields or how != _IN_SEQUENCE[(self._next + len(implied)) % 2]:
+            self._is_sequence = False
+        if self._is_sequence and self._acknowledged and len(implied) < IMPLIED_MAX:
+            implied.append(name)
+        else:
+            self._expand()
+            self._note({"number": self._next, "how": how, "name": name, **fields}, keep)
+
+    def _expand(self) -> None:
+        if names := self._implied:
+            self._implied = []
+            for number, name in enumerate(names, self._next):
+                self._note({"number": number, "how": _IN_SEQUENCE[number % 2], "name": name}, False)
+
+    def _note(self, choice: Document, keep: bool) -> None:
+        how, name = choice["how"], choice["name"]
         if how in ("failed", "gave_up") and _is_failure(choice):
             self._failures[name] = self.failures_of(name) + 1
         if not self.are_stored:
             return
         if not keep and how not in _OF_CALLS:
             self._droppable.add(self._next)
-        if fields or how != ("got" if self._next % 2 else "began"):
-            self._is_sequence = False
         self._next += 1
         self._own.append(choice)
-        if how not in ("began", "got") or "concurrent" in fields:
+        if how not in _IN_SEQUENCE or "concurrent" in choice:
             self._urgent = len(self._own)
         self._add({**choice, "failures": self._failures[name]} if how == "failed" else choice)
         if how in _ENDS:
@@ -146,12 +179,12 @@ class Choices:
         if how == "got" and "value" in choice and _has_defaults(part := choice["value"]):
             self.defaults.setdefault(name, []).append(part)  # it follows the call's own `got`
         elif how in _ENDS:
-            self._tries.setdefault(name, []).append(len(self.all))
+            self._tries.setdefault(name, []).append(len(self._all))
         elif how == "began":
-            self._last_began = len(self.all)
+            self._last_began = len(self._all)
             if choice.get("inside"):
                 self.nest(name, choice["inside"])
-        self.all.append(choice)
+        self._all.append(choice)
 
     # ---- sending
 
@@ -177,6 +210,7 @@ class Choices:
         # I4. The first choice tells the node that this task has choices.
         if has_result and self._is_sequence and self._acknowledged and not self.earlier:
             return {"choices": [], **({"replayed": True} if self.has_read_saved else {})}, 0, False
+        self._expand()
         choices, size = self._own[self._acknowledged : self._acknowledged + BATCH_MAX], 0
         for count, choice in enumerate(choices):
             size += len(to_json(choice)) if "value" in choice else len(choice["name"])
@@ -195,6 +229,7 @@ class Choices:
 
     def continue_as(self, assignment: Document) -> bool:
         """Whether another award has only this run's new choices. If so, the rest are sent again."""
+        self._expand()
         replay = assignment.get("replay")
         if not self.are_stored:
             return not (replay and replay.get("choices"))

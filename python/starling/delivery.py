@@ -219,7 +219,9 @@ class Delivery:
         if self.open:
             self.poke()
         else:
-            del self._replays[:], self._steps[:], self._waits[:]
+            self._replays.clear()
+            self._steps.clear()
+            self._waits.clear()
         return True
 
     @contextmanager

@@ -29,7 +29,7 @@ REASON_BYTES = 256
 AFTER_MAX = 30 * 86400.0  # seconds; the longest delay of Retry
 CLOSED = "closed"  # why a run is stopped when its own client stops
 
-_DATA = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
+DATA_TYPES = {dict, list, str, int, float, bool, type(None)}  # quicker to test than Awaitable
 _GENERATORS = (GeneratorType, AsyncGeneratorType)
 _T = TypeVar("_T")
 
@@ -89,7 +89,7 @@ class Run:
                 value = await handler(*arguments)
             else:
                 value = await self._in_thread(handler, arguments)
-            while type(value) not in _DATA and isinstance(value, Awaitable):
+            while type(value) not in DATA_TYPES and isinstance(value, Awaitable):
                 value = await value
         except BaseException as error:
             _end_forked_child(generation, error)

@@ -28,6 +28,7 @@ from .errors import Decline, Error, Reject, Retry, ValueMismatch
 from .failures import Failure, Failures, raise_unchanged
 from .named_errors import StepRepeated, TaskEnded, UpgradeNeeded
 from .records import Document
+from .runs import DATA_TYPES
 from .shapes import Shape
 from .stable_values import Defaults, Stable, defaults_in, parts_of
 from .step_values import as_replayed, check_name, may_pass, typed_result
@@ -76,7 +77,7 @@ class StepLog:
         self._sent: dict[str, Any] = {}  # the values of steps that the node has not confirmed
         # What the mesh may have as the saved value. It is JSON, as the handler may change `saved`.
         self._saves = [b"null" if self.saved is None else to_json(self.saved)]
-        self._saving = asyncio.Lock()  # the last call must win
+        self._saving: asyncio.Lock | None = None  # the last call must win
         self._offers: dict[str, int] = {}
 
     def continues_as(self, assignment: Document) -> bool:
@@ -172,6 +173,7 @@ class StepLog:
         await self.link.resume()
         self._delivery.running[work] = asyncio.current_task()
         try:
+            self._saving = self._saving or asyncio.Lock()
             async with self._saving:
                 await self._delivery.let_cancellations_act()
                 self._saves.append(to_json(value))
@@ -357,7 +359,7 @@ class StepLog:
         try:
             with step_ids.inside(context):
                 value = function()
-                while hasattr(type(value), "__await__"):
+                while type(value) not in DATA_TYPES and hasattr(type(value), "__await__"):
                     value = await value
                 return value
         finally:
@@ -487,5 +489,7 @@ def _pending_ms(gave_up: Document) -> int:
 
 def _steps_in(assignment: Document) -> dict[str, Document]:
     """An older node gives no times, so its steps keep the order of the log."""
-    steps = enumerate(assignment.get("steps", ()), 1)
+    if not assignment.get("steps"):
+        return {}
+    steps = enumerate(assignment["steps"], 1)
     return {step["name"]: step if step.get("at_ms") else step | {"at_ms": n} for n, step in steps}

@@ -6,9 +6,11 @@ import asyncio
 import gc
 import json
 import math
+import random
 import weakref
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Any
 
 import pytest
@@ -331,3 +333,32 @@ async def test_a_finished_run_is_freed_without_the_garbage_collector() -> None:
         assert not jobs
     finally:
         gc.enable()
+
+
+def readings_of_choices(seed: int) -> list[object]:
+    """Makes mostly a sequence of successful steps, and reads its choices at random times."""
+    draw, seen = random.Random(seed), list[object]()
+    choices = Choices({"id": "t", "replay": {}})
+    for number in range(draw.randrange(1, 80)):
+        name, earlier = f"s{number}", f"s{draw.randrange(number + 1)}"
+        choices.note("began", name)
+        fields, mark, _ = choices.batch(has_result=True)
+        choices.acknowledge(mark)
+        choices.note("got" if draw.random() < 0.98 else "failed", name)
+        readers = [
+            partial(choices.latest, "began", earlier),
+            partial(choices.was_tried, earlier),
+            partial(choices.next_try, earlier),
+            lambda: list(choices.all),
+            choices.batch,
+        ]
+        seen += [fields, draw.choice(readers)() if draw.random() < 0.1 else None]
+    return [*seen, choices.batch(), choices.all]
+
+
+def test_choices_that_are_kept_as_names_read_like_the_others(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    as_names = [readings_of_choices(seed) for seed in range(100)]
+    monkeypatch.setattr("starling.choices.IMPLIED_MAX", 0)
+    assert [readings_of_choices(seed) for seed in range(100)] == as_names
