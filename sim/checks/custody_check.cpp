@@ -187,6 +187,7 @@ void CustodyCheck::on_heard(const Told& frame) {
             // Perhaps of another record than the one that is kept: a result of that stays.
             Kept& kept = kept_[key];
             kept = Kept{.forgotten = kept.forgotten,
+                        .withdrawn = message->epoch,
                         .origins = std::move(kept.origins),
                         .life = kept.life,
                         .runs = kept.runs};
@@ -224,7 +225,7 @@ void CustodyCheck::on_granted(const Told& frame, const auction::GrantAnswer& mes
     Kept& kept = kept_[key];
     // What waited for the disk may be of a record that was withdrawn meanwhile.
     const bool withdrawn = kept.over_since > 0 && frame.batch <= kept.over_since;
-    if (!withdrawn) kept.highest = std::max(kept.highest, message.highest);
+    if (!withdrawn) kept.show(message.highest);
     if (message.held) kept.origins.insert(message.held->outcome.origin);
     if (message.verdict != auction::GrantVerdict::granted) return;
     findings_.looked(grants_rise);
@@ -275,7 +276,7 @@ void CustodyCheck::on_run(const Told& frame, const TaskId& task) {
 void CustodyCheck::on_stored(const Told& frame, const auction::StoredResult& message) {
     const Key key{frame.host, message.task.prefix()};
     Kept& kept = kept_[key];
-    kept.highest = std::max(kept.highest, message.highest);
+    kept.show(message.highest);
     if (message.verdict == auction::StoreVerdict::stored) kept.stored = message.epoch;
     // A dormant task is read first, so a grant that came before its end may be answered after that.
     if (message.verdict == auction::StoreVerdict::stored && kept.accepted == message.epoch) {

@@ -27,6 +27,7 @@
 #include "sim/checks/dues.hpp"
 #include "sim/checks/fitness.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -66,6 +67,7 @@ private:
     struct Kept {
         Epoch highest{};
         Epoch forgotten{};          // the highest on a disk that was lost
+        Epoch withdrawn{};          // of the last record that was withdrawn
         Epoch asked{};              // the highest that others asked it for
         std::set<Epoch> origins{};  // awards whose results it may have
         std::optional<Epoch> stored{};
@@ -79,6 +81,11 @@ private:
         std::optional<std::uint64_t> ends_with{};  // the batch with the note that it ended
         Duration end_heard{};
         std::optional<std::uint64_t> ended_with{};  // the same once it is durable
+
+        // A custodian still shows a withdrawn record, but one with a lower epoch may replace it.
+        void show(const Epoch& epoch) {
+            if (epoch != withdrawn) highest = std::max(highest, epoch);
+        }
     };
 
     void on_granted(const Told& frame, const auction::GrantAnswer& message);

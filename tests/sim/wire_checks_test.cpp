@@ -232,6 +232,22 @@ TEST_CASE("an answer that waited for the disk is of the record that was withdraw
     CHECK(talk.broken().empty());
 }
 
+TEST_CASE("a record with a lower epoch may replace a withdrawn one that is still shown",
+          "[sim][checks]") {
+    Talk<CustodyCheck> talk(ids());
+    const auction::Epoch withdrawn = epoch(2, eve);
+    const bool is_withdrawn = GENERATE(true, false);
+    talk.batch = talk.durable = 1;
+    talk.hears(bob, eve, auction::Cancel{task, withdrawn, auction::CancelPurpose::withdraw});
+    talk.batch = talk.durable = 3;
+    auto refusal = granted(epoch(1, ann), is_withdrawn ? withdrawn : epoch(3, eve));
+    refusal.verdict = auction::GrantVerdict::lower;
+    talk.says(bob, ann, refusal);
+    talk.says(bob, ann, granted(epoch(1, ann), epoch(1, ann)));
+    talk.says(bob, ann, auction::LogWritten{task, epoch(1, ann), 1});
+    CHECK(talk.broken() == (is_withdrawn ? Names{} : Names{"grants_rise"}));
+}
+
 TEST_CASE("who withdraws a rival's record takes no result from the one that is kept",
           "[sim][checks]") {
     Talk<CustodyCheck> talk(ids());
