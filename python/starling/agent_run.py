@@ -5,7 +5,8 @@
 Invariants:
   I1  Handlers run only between the last startup hook and the first shutdown hook.
   I2  The shutdown hooks run if and only if all startup hooks have returned.
-  I3  SIGTERM lets a hook finish. Ctrl-C, or a second signal, cancels it.
+  I3  SIGTERM lets a hook finish. Ctrl-C, or a second signal, cancels it, and no further
+      startup hook begins.
 """
 
 from __future__ import annotations
@@ -78,6 +79,7 @@ class AgentRun:
         self._context = copy_context()
         self._context.run(definition.current.set, self)
         self._signals = 0
+        self._is_urgent = False
         self._step: asyncio.Task[object] | None = None
         self._has_started = False  # all startup hooks have returned
         self._is_serving = False
@@ -87,7 +89,7 @@ class AgentRun:
         self._definition.runs.append(self)
         await self.mesh.__aenter__()
         for hook in self._definition.startup:
-            if not await self._interruptible(_call_hook(hook)):
+            if self._is_urgent or not await self._interruptible(_call_hook(hook)):
                 return False
         self._has_started = True
         if self._signals:
@@ -163,8 +165,8 @@ class AgentRun:
     def _on_signal(self, number: int) -> None:
         self._signals += 1
         self.mesh._on_signal(number)
-        is_urgent = number == signal.SIGINT or self._signals > 1
-        if self._step is not None and (is_urgent or self._is_serving):
+        self._is_urgent = number == signal.SIGINT or self._signals > 1
+        if self._step is not None and (self._is_urgent or self._is_serving):
             self._step.cancel()
 
 

@@ -186,6 +186,21 @@ def test_reload_leaves_no_process_behind(project: Project, number: int) -> None:
     until(lambda: not any(map(is_alive, project.processes())), project.output)
 
 
+def test_ctrl_c_between_two_startup_hooks_skips_the_second(project: Project) -> None:
+    hooks = """
+import signal, time
+
+@agent.on_startup
+async def interrupt():
+    signal.raise_signal(signal.SIGINT)
+
+agent.on_startup(lambda: time.sleep(600))
+"""
+    project.write("app.py", AGENT + hooks)
+    assert project.start("app").wait(60) == 0
+    assert "shut down" not in project.output()
+
+
 def test_ctrl_c_cancels_a_startup_hook_that_hangs(project: Project) -> None:
     project.write("app.py", AGENT + "import time\nagent.on_startup(lambda: time.sleep(600))")
     process = project.start("app")
