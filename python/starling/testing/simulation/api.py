@@ -11,12 +11,9 @@ import math
 import os
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from ...errors import Invalid
-
-if TYPE_CHECKING:
-    from .stage import Stage
 
 ALL_FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
 NODES_MIN, NODES_MAX = 3, 64  # with fewer, no fault of a node would spare a quorum
@@ -108,10 +105,21 @@ def _decorate(settings: Settings, function: Callable[..., Any]) -> Callable[...,
     return simulated
 
 
+class Controls(Protocol):
+    """What a `Simulation` needs of its stage."""
+
+    settings: Settings
+
+    def start(self, target: str, node: int) -> object: ...
+    def fake(self, target: str, function: Callable[..., Any], takes: float) -> None: ...
+    def recorded(self, target: str, path: str) -> None: ...
+    async def settle(self, seconds: float) -> None: ...
+
+
 class Simulation:
     """One run of a simulated test. `simulate` passes it to the test."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Controls) -> None:
         self._stage = stage
 
     def start(self, target: str, *, node: int) -> None:
