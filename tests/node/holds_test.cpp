@@ -65,6 +65,25 @@ TEST_CASE("a lease is free as soon as its program has ended, whatever its term",
     CHECK(house.is_free(1));
 }
 
+TEST_CASE("a grant that arrives after its term is not reported as another holder",
+          "[node][holds]") {
+    House house;
+    const Duration wait = GENERATE(0s, 10s);
+    house.delays = [](std::size_t, std::size_t, Kind) { return 150ms; };
+    LeaseHoldAsk ask{"door", {}};
+    ask.options = {"ann", 200ms, wait, painter, 0, 2s};
+    const CallId program = house.call(0, ask);
+    house.run(1s);
+    house.delays = {};
+    const auto answer = house.answer<LeaseAnswer>(program);
+    if (wait == 0s) {
+        REQUIRE_FALSE(answer.has_value());
+        CHECK(answer.error().name == "timed_out");
+    } else {
+        CHECK(answer.value().lease.mine);
+    }
+}
+
 TEST_CASE("a hold with a term out of range is refused", "[node][holds][bounds]") {
     House house;
     for (const Duration term : {0ms, 99ms}) {

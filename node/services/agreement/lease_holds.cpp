@@ -187,6 +187,13 @@ bool Holds::take(const quorum::CallEnded& ended, const Turn& turn) {
 void Holds::on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& ended,
                         const Turn& turn) {
     const BootTime now = turn.now.boot_time;
+    if (ended.outcome == Outcome::applied && ended.valid_until <= now) {
+        // The grant expired on its way, which is as good as no response.
+        quorum::CallEnded late = ended;
+        late.outcome = Outcome::unknown;
+        late.reason = Reason::deadline;
+        return on_acquired(key, hold, late, turn);
+    }
     if (ended.outcome == Outcome::applied) {
         hold.stage = Stage::held;
         return go_on(key, hold, ended, turn);
