@@ -108,6 +108,8 @@ class Mesh(
     # ---- connecting
 
     async def __aenter__(self) -> Mesh:
+        if self._connected is not None and not self._node.is_closed:
+            return self  # as in `async with await connect()`
         node: LocalNode
         if url := wanted_url(self._where):
             node, patience = RemoteNode(url, self._timeout), 0.0

@@ -37,6 +37,15 @@ async def test_a_read_is_asked_again(tmp_path: Path) -> None:
         assert len(node.asked) == 2
 
 
+async def test_entering_a_connected_mesh_leaves_no_connection_behind() -> None:
+    async with fake_node(lambda *_: DROP) as (_, where):
+        mesh = await starling.connect(node=where)
+        first = mesh._node
+        async with mesh:
+            pass
+        assert first.is_closed
+
+
 async def test_a_write_that_may_have_happened_is_not_repeated() -> None:
     async with fake_node(lambda *_: DROP) as (node, where), starling.connect(node=where) as mesh:
         with pytest.raises(starling.ConnectionLost, match="may have happened") as lost:
