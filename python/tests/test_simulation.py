@@ -11,14 +11,15 @@ import sys
 from pathlib import Path
 
 import pytest
-from conftest import PATIENCE
+from conftest import MISSING, PATIENCE
 
 CASES = Path(__file__).with_name("simulated") / "cases.py"
 
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    shutil.copy(CASES, tmp_path)
+    for source in CASES.parent.glob("*.py"):
+        shutil.copy(source, tmp_path)
     return tmp_path
 
 
@@ -67,6 +68,19 @@ def test_threads_clocks_and_chance_give_one_hash_in_every_interpreter(folder: Pa
     }
     assert len(hashes) == 1
     assert (folder / "fixture").read_text() == "set up\n" * 2
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("framework", ["langgraph", "pydantic_ai"])
+def test_a_framework_gives_one_hash_in_every_interpreter(folder: Path, framework: str) -> None:
+    if framework in MISSING:
+        pytest.skip(f"{framework} is not installed")
+    words = f"frameworks.py::test_{framework}", "--sim-seeds", "100"
+    first, second = (
+        re.search(r"seeds passed, hash \w+|$", told)[0] or pytest.fail(told)
+        for told in (run(folder, *words), run(folder, *words))
+    )
+    assert first == second
 
 
 def test_a_crash_at_a_response_loses_only_the_response(folder: Path) -> None:

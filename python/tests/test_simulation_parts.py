@@ -14,7 +14,7 @@ import pytest
 import starling
 from starling.testing import SimulationError, simulate
 from starling.testing.simulation import plan, recording
-from starling.testing.simulation.api import ALL_FAULTS
+from starling.testing.simulation.api import ALL_FAULTS, MESH_FAULTS
 from starling.testing.simulation.options import Options
 
 MOMENTS = [
@@ -36,6 +36,16 @@ def test_a_plan_is_equal_to_the_one_read_from_its_text() -> None:
     assert all(plan.parse(f"# comment\n{each}", "a.plan") == each for each in PLANS)
 
 
+def test_faults_of_the_whole_mesh_strike_each_node_and_spare_none() -> None:
+    plans = [plan.draw(seed, 5, ("crash", *MESH_FAULTS), MOMENTS) for seed in range(100)]
+    assert all(plan.parse(str(each), "a.plan") == each for each in plans)
+    assert {fault.subject for each in plans for fault in each.faults} == {0, 1, 2, 3, 4, 5}
+    outage = plan.parse("[run] seed=1 nodes=3\n[at 1s] crash all nodes for 2s", "a.plan")
+    assert outage.scenario(0).splitlines()[2:] == [
+        f"[at 1000ms] crash node {node} for 2000ms" for node in (1, 2, 3)
+    ]
+
+
 def test_drawn_faults_spare_node_1_and_never_affect_two_nodes_at_once() -> None:
     for each in PLANS:
         assert 1 <= len(each.faults) <= 4
@@ -51,6 +61,8 @@ def test_drawn_faults_spare_node_1_and_never_affect_two_nodes_at_once() -> None:
         "[at 1s] kill node 2 for 1s",
         "[at 1s] crash node 4 for 1s",
         "[at 1s] crash node 2",
+        "[at 1s] crash node for 1s",
+        "[at 1s] crash all nodes 2 for 1s",
         "[at 1s] crash node 2 at response 1 for 9s",
         "[at 1s] partition node 2 at response 1",
         "[at 1s] kill agent 1 for 0s",

@@ -16,6 +16,7 @@ from typing import Any, Protocol
 from ...errors import Invalid
 
 ALL_FAULTS = ("kill", "pause-agent", "crash", "pause", "partition", "delay")
+MESH_FAULTS = ("crash-all", "partition-all")  # only on request, because they spare nothing
 NODES_MIN, NODES_MAX = 3, 64  # with fewer, no fault of a node would spare a quorum
 MARK = "_starling_simulated"  # an attribute of a decorated test
 
@@ -65,7 +66,9 @@ def simulate(
         seeds: How many schedules of faults to try.
         nodes: The size of the mesh, from 3 to 64.
         faults: The kinds of faults: `kill` and `pause-agent` for agents, and `crash`, `pause`,
-            `partition` and `delay` for nodes. The default is all, and it may be empty.
+            `partition` and `delay` for nodes. The default is these six, and it may be empty.
+            `crash-all` and `partition-all` strike the whole mesh. With one of them, no fault
+            spares node 1 or a quorum.
         within: After how many virtual seconds a run that has not ended fails.
         policy: The mesh's policy, as for `mesh.apply_policy()`.
 
@@ -73,15 +76,16 @@ def simulate(
         Invalid: An argument is out of range, or the test has no parameter for the simulation.
     """
     kinds = (faults,) if isinstance(faults, str) else tuple(faults)
+    known = ALL_FAULTS + MESH_FAULTS
     for kind in kinds:
-        if kind not in ALL_FAULTS:
-            raise Invalid(f"unknown fault {kind!r}", f"use {', '.join(ALL_FAULTS)}")
+        if kind not in known:
+            raise Invalid(f"unknown fault {kind!r}", f"use {', '.join(known)}")
     if type(seeds) is not int or seeds < 0:
         raise Invalid(f"invalid seeds={seeds!r}", "use a whole number, 0 or more")
     if type(nodes) is not int or not NODES_MIN <= nodes <= NODES_MAX:
         raise Invalid(f"invalid nodes={nodes!r}", f"use {NODES_MIN} to {NODES_MAX}")
     _check_seconds("within", within)
-    ordered = tuple(kind for kind in ALL_FAULTS if kind in kinds)
+    ordered = tuple(kind for kind in known if kind in kinds)
     return functools.partial(_decorate, Settings(seeds, nodes, ordered, within, policy))
 
 

@@ -183,9 +183,10 @@ class Conductor(Stage):
         elif fault.nth:
             self._mesh.aim(fault.subject, fault.nth, baton.now + AIM_MS * MILLISECOND)
         else:  # the mesh has it in its scenario
-            kind, words = _NODE_FAULTS[fault.kind]
-            text = f"node {fault.subject} {words} for {seconds(fault.lasts_ms)}"
-            self._note(f"node {fault.subject}", kind, text, lasts_ms=fault.lasts_ms)
+            for part in fault.parts(self.settings.nodes):
+                kind, words = _NODE_FAULTS[part.kind]
+                text = f"node {part.subject} {words} for {seconds(part.lasts_ms)}"
+                self._note(f"node {part.subject}", kind, text, lasts_ms=part.lasts_ms)
 
     def _strikes(self, agent: StartedAgent, is_request: bool) -> bool:
         """A fault strikes before a request is sent, and after a fake has had its effect."""

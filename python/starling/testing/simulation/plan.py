@@ -3,12 +3,14 @@
     [run] seed=7 nodes=3
     [at 0.104s] kill agent 1 at call 2 for 3.2s
     [at 2.5s] partition node 2 for 14s
+    [at 20s] crash all nodes for 3s
 
 Times count from the start of the test. An aimed fault strikes before an agent's nth request, after
 its nth call of a fake, or instead of a node's nth response.
 
 Invariants:
-  I1  Drawn faults spare node 1, and never affect two nodes at once.
+  I1  Drawn faults spare node 1, and never affect two nodes at once, unless the test allows
+      a fault of the whole mesh.
   I2  A plan that is read from its own text is equal to it.
 """
 
@@ -20,7 +22,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from .api import SimulationError
+from .api import MESH_FAULTS, SimulationError
 
 AGENT_KINDS = ("kill", "pause-agent")
 NETWORK_KINDS = ("partition", "delay")
@@ -31,22 +33,25 @@ RECOVERY_MS = 5000  # between the faults of two nodes
 LATEST_MS = 23 * 3600 * 1000  # the mesh's scenario ends after 24 hours
 DELAY_MS = 400
 
-_WORDS = {"kill": "kill agent", "pause-agent": "pause agent"} | {
-    kind: f"{kind} node" for kind in ("crash", "pause", *NETWORK_KINDS)
+_WORDS = {
+    "kill": "kill agent",
+    "pause-agent": "pause agent",
+    **{kind: f"{kind} node" for kind in ("crash", "pause", *NETWORK_KINDS)},
+    **{kind: f"{kind.replace('-', ' ')} nodes" for kind in MESH_FAULTS},
 }
 _KINDS = {words: kind for kind, words in _WORDS.items()}
 _TIME = r"(\d{1,5}(?:\.\d{1,3})?)s"
 _RUN = re.compile(r"\[run\] seed=(\d{1,18}) nodes=(\d{1,3})")
 _FAULT = re.compile(
-    rf"\[at {_TIME}\] (\w+ \w+) ([1-9]\d*)(?: at (request|call|response) ([1-9]\d{{0,8}}))?"
-    rf"(?: for {_TIME})?"
+    rf"\[at {_TIME}\] (\w+ (?:all )?\w+)(?: ([1-9]\d{{0,8}}))?"
+    rf"(?: at (request|call|response) ([1-9]\d{{0,8}}))?(?: for {_TIME})?"
 )
 
 
 class Fault(NamedTuple):
     at_ms: int
     kind: str
-    subject: int  # the number of an agent or a node, from 1
+    subject: int  # the number of an agent or a node, from 1; 0 for the whole mesh
     lasts_ms: int
     aim: str = ""  # request, call or response; empty: it strikes at `at_ms`
     nth: int = 0  # which of those after `at_ms`
@@ -55,8 +60,16 @@ class Fault(NamedTuple):
     def end_ms(self) -> int:
         return self.at_ms + (AIM_MS if self.nth else 0) + self.lasts_ms
 
+    def parts(self, nodes: int) -> list[Fault]:
+        """A fault of the whole mesh is that fault of each node."""
+        if self.kind not in MESH_FAULTS:
+            return [self]
+        kind = self.kind.removesuffix("-all")
+        return [self._replace(kind=kind, subject=node) for node in range(1, nodes + 1)]
+
     def __str__(self) -> str:
-        text = f"[at {seconds(self.at_ms)}] {_WORDS[self.kind]} {self.subject}"
+        text = f"[at {seconds(self.at_ms)}] {_WORDS[self.kind]}"
+        text += f" {self.subject}" if self.subject else ""
         text += f" at {self.aim} {self.nth}" if self.aim else ""
         return text if self.aim == "response" else f"{text} for {seconds(self.lasts_ms)}"
 
@@ -87,7 +100,7 @@ class Plan:
         """The part that the mesh carries out by itself, as a scenario file."""
         text = f"[run] seed={self.seed} nodes={self.nodes} duration=24h healed_at=24h\n"
         text += "[disk] journal=0\n"
-        for fault in self.faults:
+        for fault in (part for whole in self.faults for part in whole.parts(self.nodes)):
             if fault.kind in AGENT_KINDS or fault.nth:
                 continue
             others = ",".join(str(n) for n in range(1, self.nodes + 1) if n != fault.subject)
@@ -113,18 +126,19 @@ def draw(seed: int, nodes: int, kinds: Sequence[str], phases: Sequence[Sequence[
         return Plan(seed, nodes)
     draws = random.Random(seed)
     chosen = draws.sample(kinds, draws.randint(1, len(kinds)))
+    spares = not set(kinds) & set(MESH_FAULTS)
     faults: list[Fault] = []
     for _ in range(draws.randint(1, FAULTS_MAX)):
         phase = phases[0] if draws.random() < 0.8 else phases[-1]
         action = draws.choice(["request", "call"])
         moment = draws.choice([each for each in phase if each.action == action] or phase)
-        fault = _draw_fault(draws, draws.choice(chosen), moment, nodes)
-        if not any(_collide(fault, other) for other in faults):
+        fault = _draw_fault(draws, draws.choice(chosen), moment, nodes, spares)
+        if not spares or not any(_collide(fault, other) for other in faults):
             faults.append(fault)
     return Plan(seed, nodes, tuple(sorted(faults)))
 
 
-def _draw_fault(draws: random.Random, kind: str, moment: Moment, nodes: int) -> Fault:
+def _draw_fault(draws: random.Random, kind: str, moment: Moment, nodes: int, spares: bool) -> Fault:
     earliest = max(0, moment.at_ms - AIM_MS // 2)
     at_ms = draws.choice([max(0, moment.at_ms - 2), draws.randint(earliest, moment.at_ms)])
     lasts_ms = round(draws.choice([500, 3000, 15000]) * draws.uniform(0.7, 1.4))
@@ -134,7 +148,12 @@ def _draw_fault(draws: random.Random, kind: str, moment: Moment, nodes: int) -> 
         if moment.action == "call":  # each seed gives calls other durations, so it aims early
             return Fault(earliest, kind, moment.agent, lasts_ms, "call", draws.choice([1, 1, 2, 3]))
         return Fault(at_ms, kind, moment.agent, lasts_ms, "request", draws.randint(1, 4))
-    node = moment.node if moment.node > 1 else draws.randint(2, nodes)
+    if kind in MESH_FAULTS:
+        return Fault(at_ms, kind, 0, lasts_ms)
+    if spares:
+        node = moment.node if moment.node > 1 else draws.randint(2, nodes)
+    else:
+        node = draws.choice([moment.node, draws.randint(1, nodes)])
     if kind == "crash" and draws.random() < 0.5:
         return Fault(at_ms, kind, node, AIMED_CRASH_MS, "response", draws.randint(1, 4))
     return Fault(at_ms, kind, node, lasts_ms)
@@ -179,11 +198,12 @@ def _parse_fault(line: str, nodes: int) -> Fault | None:
     kind, aim = _KINDS[found[2]], found[4] or ""
     lasts_ms = round(float(found[6]) * 1000) if found[6] else AIMED_CRASH_MS
     at_ms = round(float(found[1]) * 1000)
-    fault = Fault(at_ms, kind, int(found[3]), lasts_ms, aim, int(found[5] or 0))
+    fault = Fault(at_ms, kind, int(found[3] or 0), lasts_ms, aim, int(found[5] or 0))
     aims = ("request", "call") if kind in AGENT_KINDS else ("response",) if kind == "crash" else ()
     is_valid = (
         aim in ("", *aims)
         and (found[6] is None) == (aim == "response")
+        and (fault.subject == 0) == (kind in MESH_FAULTS)
         and (kind in AGENT_KINDS or fault.subject <= nodes)
         and lasts_ms > 0
         and fault.at_ms <= LATEST_MS
