@@ -24,6 +24,10 @@ endforeach()
 set_tests_properties(python_docs python_wheel PROPERTIES COST 1000 TIMEOUT 1800)
 set_tests_properties(python_large_values PROPERTIES RUN_SERIAL ON)  # it saturates the machine
 set_tests_properties(python_type_checkers PROPERTIES LABELS "python;clockless" TIMEOUT 3600)
+starling_script_test(generated_programs LABELS python clockless TIMEOUT 300
+  COMMAND ${scripts}/python --file ${CMAKE_CURRENT_SOURCE_DIR}/programs/test_programs.py
+    --sim-jobs 1 --sim-hang 3600
+  PROPERTIES FIXTURES_REQUIRED python_packages)
 
 starling_script_test(console_packages LABELS install TIMEOUT 600
   COMMAND ${scripts}/console install PROPERTIES FIXTURES_SETUP console_packages)
