@@ -123,6 +123,20 @@ TEST_CASE("a program that comes back after a restart of its node goes on with it
     CHECK(house.told(again).fence == fence);
 }
 
+TEST_CASE("a program whose node restarts during the acquisition still gets a free lease",
+          "[node][holds]") {
+    House house;
+    house.deaf = GENERATE(std::set<std::size_t>{0}, std::set<std::size_t>{1, 2});
+    house.hold(0, painter);
+    house.run(10ms);
+    house.restart(0);
+    house.deaf = {};
+    house.run(1s);
+    const CallId again = house.hold(0, painter);
+    house.run(1s);
+    CHECK(house.told(again).mine);
+}
+
 // Whenever the node dies, and its program with it, the lease is free a few seconds later.
 TEST_CASE("a lease that its program left in a crash is released", "[node][holds]") {
     for (const Duration lived : {0ms, 1ms, 2ms, 3ms, 4ms, 5ms, 6ms, 8ms, 50ms}) {

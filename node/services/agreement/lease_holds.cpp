@@ -88,16 +88,16 @@ void Holds::begin(CallId program, const LeaseHoldAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in_term(ask.name, options.term)) {
         return turn.out.answer(program, Failed{*fault});
     }
-    const bool goes_on = options.fence != 0;
-    const bool is_held = known != holds_.end() && known->second.stage == Stage::held;
     Hold& hold = holds_[key];
     ask_no_more(hold);
-    hold.stage = goes_on || is_held ? Stage::held : Stage::acquiring;
+    // A program without a fence was never told of a grant, and the one before a restart may have
+    // failed. If it succeeded, acquiring under the same session returns it.
+    hold.stage = options.fence != 0 ? Stage::held : Stage::acquiring;
     hold.agent = options.holder;
     hold.term = options.term;
     hold.timeout = std::clamp(options.timeout, Duration{0}, limits::operation_lifetime);
     hold.program = program;
-    if (goes_on || !is_held) hold.fence = options.fence;
+    hold.fence = options.fence;
     const Duration wait = std::clamp(options.wait, Duration{0}, wait_max);
     hold.until = now + (hold.stage == Stage::held ? options.term : wait);
     turn.out.persist(Table::fences, view_of(record_key(key.first, key.second)),
@@ -187,8 +187,9 @@ bool Holds::take(const quorum::CallEnded& ended, const Turn& turn) {
 void Holds::on_acquired(const Key& key, Hold& hold, const quorum::CallEnded& ended,
                         const Turn& turn) {
     const BootTime now = turn.now.boot_time;
-    if (ended.outcome == Outcome::applied && ended.valid_until <= now) {
-        // The grant expired on its way, which is as good as no response.
+    const Duration worth_having = now < hold.until ? hold.term / renewals_per_term : Duration{};
+    if (ended.outcome == Outcome::applied && ended.valid_until <= now + worth_having) {
+        // The grant has expired on its way, or soon will, which is as good as no response.
         quorum::CallEnded late = ended;
         late.outcome = Outcome::unknown;
         late.reason = Reason::deadline;
@@ -230,7 +231,9 @@ void Holds::go_on(const Key& key, Hold& hold, const quorum::CallEnded& ended, co
         hold.until = ended.valid_until.value_or(now);
         tell(hold, ended, turn);
     }
-    timers_.set(key, std::min(hold.until, now + hold.term / renewals_per_term));
+    // A response that was slow leaves less time for the next renewal.
+    const BootTime latest = hold.program ? std::max(now, hold.until - hold.term / 2) : hold.until;
+    timers_.set(key, std::min(latest, now + hold.term / renewals_per_term));
 }
 
 void Holds::tell(Hold& hold, const quorum::CallEnded& ended, const Turn& turn) {
