@@ -34,6 +34,7 @@ target_sources(starling_crdt PRIVATE
   store_retire.cpp
   store_snapshots.cpp
   store_write.cpp
+  twin_events.cpp
   stored_event.cpp
   taken_snapshot.cpp
   values.cpp

@@ -2,6 +2,7 @@
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
 #include "crdt/store.hpp"
+#include "crdt/twin_events.hpp"
 
 #include <algorithm>
 #include <set>
@@ -87,8 +88,12 @@ bool Store::take_missed(const StoredEvent& event, Moment now, Effects& out) {
         if (is_new) take_output(event, out);
         return is_new;
     }
-    const Section section = event.section();
-    if (!was_published(section)) events_.add_late(event, out);
+    // The giver's first twin need not be the first one here.
+    const auto twin = twin_in(event);
+    std::optional kept(twin ? twin->event : event);
+    const Section section = kept->section();
+    if (was_published(section)) kept = hidden_twin(std::move(*kept), section, given_ids_);
+    if (kept) events_.add_late(*kept, out);
     given_ids_.note(section, event.dot, now.wall, out);
     events_.keep_end(out);
     return true;

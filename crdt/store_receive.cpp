@@ -3,6 +3,7 @@
 #include "base/probes.hpp"
 #include "crdt/history.hpp"
 #include "crdt/store.hpp"
+#include "crdt/twin_events.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -217,12 +218,14 @@ void Store::take_effect(const Section& section, const Batch& batch, std::uint64_
             const auto amended =
                 is_remote ? twins_.amended(operation, dot, repeats, values_) : std::nullopt;
             values_.apply(amended ? *amended : operation, dot, stamp, step.out, changes_);
-        } else if (!is_known) {
+        } else if (!is_known || &operation == &section.operations.back()) {
             const HybridTime behind = latest_of(batch.origin);
-            events_.add({dot, batch.time, operation.key, operation.value, section.agent,
-                         section.reason, section.trace, section.idempotency_key,
-                         behind > batch.time ? behind : HybridTime{}},
-                        step.out);
+            std::optional event(StoredEvent{dot, batch.time, operation.key, operation.value,
+                                            section.agent, section.reason, section.trace,
+                                            section.idempotency_key,
+                                            behind > batch.time ? behind : HybridTime{}});
+            if (is_known) event = hidden_twin(std::move(*event), section, given_ids_);
+            if (event) events_.add(*event, step.out);
         }
         ++dot.counter;
     }

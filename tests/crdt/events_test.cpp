@@ -1,4 +1,5 @@
 // Events: told once, kept apart from the values, dropped when they are old or too many.
+#include "crdt/twin_events.hpp"
 #include "tests/crdt/world.hpp"
 
 #include <catch2/catch.hpp>
@@ -44,7 +45,9 @@ struct Town : World {
 
     std::vector<std::string> contents(std::size_t node) {
         std::vector<std::string> all;
-        for (const StoredEvent& event : events(node)) all.emplace_back(text_of(event.contents));
+        for (const StoredEvent& event : events(node)) {
+            if (!twin_in(event)) all.emplace_back(text_of(event.contents));
+        }
         return all;
     }
 
@@ -135,6 +138,10 @@ TEST_CASE("an event that two nodes took under one id happened once", "[crdt][eve
     REQUIRE(town.settle());
     CHECK(town.contents(ann) == std::vector<std::string>{"same", "mine", "yours"});
     CHECK(town.contents(bob) == std::vector<std::string>{"same", "yours", "mine"});
+    const auto twin = twin_in(town.events(ann).at(2));
+    REQUIRE(twin);
+    CHECK(twin->first == town.events(ann).front().dot);
+    CHECK(twin->event == town.events(bob).front());
 }
 
 TEST_CASE("numbers of events rise over restarts", "[crdt][events]") {

@@ -1,8 +1,9 @@
-// Idempotency keys of events that have a source, including those that earlier releases stored.
+// Idempotency keys of events: with a source, from earlier releases, and accepted by several nodes.
 #include "node/services/events/event_identity.hpp"
 
 #include "node/services/state/state_operations.hpp"
 #include "tests/crdt/world.hpp"
+#include "tests/node/group_mesh.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -42,6 +43,58 @@ TEST_CASE("an event stored under its bare id is still a repeat, but only for its
     const crdt::Dot other = publish("/b");
     CHECK(other != before_upgrade);
     CHECK(publish("/b") == other);
+}
+
+using namespace std::chrono_literals;
+using Names = std::vector<std::string>;
+
+// Each of three nodes has accepted the event "order1" before it heard of the others.
+struct Twins : group_mesh::Mesh {
+    Twins() : Mesh(3) {
+        starved = {0, 1, 2};
+        WriteAsk write{{WriteStep::publish({.type = "raw", .data = 1, .subject = "order"})}};
+        write.options.id = "once";
+        for (std::size_t node = 0; node < 3; ++node) call(node, write);
+        run(50ms);
+        starved = {};
+        run(5s);
+    }
+
+    group_mesh::Program consume(std::size_t node, std::uint32_t batch = 1) {
+        return join(node, {.batch = batch, .since_ms = 0});
+    }
+
+    void hand_over(const group_mesh::Program& from, std::size_t to) {
+        end_call(from.node, from.call);
+        auto next = consume(to);
+        work_on({&next}, 2s);
+    }
+};
+
+TEST_CASE("a group handles an event once that several nodes accepted under one id",
+          "[node][events]") {
+    Twins mesh;
+    auto first = mesh.consume(GENERATE(0U, 2U), GENERATE(1U, 8U));
+    mesh.work_on({&first});
+    mesh.hand_over(first, 1);
+    CHECK(mesh.handled == Names{"order1"});
+    for (std::size_t node = 0; node < 3; ++node) {
+        CHECK(mesh.outputs(node, "raw") == Names{"order1"});
+        CHECK(mesh.outputs(node) == Names{"order1"});
+        CHECK(mesh.info(node).lag == 0);
+    }
+}
+
+TEST_CASE("a group does not lose such an event if it moves while the event waits",
+          "[node][events]") {
+    Twins mesh;
+    auto first = mesh.consume(0);
+    mesh.report(0, {.id = mesh.next(first).id, .end = WorkEnd::retry, .after = 1h});
+    for (int other = 0; other < 64; ++other) mesh.publish(1, std::to_string(other) + "-", 0);
+    mesh.work_on({&first});
+    REQUIRE(std::ranges::count(mesh.handled, "order1") == 0);
+    mesh.hand_over(first, 1);
+    CHECK(std::ranges::count(mesh.handled, "order1") == 1);
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "node/services/groups/event_sweeper.hpp"
 
 #include "base/mutant.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/groups/mail.hpp"
@@ -67,7 +68,9 @@ bool EventSweeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     return true;
 }
 
-void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& event, const Turn& turn) {
+void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& stored, const Turn& turn) {
+    const auto twin = crdt::twin_in(stored);
+    const crdt::StoredEvent& event = twin ? twin->event : stored;
     if (event.type.starts_with(reserved_prefix)) return;  // messages have times of their own
     const Duration* own = rules_.policy().keep_of(event.type);
     const Duration keep = own == nullptr ? store_.events().age() : *own;
@@ -77,7 +80,7 @@ void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& event, co
     const std::uint64_t came = std::max(event.time.ms(), volume.began_ms);
     const std::uint64_t over = came + whole_ms(keep);
     if (over <= now && STARLING_MUTANT(225, !pass_->groups.needs(event, turn.now.wall), true)) {
-        return store_.drop_event(number, event, turn.out);
+        return store_.drop_event(number, stored, turn.out);
     }
     const std::uint64_t from = std::max(over, now + whole_ms(rest));
     const std::uint64_t due = from + (from - came) / grace_part;

@@ -40,7 +40,7 @@ private:
 
     void begin(std::uint64_t first, std::uint64_t end, const Turn& turn);
     void read_from(std::uint64_t first, const Turn& turn);
-    void look(std::uint64_t number, const crdt::StoredEvent& event, const Turn& turn);
+    void look(std::uint64_t number, const crdt::StoredEvent& stored, const Turn& turn);
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;

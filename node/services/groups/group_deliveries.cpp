@@ -57,6 +57,8 @@ void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Tu
                   queue.take(options.batch, partition.record.checkpoint, turn.now.boot_time,
                              consumer.stopping)};
         if (work.keys.empty()) return;
+        partition.skip_twins(work.keys, turn.now.boot_time);
+        if (work.keys.empty()) continue;
         work.attempt += partition.record.deaths;
         bool is_dead = false;
         for (const QueueKey& key : work.keys) {

@@ -64,6 +64,52 @@ void GroupPartition::settle(Settled settled, BootTime now) {
     done.push_back(std::move(settled));
 }
 
+void GroupPartition::add_twin(const Floor& first, const Floor& later) {
+    std::set<Floor>& of_first = twins[first];
+    std::set<Floor>& of_later = twins[later];
+    of_later.insert(first);
+    for (const Floor& other : of_first) {
+        if (other == later) continue;
+        of_later.insert(other);
+        twins[other].insert(later);
+    }
+    of_first.insert(later);
+}
+
+void GroupPartition::skip_twins(std::vector<QueueKey>& batch, BootTime now) {
+    if (twins.empty()) return;
+    std::set<Floor> reported;
+    const auto add = [&](const Settled& each) {
+        for (const QueueKey& key : each.keys) reported.insert(key.place);
+    };
+    std::ranges::for_each(committing, add);
+    std::ranges::for_each(done, add);
+    std::set<Floor> kept;
+    std::erase_if(batch, [&](const QueueKey& key) {
+        const auto found = twins.find(key.place);
+        if (found == twins.end() || record.checkpoint.is_again(key.place)) return false;
+        const std::uint64_t subject = queue.find(key)->subject;
+        const auto is_handled = [&](const Floor& twin) {
+            return reported.contains(twin) || record.checkpoint.has(twin, UINT64_MAX, subject);
+        };
+        const auto is_kept = [&](const Floor& twin) { return kept.contains(twin); };
+        if (std::ranges::any_of(found->second, is_handled)) {
+            settle({.keys = {key}}, now);
+        } else if (std::ranges::any_of(found->second, is_kept)) {
+            queue.put_back(key, {});
+        } else {
+            kept.insert(key.place);
+        }
+        return !kept.contains(key.place);
+    });
+}
+
+void GroupPartition::forget_finished_twins() {
+    if (twins.empty()) return;
+    const std::set<Floor> queued = queue.places();
+    std::erase_if(twins, [&](const auto& each) { return !queued.contains(each.first); });
+}
+
 // I2. It does not gather while a report or a subject waits for the commit.
 bool GroupPartition::is_gathering(BootTime now) const {
     if (done.empty() || has_news || now >= gathers || record.deaths > 0) return false;

@@ -12,6 +12,8 @@
 //       one event as for a hundred. Without a backlog it commits at once.
 //   I3  Outputs leave the record only after a write that contains them has reached a second node.
 //       Until then, later commits carry them along.
+//   I4  Of events that are twins (crdt/twin_events.hpp), one is delivered. The others are settled
+//       after it, so the checkpoint has a twin only if one of them was handled.
 //
 // Not thread safe.
 #pragma once
@@ -25,7 +27,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -50,6 +54,8 @@ struct GroupPartition {
     std::string version;   // empty: there is no record
     GroupMember falls_to;  // the consumer that should own it
     SlotQueue queue;
+    std::map<Floor, std::set<Floor>> twins;  // of unfinished events
+
     std::deque<Settled> done;         // not in a commit yet
     std::vector<Settled> committing;  // in the one that is being written
     // Its checkpoint holds no subjects, because mail_commits.hpp advances it from a partial view.
@@ -70,6 +76,12 @@ struct GroupPartition {
     HybridTime latest{};                 // of the events that are done
 
     void settle(Settled settled, BootTime now);
+
+    void add_twin(const Floor& first, const Floor& later);
+    // I4. Removes from a batch that was just taken the events whose twin makes them needless.
+    void skip_twins(std::vector<QueueKey>& batch, BootTime now);
+    void forget_finished_twins();
+
     [[nodiscard]] bool is_gathering(BootTime now) const;
 
     // I3. Whether the next commit has room for the record's outputs beside its own.

@@ -1,6 +1,7 @@
 #include "node/services/groups/group_service.hpp"
 
 #include "base/limits.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
@@ -369,7 +370,8 @@ void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> r
     std::optional<CloudEvent> event;
     if (!records.empty()) {
         Decoder decoder;
-        const auto stored = fetched_event(decoder, records.front(), turn.out);
+        auto stored = fetched_event(decoder, records.front(), turn.out);
+        if (auto twin = stored ? crdt::twin_in(*stored) : std::nullopt) stored = twin->event;
         if (stored) event = event_of(*stored, event_number_of(records.front()), turn.now.wall);
     }
     for (auto& [name, share] : shares_) {

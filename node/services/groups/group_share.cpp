@@ -1,6 +1,8 @@
 #include "node/services/groups/group_share.hpp"
 
 #include "base/mutant.hpp"
+#include "base/protocol.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/kit/clock_steps.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
@@ -159,6 +161,7 @@ void GroupShare::begin_again(const Turn& turn) {
         GroupPartition& slot = slots_[number];
         slot.give_up(turn);
         slot.queue.clear();
+        slot.twins.clear();
         if (!slot.record.checkpoint.again.empty()) cursor_ = 0;  // requeued events can be older
         slot.rests = turn.now.boot_time;
     }
@@ -194,6 +197,7 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
         if (is_over) slot.latest = std::max(slot.latest, event.published);
         return is_over;
     });
+    slot.forget_finished_twins();
     const auto is_known = [&](const Floor& place) { return before.checkpoint.is_again(place); };
     if (std::ranges::all_of(slot.record.checkpoint.again, is_known)) return;
     slot.queue.look_again();
@@ -280,7 +284,10 @@ std::optional<std::uint64_t> GroupShare::wanted() const {
     return record_ ? std::optional(cursor_) : std::nullopt;
 }
 
-void GroupShare::look(std::uint64_t number, const crdt::StoredEvent& event, WallTime now) {
+void GroupShare::look(std::uint64_t number, const crdt::StoredEvent& stored, WallTime now) {
+    // Owners of an earlier level pass a hidden twin without handling the event.
+    const auto twin = context_.level.current() >= level_14 ? crdt::twin_in(stored) : std::nullopt;
+    const crdt::StoredEvent& event = twin ? twin->event : stored;
     if (number < cursor_ || !is_for_group(name_, record_->type, event.type)) return;
     const Value contents = detail::unpacked(event.contents);
     QueuedEvent queued;
@@ -291,6 +298,12 @@ void GroupShare::look(std::uint64_t number, const crdt::StoredEvent& event, Wall
         is_far_ahead(event.time.ms(), now) ? HybridTime::of(wall_ms(now), 0) : event.time;
     queued.subject = record_->subject_for(subject_of(contents), queued.key.place);
     GroupPartition& slot = slots_[slot_for(queued.subject)];
+    if (twin) {
+        // Unordered twins without a subject fall into different slots, which commit separately.
+        const Floor first = floor_at(twin->first);
+        if (record_->subject_for(subject_of(contents), first) != queued.subject) return;
+        slot.add_twin(first, queued.key.place);
+    }
     const bool is_late = is_mail(event.type) && is_undeliverable(contents, event.time.ms(), now);
     const bool is_over = is_late || is_done(slot, queued);
     if (is_far_ahead(slot.latest.ms(), now)) slot.latest = {};

@@ -54,7 +54,7 @@ public:
 
     // The next event of the log that it wants to see; nothing: not yet.
     [[nodiscard]] std::optional<std::uint64_t> wanted() const;
-    void look(std::uint64_t number, const crdt::StoredEvent& event, WallTime now);
+    void look(std::uint64_t number, const crdt::StoredEvent& stored, WallTime now);
     void looked_up_to(std::uint64_t end);
 
     void on_tick(const Turn& turn);

@@ -1,6 +1,7 @@
 #include "node/services/groups/group_status.hpp"
 
 #include "base/blob_ref.hpp"
+#include "crdt/twin_events.hpp"
 #include "node/blobs/blobs.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
@@ -109,8 +110,10 @@ bool SurveyService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord>
 void SurveyService::look(std::uint64_t number, const crdt::StoredEvent& event, Moment now) {
     Reading& reading = *reading_;
     if (reading.asked.dead) {
-        for (const auto& [group, why] : reading.survey.rejections(event)) {
-            CloudEvent shown = event_of(event, number, now.wall);
+        const auto twin = crdt::twin_in(event);
+        const crdt::StoredEvent& published = twin ? twin->event : event;
+        for (const auto& [group, why] : reading.survey.rejections(published)) {
+            CloudEvent shown = event_of(published, number, now.wall);
             // The list must not fail for data that is missing, or that many groups have rejected.
             const auto blob = BlobRef::from_value(shown.data);
             const bool is_full = reading.bytes > limits::response_bytes / 2;
