@@ -6,11 +6,13 @@ The first three functions are the world outside the mesh. The test fakes them wi
 import asyncio
 import logging
 import random
+import time
 from contextlib import asynccontextmanager, suppress
 
 import starling
 
 EXPERT, OPTIONS, LIMIT, SPARE = "staff", ["yes", "no"], "budget", "spare"
+AWARD_TRUSTED = 0.25  # seconds
 PATIENT = {"attempts": 20, "backoff_max_ms": 1000}
 # The errors after which the manual tells a client to repeat its call with the same id.
 PASSING = (
@@ -91,6 +93,14 @@ class Handler:
     def __init__(self, task, mesh, call_outside):
         self.task, self.outside = task, call_outside
         self.calls = Calls(mesh, has_ids=False)
+        self.began, self.repeated = time.monotonic(), None
+
+    async def handle(self, op):
+        note("runs", op.name, self.task.id)
+        values = await self.run(*op.bodies)
+        if self.repeated:
+            note("fail", f"the step {self.repeated} began again after it had ended")
+        return values
 
     async def run(self, body):
         values = []
@@ -103,9 +113,15 @@ class Handler:
         was_over = note("is_over", name)
 
         async def checked():
-            if was_over:
-                note("fail", f"the step {name} began again after it had ended")
-            return await function()
+            # A node that resumes can deliver an outdated award. That run never reaches its end.
+            if was_over and time.monotonic() > self.began + AWARD_TRUSTED:
+                note("fail", f"a replaced run began the step {name}")
+            self.repeated = name if was_over else self.repeated
+            try:
+                return await function()
+            except BaseException:
+                note("interrupted", name)
+                raise
 
         return await self.task.step(name, checked, **options)
 
@@ -234,7 +250,7 @@ class Awaited:
                 yield entered
 
         is_block = name in ("lock", "reserve", "act", "lease")
-        return method if name == "step_key" else block if is_block else call
+        return method if name in ("id", "step_key") else block if is_block else call
 
 
 def finished(coroutine):
@@ -278,17 +294,14 @@ async def worker():
 
     @agent.skill(**options)
     async def job(name, task):
-        note("runs", name, task.id)
-        return await Handler(task, agent.mesh, outside).run(*ops[name].bodies)
+        return await Handler(task, agent.mesh, outside).handle(ops[name])
 
     @agent.skill(**options)
     def blocking(name, task):
         async def call(*values):
             return outside_blocking(*values)
 
-        note("runs", name, task.id)
-        handler = Handler(Awaited(task), Awaited(agent.sync_mesh), call)
-        return finished(handler.run(*ops[name].bodies))
+        return finished(Handler(Awaited(task), Awaited(agent.sync_mesh), call).handle(ops[name]))
 
     @agent.skill
     async def errand(name, task):

@@ -18,7 +18,7 @@ class Books:
         self.program = program
         self.values, self.payments, self.tasks, self.letters = {}, {}, {}, {}
         self.tries, self.counters, self.writers = Counter(), Counter(), set()
-        self.tallies, self.fences = defaultdict(Counter), set()
+        self.tallies, self.fences, self.interruptions = defaultdict(Counter), set(), Counter()
         self.clients, self.has_ended = set(), asyncio.Event()
 
     def enter(self, entry, *values):
@@ -36,6 +36,9 @@ class Books:
 
     def is_over(self, name):
         return name in self.values
+
+    def interrupted(self, name):
+        self.interruptions[name] += 1
 
     def saw(self, name, value):
         first = self.values.setdefault(name, value)
@@ -145,21 +148,26 @@ async def effects(books, mesh):
 
 
 async def requests(books, mesh):
-    questions = await mesh.questions(all=True)
+    """A step that fails or is cancelled withdraws its question, and its retry votes again."""
+    questions = [
+        each for each in await mesh.questions(all=True)
+        if each.state != "withdrawn" or not books.interruptions[each.question]
+    ]
     decisions = [await mesh.decision(name) for name in await mesh.decisions(all=True)]
     raced = {each.question for each in questions} & {*names(books, "race")}
     asked, voted = names(books, "question", "ask_human"), names(books, "vote", "decide")
+    votes = Counter(each.question for each in decisions)
+    for name in votes.keys() & names(books, "vote"):
+        votes[name] = max(1, votes[name] - books.interruptions[name])
+    outcomes = {(each.question, each.outcome) for each in decisions}
     return {
         "questions": ([each.question for each in questions], [*asked, *raced]),
         "answers": (
             [(each.question, each.answer) for each in questions if each.question in asked],
             [(name, books.values[name]) for name in asked],
         ),
-        "votes": ([each.question for each in decisions], voted),
-        "outcomes": (
-            [(each.question, each.outcome) for each in decisions if each.question in voted],
-            [(name, books.values[name]) for name in voted],
-        ),
+        "votes": (votes, voted),
+        "outcomes": ([name for name in voted if (name, books.values[name]) in outcomes], voted),
         "tasks": ([*books.tasks], names(books, *STARTS, "subtask", "offer")),
     }
 

@@ -2,7 +2,7 @@
 
     scripts/python --file tests/programs/test_programs.py --sim-seeds 500
 
-Each seed is another program with its own faults. STARLING_PROGRAMS names another series of them.
+Each seed is another program with its own faults. PROGRAM_SERIES names another series of them.
 """
 
 import os
@@ -19,7 +19,7 @@ POLICY = {
     "records": {"ledger/": {"strict": True}, "file/": {"strict": True}},
     "skills": {"blocking": {"max_running": 2}},
 }
-SERIES = os.environ.get("STARLING_PROGRAMS", "")
+SERIES = os.environ.get("PROGRAM_SERIES", "")
 AGENTS = ("worker", "worker", "staff", "first_client", "second_client")
 
 
