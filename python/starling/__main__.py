@@ -17,6 +17,7 @@ from .reloader import CHANNEL_OPTION, Reloader
 from .watched_imports import ImportReporter
 
 AGENT = Path(__file__).with_name("new_agent.txt")  # `starling new` has the same text
+TEST = Path(__file__).with_name("new_agent_test.txt")
 
 
 def write_agent(path: Path) -> None:
@@ -27,14 +28,36 @@ def write_agent(path: Path) -> None:
         file.write(text)
 
 
-def _new(path: Path) -> int:
+def _write_with_test(path: Path) -> Path:
+    """Writes both files or neither, and returns the path of the test."""
+    test = path.with_name(f"test_{path.name}")
+    target = json.dumps(f"{path.stem}:agent", ensure_ascii=False)
+    write_agent(path)
     try:
-        write_agent(path)
+        with test.open("xb") as file:
+            file.write(TEST.read_bytes().replace(b"TARGET", target.encode()))
+    except OSError:
+        path.unlink()
+        raise
+    return test
+
+
+def _new(path: Path, with_test: bool) -> int:
+    if with_test and (path.suffix != ".py" or {".", ":"} & set(path.stem)):
+        print(f"error: --test: a test cannot import {path}", file=sys.stderr)
+        print("  try: choose a name such as agent.py, with no other dot or colon", file=sys.stderr)
+        return 1
+    written = str(path)
+    try:
+        if with_test:
+            written += f" and {_write_with_test(path)}"
+        else:
+            write_agent(path)
     except OSError as cause:
-        print(f"error: {path}: {cause.strerror}", file=sys.stderr)
+        print(f"error: {cause.filename or path}: {cause.strerror}", file=sys.stderr)
         print("  try: choose another name; files are never overwritten", file=sys.stderr)
         return 1
-    print(f"wrote {path}")
+    print(f"wrote {written}")
     print("next: " + program.hint(f"starling dev, in another terminal; then python {path}"))
     return 0
 
@@ -87,6 +110,7 @@ def _parser() -> argparse.ArgumentParser:
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     new = commands.add_parser("new", help="create a runnable agent")
     new.add_argument("path", type=Path, help="the file to write, such as agent.py")
+    new.add_argument("--test", action="store_true", help="also write a simulated test beside it")
     run = commands.add_parser("run", help="run an agent until Ctrl-C or SIGTERM")
     run.add_argument(
         "target",
@@ -129,7 +153,7 @@ def _parser() -> argparse.ArgumentParser:
 def main(words: list[str] | None = None) -> int:
     given = _parser().parse_args(words)
     if given.command == "new":
-        return _new(given.path)
+        return _new(given.path, given.test)
     try:
         if given.command == "a2a":
             return _a2a(given)

@@ -123,14 +123,35 @@ def test_a_recorded_call_is_replayed_and_another_one_fails(folder: Path) -> None
     assert not (folder / "model was called").exists()
 
 
-def test_the_test_of_a_new_agent_passes_and_is_never_overwritten(tmp_path: Path) -> None:
+def test_no_fake_is_bypassed_and_no_assertion_of_an_agent_is_lost(folder: Path) -> None:
+    told = run(folder, "cases.py::test_tools", "-W", "error")
+    assert "SimulationError: the agent got 402 twice, with the key k-1 (without faults)" in told
+    assert re.search(rf"fails an assertion +{line_of('asserts')}", told)
+
+
+def test_other_clocks_and_unstable_ids_are_refused_by_name(folder: Path) -> None:
+    told = run(folder, "cases.py::test_frozen", "cases.py::test_random_id")
+    assert "SimulationError: a library such as freezegun has replaced the clocks" in told
+    assert "SimulationError: the test has another id in the second pytest process" in told
+
+
+@pytest.mark.parametrize("with_python", [False, True])
+def test_the_test_of_a_new_agent_passes_and_is_never_overwritten(
+    tmp_path: Path, with_python: bool
+) -> None:
     def new(name: str) -> subprocess.CompletedProcess[str]:
-        words = [os.environ["STARLING_PROGRAM"], "new", name, "--test"]
+        python = [sys.executable, "-m", "starling"]
+        words = [
+            *(python if with_python else [os.environ["STARLING_PROGRAM"]]),
+            "new",
+            name,
+            "--test",
+        ]
         return subprocess.run(words, cwd=tmp_path, capture_output=True, text=True)
 
-    assert new("my-agent.py").stdout == "wrote my-agent.py and test_my-agent.py\n"
+    assert new("my-agent.py").stdout.splitlines()[0] == "wrote my-agent.py and test_my-agent.py"
     assert "1 passed" in run(tmp_path, "--sim-seeds", "1")
     (tmp_path / "my-agent.py").unlink()
-    assert "test_my-agent.py already exists" in new("my-agent.py").stderr
+    assert re.search("test_my-agent.py( already|: File) exists", new("my-agent.py").stderr)
     assert "a test cannot import" in new("agent.v2.py").stderr
     assert [path.name for path in tmp_path.glob("*.py")] == ["test_my-agent.py"]

@@ -172,3 +172,54 @@ async def test_model(sim):
     sim.fake("cases:report", answers.put_nowait, takes=0)
     sim.start("cases:asks", node=2)
     assert await answers.get() == await answers.get() == ("HELLO", 1)
+
+
+class BankError(Exception):
+    def __init__(self, status, *, key):
+        super().__init__(status)
+        self.key = key
+
+
+def logged(function):
+    return lambda *arguments: function(*arguments)
+
+
+charge = logged(report)
+TOOLS = {"pay": pay, "charge": charge}
+
+
+async def uses_tools():
+    with pytest.raises(BankError) as first:
+        await TOOLS["pay"](os.environ["KEY"])
+    with pytest.raises(BankError) as second:
+        TOOLS["charge"](first.value.key)
+    error = second.value
+    raise AssertionError(f"the agent got {error} twice, with the key {error.key}")  # asserts
+
+
+@simulate(seeds=1)
+async def test_tools(sim, monkeypatch):
+    def refuse(key):
+        raise BankError(402, key=key)
+
+    monkeypatch.setenv("KEY", "k-1")
+    sim.fake("cases:pay", refuse)
+    sim.fake("cases:charge", refuse)
+    sim.start("cases:uses_tools", node=2)
+    await sim.settle(5)
+
+
+@pytest.fixture
+def frozen(monkeypatch):
+    monkeypatch.setattr(time, "time", lambda: 0.0)
+
+
+@simulate(seeds=1, faults=())
+def test_frozen(sim, frozen):
+    pass
+
+
+@pytest.mark.parametrize("process", [os.getpid()])
+@simulate(seeds=1, faults=())
+def test_random_id(sim, process):
+    pass

@@ -13,6 +13,7 @@ import sys
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
+from types import FunctionType
 from typing import Any
 
 from ...agent import Agent, is_loading
@@ -25,7 +26,7 @@ from .guard import Guard
 from .link import Link, request_in
 from .outcome import call_texts, stable_repr
 from .processes import Channel
-from .stubs import Replacement, Stub
+from .stubs import Replacement, Stub, redirect
 
 
 @dataclass(frozen=True)
@@ -37,6 +38,7 @@ class Birth:
     now: int | None  # None on a real mesh
     boot_clock: int  # that of its node, at time 0
     learns_imports: bool
+    environment: dict[str, str]  # of the test, when it started the agent
 
 
 class AgentLife:
@@ -50,6 +52,9 @@ class AgentLife:
 
     def live(self) -> None:
         birth = self._birth
+        if birth.environment != os.environ:
+            os.environ.clear()
+            os.environ.update(birth.environment)
         os.environ["STARLING_NODE"] = birth.address
         if birth.now is not None:
             hashes.restart()
@@ -63,6 +68,10 @@ class AgentLife:
         try:
             self._run(main)
         except BaseException as error:
+            if failed := _assertion_in(error):
+                self._report_imports()
+                first_line, place = str(failed).partition("\n")[0], sources.raised_at(failed)
+                self._link.ask("assertion", first_line, place, sources.own_traceback(error))
             if not isinstance(error, SystemExit) or error.code not in (None, 0):
                 print(sources.own_traceback(error), end="", file=sys.stderr)
                 self._report_imports()
@@ -110,9 +119,13 @@ class AgentLife:
                 "name a function that returns its result"
             )
         home, _, name = target.partition(":")
+        own = sources.own_modules(self._package)
+        if isinstance(real, FunctionType) and real.__module__ in (home, *own):
+            redirect(real, stub)
+            return
         replacement = stub.replacing(real)
         setattr(sys.modules[home], name, replacement)
-        for module in sources.own_modules(self._package).values():  # `from home import name`
+        for module in own.values():  # `from home import name`
             names = vars(module)
             names.update({key: replacement for key, value in names.items() if value is real})
 
@@ -153,14 +166,28 @@ class AgentLife:
     def _tell_about_handlers(self) -> None:
         real = Run.call
 
-        def call(run: Run, handler: Callable[..., Any], is_async: bool, arguments: Any) -> Any:
+        async def call(
+            run: Run, handler: Callable[..., Any], is_async: bool, arguments: Any
+        ) -> Any:
             shown = [each for each in arguments if not isinstance(each, Task | BlockingTask)]
             name = getattr(handler, "__name__", type(handler).__name__)
-            self._link.tell("handler", call_texts(name, shown, {})[0])
-            return real(run, handler, is_async, arguments)
+            self._link.tell("handler", f"starts {call_texts(name, shown, {})[0]}", "")
+            try:
+                return await real(run, handler, is_async, arguments)
+            except Exception as error:
+                text = f"{name} raises {stable_repr(error)}"
+                self._link.tell("handler", text, sources.raised_at(error))
+                raise
 
         patched: Any = Run
         patched.call = call
+
+
+def _assertion_in(error: BaseException) -> BaseException | None:
+    if isinstance(error, BaseExceptionGroup):
+        return next(filter(None, map(_assertion_in, error.exceptions)), None)
+    is_of_pytest = type(error).__name__ == "Failed" and not isinstance(error, Exception)
+    return error if is_of_pytest or isinstance(error, AssertionError) else None
 
 
 def _takes_nothing(function: Any) -> bool:

@@ -100,8 +100,9 @@ def _decorate(settings: Settings, function: Callable[..., Any]) -> Callable[...,
     def simulated(*instance: Any, **fixtures: Any) -> None:
         if explore is None:
             raise SimulationError(
-                f"{function.__name__} needs pytest with Starling's plugin; "
-                "run: pytest -p starling.testing.plugin"
+                f"{function.__name__} was not called as a simulated test; "
+                "remove a decorator that calls it itself, such as Hypothesis's @given, "
+                "or load Starling's plugin with: pytest -p starling.testing.plugin"
             )
         explore(Test(functools.partial(function, *instance, **fixtures), settings))
 
@@ -129,7 +130,8 @@ class Simulation:
     def start(self, target: str, *, node: int) -> None:
         """Starts an agent in a process of its own, which faults can kill and pause.
 
-        If the agent raises, it restarts after a second. If it returns, it stays ended.
+        If the agent raises, it restarts after a second, but a failed assertion fails the run. If it
+        returns, it stays ended.
 
         Args:
             target: `"module:name"` of an `Agent`, a coroutine function or a function. The process

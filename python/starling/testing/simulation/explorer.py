@@ -16,6 +16,11 @@ from .baton import baton
 from .options import Assignment
 from .processes import Channel
 
+_OTHER_ID = (
+    "the test has another id in the second pytest process; "
+    "give its parameters ids= that are the same in every process"
+)
+
 
 def main(descriptor: int, parent: int) -> None:
     processes.end_with_parent(parent)
@@ -53,6 +58,8 @@ def _run_pytest(assignment: Assignment, channel: Channel) -> None:
 
         @pytest.hookimpl(trylast=True)
         def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+            if items and all(item.nodeid != assignment.node_id for item in items):
+                verdicts.append(Verdict("error", _OTHER_ID))
             items[:] = [item for item in items if item.nodeid == assignment.node_id][:1]
 
         @pytest.hookimpl(tryfirst=True)

@@ -113,6 +113,8 @@ def _explorer_arguments(config: pytest.Config, folder: str) -> list[str]:
     given = list(config.invocation_params.args)
     paths = given.index("--") if "--" in given else len(given)
     own = ["--capture=no", f"--basetemp={folder}/tmp", f"--rootdir={config.rootpath}"]
+    # The explorer imports this package before pytest does.
+    own += ["-W", "ignore:Module already imported:pytest.PytestAssertRewriteWarning"]
     if hasattr(config.option, "numprocesses"):
         own += ["--numprocesses=0", "--dist=no"]
     if hasattr(config.option, "no_cov"):

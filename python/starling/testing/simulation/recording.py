@@ -54,9 +54,30 @@ def entry_of(function: str, key: str, seconds: float, value: Any, has_raised: bo
         # repr() also tells a tuple from a list, and an enum from its value.
         if not has_raised and repr(json.loads(json.dumps(value, allow_nan=False))) == repr(value):
             return {**entry, "result": value}
-    data = pickle.dumps(value)
-    pickle.loads(data)  # some exceptions fail only here
+    data = pickle.dumps(portable(value) if has_raised else value)
+    pickle.loads(data)  # some values fail only here
     return {**entry, "raises" if has_raised else "pickle": base64.b64encode(data).decode()}
+
+
+def portable(error: BaseException) -> object:
+    """Pickle calls an exception's class with its `args`, which fails for most clients' errors."""
+    try:
+        pickle.loads(pickle.dumps(error))
+    except Exception:
+        return _WithoutInit(error)
+    return error
+
+
+@dataclasses.dataclass
+class _WithoutInit:
+    error: BaseException
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _new_error, (type(self.error),), {**vars(self.error), "args": self.error.args}
+
+
+def _new_error(kind: type[BaseException]) -> BaseException:
+    return kind.__new__(kind)
 
 
 def value_of(entry: Entry) -> tuple[Any, bool]:

@@ -10,9 +10,11 @@ Invariants:
 from __future__ import annotations
 
 import hashlib
+import inspect
 import json
 import shlex
 import subprocess
+import time
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -58,6 +60,11 @@ class Search:
         sources.compile_own_modules()
         if self._options.is_real:
             return self._run_real()
+        if not all(map(inspect.isbuiltin, (time.time, time.monotonic))):
+            raise SimulationError(
+                "a library such as freezegun has replaced the clocks of the module time; "
+                "remove it from this test, which has virtual clocks of its own"
+            )
         given = None if self._options.plan is None else self._read_plan(self._options.plan)
         self._show("run without faults")
         # A first run finds the packages that agents import, so that later ones inherit them.
@@ -97,6 +104,7 @@ class Search:
             raise SimulationError(
                 "no fault can strike, because no agent made a request or called a fake; "
                 "start an agent with sim.start() and wait for its work, or pass faults=()"
+                + _crashes_in(calm)
             )
         # What happens while the mesh settles is mostly polling.
         settled_at = calm.ended_at if calm.settled_at is None else calm.settled_at
@@ -120,7 +128,9 @@ class Search:
                 digest.update(outcome.hash.encode())
                 self._show(f"seed {job.plan.seed} of {seeds}")
             else:
-                return Verdict("passed", f"{seeds} seeds passed, hash {digest.hexdigest()[:16]}")
+                passed = "1 seed passed" if seeds == 1 else f"{seeds} seeds passed"
+                summary = f"{passed}, hash {digest.hexdigest()[:16]}"
+                return Verdict("passed", summary + _crashes_in(calm))
         if outcome.ending.verdict != "failed":
             return self._told(job.plan, outcome, f"seed {job.plan.seed}")
         return self._explain(job.plan, outcome)
@@ -175,7 +185,10 @@ class Search:
                     f"{len(outcome.names)}; select the test that the plan belongs to"
                 )
         if outcome.ending.verdict == "passed":
-            return Verdict("passed", f"the replay passed ({which})")
+            struck = sum(event.kind in report.FAULT_KINDS for event in outcome.events)
+            has_missed = struck < sum(len(fault.parts(plan.nodes)) for fault in plan.faults)
+            missed = "; a fault of the plan did not strike" if has_missed else ""
+            return Verdict("passed", f"the replay passed ({which}){missed}")
         return self._told(plan, outcome, which)
 
     def _told(self, plan: Plan, outcome: Outcome, which: str) -> Verdict:
@@ -215,6 +228,16 @@ class Search:
         words = [assignment.program, "sim", "draw", str(story), "--out", page]
         drawn = subprocess.run(words, capture_output=True, text=True)
         return f"Replay: {command}\nReport: {drawn.stderr.strip() if drawn.returncode else page}"
+
+
+def _crashes_in(calm: Outcome) -> str:
+    """A restart hides an exception, although no fault explains it in this run."""
+    lines = (
+        f"\nWithout faults, {calm.names[each.actor]} {each.text} at {each.place}"
+        for each in calm.events
+        if each.kind == "note" and each.text.startswith("raises ")
+    )
+    return "".join(dict.fromkeys(lines))
 
 
 def _joined(*parts: str) -> str:

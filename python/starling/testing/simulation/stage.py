@@ -28,7 +28,7 @@ from .baton import NEVER, SECOND
 from .outcome import TEST, Ending, Event, Job, Outcome
 from .plan import Fault
 from .processes import Channel, exit_now
-from .recording import RECORD_HINT, Entry, Recording
+from .recording import RECORD_HINT, Entry, Recording, portable
 from .spawner import Spawner
 from .stubs import Replacement
 
@@ -52,6 +52,7 @@ class StartedAgent:
     replacements: tuple[Replacement, ...]
     fakes: dict[str, Callable[..., Any]]
     recordings: dict[str, Recording]
+    environment: dict[str, str]
     name: str
     process: Process | None = None
     lives: int = 0
@@ -128,6 +129,7 @@ class Stage(ABC):
             tuple(self._replacements.values()),
             dict(self._fakes),
             dict(self._recordings),
+            dict(os.environ),
             name=target.partition(":")[2],
         )
         self._agents.append(agent)
@@ -163,6 +165,7 @@ class Stage(ABC):
             now,
             boot_clock,
             self._job.learns_imports,
+            agent.environment,
         )
         agent.process = Process(*self._spawner.spawn(birth))
         return agent.process
@@ -191,8 +194,13 @@ class Stage(ABC):
     def on_imports(self, agent: StartedAgent, modules: list[str]) -> None:
         self._outcome.imports += modules
 
-    def on_handler(self, agent: StartedAgent, text: str) -> None:
-        self._note(agent.actor, "start", f"starts {text}")
+    def on_handler(self, agent: StartedAgent, text: str, place: str) -> None:
+        self._note(agent.actor, "start", text, place)
+
+    def on_assertion(self, agent: StartedAgent, message: str, place: str, details: str) -> None:
+        self._note(agent.actor, "failure", "fails an assertion", place)
+        message = message or f"an assertion failed at {place}"
+        self.finish(Ending("failed", message, f"AssertionError at {place}", details))
 
     def on_exit(self, agent: StartedAgent, how: str, place: str) -> int:
         """Returns after how long the agent restarts."""
@@ -213,7 +221,7 @@ class Stage(ABC):
                 self._outcome.events.pop()
                 self._fail(error, agent.actor, call[0])
             self._note(agent.actor, "note", f"gets {type(error).__name__} from the fake")
-            outcome = error, True
+            outcome = portable(error), True
         return bytes(self._converted(target, pickle.dumps, outcome))
 
     def _converted(self, target: str, convert: Callable[[Any], Any], value: Any) -> Any:

@@ -9,6 +9,7 @@ import pickle
 import random
 import time
 from collections.abc import Callable, Generator
+from types import FunctionType
 from typing import Any, Literal, NamedTuple, TypeAlias
 
 from . import recording, sources
@@ -111,6 +112,30 @@ class Stub:
                 f"cannot {what} of {self._target} at {sources.caller()}: {error}; "
                 "replace a function that takes and returns plain data"
             )
+
+
+def redirect(function: FunctionType, stub: Stub) -> None:
+    """Changes the function in place, because a table of tools may already refer to it."""
+    code = function.__code__
+    real = FunctionType(
+        code, function.__globals__, None, function.__defaults__, function.__closure__
+    )
+    real.__kwdefaults__ = function.__kwdefaults__
+    # The new code must be of the same kind, and have as many free variables.
+    cells = "".join(f"cell{n}, " for n in range(len(code.co_freevars)))
+    define, wait = ("async def", "await") if inspect.iscoroutinefunction(real) else ("def", "")
+    source = (
+        f"def enclose({cells}):\n"
+        f"    {define} forward(*arguments, _starling_stub, **keywords):\n"
+        f"        [{cells}]\n"
+        f"        return {wait} _starling_stub(*arguments, **keywords)\n"
+        "    return forward"
+    )
+    names: dict[str, Any] = {}
+    exec(compile(source, __file__, "exec"), names)
+    vars(function)["__signature__"] = inspect.signature(function)
+    function.__code__ = names["enclose"](*code.co_freevars).__code__
+    function.__defaults__, function.__kwdefaults__ = None, {"_starling_stub": stub.replacing(real)}
 
 
 def _returned(value: Any, has_raised: bool) -> Any:
