@@ -90,9 +90,9 @@ TEST_CASE("a group does not lose such an event if it moves while the event waits
     Twins mesh;
     auto first = mesh.consume(0);
     mesh.report(0, {.id = mesh.next(first).id, .end = WorkEnd::retry, .after = 1h});
-    for (int other = 0; other < 64; ++other) mesh.publish(1, std::to_string(other) + "-", 0);
-    mesh.work_on({&first});
-    REQUIRE(std::ranges::count(mesh.handled, "order1") == 0);
+    for (int other = 0; other < 160; ++other) mesh.publish(1, std::to_string(other) + "-", 0);
+    mesh.work_on({&first}, 2s);
+    REQUIRE(mesh.handled.size() == 160);  // these raise the floor past the twin of node 1
     mesh.hand_over(first, 1);
     CHECK(std::ranges::count(mesh.handled, "order1") == 1);
 }
