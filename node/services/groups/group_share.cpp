@@ -7,6 +7,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/group_difference.hpp"
 #include "node/services/groups/group_writes.hpp"
 #include "node/services/groups/mail.hpp"
 #include "node/services/state/state_values.hpp"
@@ -22,26 +23,10 @@ constexpr Duration on_time = std::chrono::seconds{1};            // after it was
 constexpr Duration handover_awaited = std::chrono::seconds{1};   // I3
 constexpr Duration commit_overdue = std::chrono::seconds{1};     // I4
 
-// A write that lost to another one needs no rest if the winner's record is here already.
-bool is_superseded(const Result<Written>& written, const std::string& expected,
-                   const std::string& version) {
-    return !written && written.error().name == "conflict" && version != expected;
-}
-
 // A slot without an owner and without requeued events needs nothing until an event arrives.
 bool is_vacant(const SlotRecord& record) {
     return record.owner.is_nobody() && record.checkpoint.again.empty() &&
            !DeadLetters::has_requeued(record);
-}
-
-std::optional<Error> difference(const GroupRecord& group, const GroupOptions& options) {
-    if (options.type == group.type && options.ordered == group.ordered) return std::nullopt;
-    const std::string what = options.type != group.type
-                                 ? " handles events of " + group.type + ", not of " + options.type
-                             : group.ordered ? " is ordered, but this consumer is not"
-                                             : " is unordered, but this consumer is ordered";
-    return Error{ErrorCode::conflict, "group_differs", "the group " + options.group + what,
-                 "use another group name, or delete the group with starling group rm", Changed::no};
 }
 
 }  // namespace

@@ -31,4 +31,10 @@ inline void delete_unused_pages(const DeadLetters& letters, const SlotRecord& re
     }
 }
 
+// A write that lost to another one needs no rest if the winner's record is here already.
+[[nodiscard]] inline bool is_superseded(const Result<Written>& written, const std::string& expected,
+                                        const std::string& version) {
+    return !written && written.error().name == "conflict" && version != expected;
+}
+
 }  // namespace starling::node
