@@ -298,10 +298,9 @@ async def run_checks(module: Any, names: list[str]) -> None:
         name, text = function.check
         trial = Trial()
         try:
-            await asyncio.wait_for(function(trial), CHECK_LIMIT)
+            async with asyncio.timeout(CHECK_LIMIT) as limit:
+                await function(trial)
             line = f"ok {name} {text}"
-        except TimeoutError:
-            line = f"not ok {name} {text}: no end after {CHECK_LIMIT:.0f} s"
         except Wrong as wrong:
             line = f"not ok {name} {text}: {wrong}"
         except Exception as error:
@@ -309,6 +308,8 @@ async def run_checks(module: Any, names: list[str]) -> None:
                 f"not ok {name} {text}: {type(error).__name__}: "
                 f"{short(str(error))}{place(error, module)}"
             )
+            if limit.expired():  # some of Starling's errors are a TimeoutError too
+                line = f"not ok {name} {text}: no end after {CHECK_LIMIT:.0f} s"
         await trial.close()
         print(" ".join(line.split()), flush=True)
 
