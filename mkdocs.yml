@@ -82,6 +82,7 @@ nav:
       - operations/tokens.md
       - operations/remote.md
       - operations/monitoring.md
+      - operations/sizing.md
       - operations/backup.md
       - operations/export.md
       - operations/upgrade.md

@@ -27,6 +27,7 @@ target_sources(starling_auction PRIVATE
   custodian_steps.cpp
   custodian_upkeep.cpp
   custodian_waits.cpp
+  dead_letter_order.cpp
   digest_messages.cpp
   digests.cpp
   dormant_tasks.cpp

@@ -116,7 +116,7 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
         acknowledged_.push_back({call, task, AckVerdict::dead_letter});
         return {OfferVerdict::taken, SpecFault::none, task};
     }
-    if (works_.size() - woken_ >= limits::auctions_open) return {OfferVerdict::overloaded, {}, {}};
+    if (!open_.has_room_for(spec)) return {OfferVerdict::overloaded, {}, {}};
     ++offered_;
     const HomeTag home{1, self, boot, terms_ + 1, life_after(task)};
     Record record{task, spec, self, wall_ms(now.wall), home, {}, {}, home.life};
@@ -133,7 +133,9 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
 }
 
 Work& Announcer::begin(const Record& record, Moment now) {
-    Work& work = works_[record.id];
+    const auto [place, is_new] = works_.try_emplace(record.id);
+    Work& work = place->second;
+    if (is_new) work.ticket = open_.add(record.spec.skill);
     take_record(work, record, now.boot_time);
     work.term = ++terms_;
     work.order = order_of(record.spec, now.boot_time);
@@ -199,7 +201,7 @@ Work& Announcer::take_over(const Custody& custody, Moment now) {
 
 void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
     if (find(custody.record.id) != nullptr) return;
-    if (works_.size() - woken_ >= limits::auctions_open) return;  // the custodian asks again later
+    if (!open_.has_room_for(custody.record.spec)) return;  // the custodian asks again later
     Work& work = take_over(custody, now);
     ++shared_.counters.adopted;
     out.trace(Event::task_adopted, work.record.id.prefix(), work.epoch.round,

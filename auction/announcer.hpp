@@ -155,7 +155,9 @@ public:
 
     [[nodiscard]] std::size_t open_count() const { return works_.size(); }
 
-    [[nodiscard]] std::size_t woken_count() const { return woken_; }
+    [[nodiscard]] std::size_t woken_count() const { return works_.size() - open_.size(); }
+
+    [[nodiscard]] const OpenTasks& open_tasks() const { return open_; }
 
     [[nodiscard]] std::size_t waiting_count() const;
     [[nodiscard]] std::optional<TaskView> view(const TaskId& task, BootTime now) const;
@@ -299,7 +301,7 @@ private:
     BootTime own_run_told_from_{};  // the next local run is reported at once from then on
     std::uint64_t terms_ = 0;
     std::map<TaskId, Work> works_;
-    std::size_t woken_ = 0;  // of these
+    OpenTasks open_;
     Timers<TaskId> timers_;
     // Tasks that wait for a worker, by skill, lowest order first.
     std::map<std::string, std::set<std::pair<std::int64_t, TaskId>>, std::less<>> queues_;

@@ -153,7 +153,7 @@ void Announcer::erase(const TaskId& task) {
     leave_queue(work);
     if (work.round) --collecting_[work.record.spec.skill];
     if (gated_.contains(work.record.spec.skill)) gate_news_.push_back(task);
-    if (work.is_woken) --woken_;
+    if (work.ticket) open_.remove(*work.ticket);
     timers_.clear(task);
     works_.erase(task);
 }

@@ -330,7 +330,7 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
         const std::uint32_t life_max = work.life_max;
         std::vector<CallId> offers;
         const bool can_offer = !spec.key.empty() && fault_of(spec) == SpecFault::none &&
-                               works_.size() - woken_ <= limits::auctions_open;
+                               (open_.size() <= limits::auctions_open || open_.has_room_for(spec));
         if (!work.is_held && can_offer) offers.swap(work.offers);
         hand_over(work);
         for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out, life_max));

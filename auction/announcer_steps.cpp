@@ -49,8 +49,7 @@ bool Announcer::wake(const Custody& custody, Wakeup wakeup, Moment now, Effects&
     Work* work = find(custody.record.id);
     if (work == nullptr) {
         work = &take_over(custody, now);
-        work->is_woken = true;
-        ++woken_;
+        if (const auto ticket = std::exchange(work->ticket, std::nullopt)) open_.remove(*ticket);
     } else if (work->winner && is_winner(*work, work->winner->node, custody.highest)) {
         merge(work->attempts, custody.attempts);  // its winner's report is still on the way
         end_attempt(*work, AttemptEnd::suspended, "", now);

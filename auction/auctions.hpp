@@ -186,6 +186,12 @@ public:
     // What this custodian granted lay on another disk than it has now.
     void forget_custody(Effects& out) { custodian_.forget(out); }
 
+    [[nodiscard]] const OpenTasks& open_tasks() const { return announcer_.open_tasks(); }
+
+    void keep_dead_letters(std::size_t count) { custodian_.keep_dead_letters(count); }
+
+    [[nodiscard]] const DeadLetterOrder& dead_letters() const { return custodian_.dead_letters(); }
+
     // What this node takes on: records of tasks to keep, work for its workers.
     void refuse_custody(bool refuse) {
         custodian_.refuse_new(refuse);

@@ -192,7 +192,7 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
     const TaskId task = entry.record.id;
     BidArchive::erase(task, entry.attempts, out);
     finished_rows_.remove(entry);
-    std::erase(dead_, task);
+    dead_.remove(task);
     for (auto* ended : {&finished_, &outlasting_}) {
         std::erase_if(*ended, [&](const Finished& each) { return each.task == task; });
     }

@@ -35,6 +35,7 @@
 
 #include "auction/alarms.hpp"
 #include "auction/counters.hpp"
+#include "auction/dead_letter_order.hpp"
 #include "auction/dormant_tasks.hpp"
 #include "auction/finished_tasks.hpp"
 #include "auction/late_answers.hpp"
@@ -223,6 +224,10 @@ public:
 
     [[nodiscard]] const Tombstones& tombstones() const { return tombstones_; }
 
+    void keep_dead_letters(std::size_t count) { dead_max_ = count; }
+
+    [[nodiscard]] const DeadLetterOrder& dead_letters() const { return dead_; }
+
     void refuse_new(bool refuse) { refuses_new_ = refuse; }
 
     // What it granted may have lain on another disk.
@@ -392,8 +397,9 @@ private:
     std::set<TaskId> rehomed_;         // final ones with a previous list
     std::deque<Finished> finished_;    // done and cancelled, oldest first
     std::deque<Finished> outlasting_;  // I13; by the time of the last test
-    std::deque<TaskId> dead_;          // dead letters, oldest first
-    std::deque<TaskId> results_;       // those that lie on the disk alone, oldest first
+    DeadLetterOrder dead_;
+    std::size_t dead_max_ = limits::dead_letters_kept;
+    std::deque<TaskId> results_;  // those that lie on the disk alone, oldest first
     std::uint64_t results_bytes_ = 0;
     std::deque<TaskId> loaded_;  // ended tasks of an earlier release, with all they hold
     std::vector<std::pair<TaskId, Bytes>> incomplete_;  // accepted results; their lists

@@ -231,7 +231,7 @@ std::size_t Custodian::erase_keyed(Effects& out) {
     const auto is_gone = [&](const TaskId& task) { return !entries_.contains(task); };
     std::erase_if(finished_, [&](const Finished& each) { return is_gone(each.task); });
     outlasting_.clear();
-    std::erase_if(dead_, is_gone);
+    dead_.remove_if(is_gone);
     std::erase_if(results_, is_gone);
     tombstones_.erase_all(out);
     return tasks.size();
@@ -262,7 +262,10 @@ void Custodian::sort_finished() {
     for (const Finished& each : finished_) tasks.push_back(each.task);
     sort_by_end(tasks);
     for (std::size_t i = 0; i < tasks.size(); ++i) finished_[i].task = tasks[i];
-    sort_by_end(dead_);
+    dead_.sort_by([&](const TaskId& task) {
+        const Custody* entry = find(task);
+        return entry == nullptr ? 0 : entry->finished_ms;
+    });
     sort_by_end(results_);
 }
 

@@ -122,7 +122,7 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
         unfinished_.erase(task);
         orphans_.erase(task);
         timers_.clear(task);
-        if (state_of(outcome) == TaskState::dead) dead_.push_back(task);
+        if (state_of(outcome) == TaskState::dead) dead_.add(task, entry.record.spec.skill);
         if (state_of(outcome) != TaskState::dead) finished_.push_back({now.boot_time, task});
     }
     finished_rows_.put(entry);
@@ -160,9 +160,9 @@ void Custodian::prune(BootTime now, Effects& out) {
         }
     }
     prune_outlasting(now, out);
-    while (!keeps_all_ && dead_.size() > limits::dead_letters_kept) {
-        const TaskId task = dead_.front();
-        dead_.pop_front();
+    while (!keeps_all_ && dead_.size() > dead_max_) {
+        const TaskId task = dead_.evict();
+        out.trace(Event::dead_letter_evicted, task.prefix(), dead_.size());
         retire(task, out);
     }
     prune_results(now, out);
@@ -196,7 +196,7 @@ void Custodian::forget(Effects& out) {
     tombstones_.erase_all(out);
     finished_.clear();
     outlasting_.clear();
-    dead_.clear();
+    dead_ = {};
     results_.clear();
     questions_.clear();
     adoptions_.clear();
@@ -283,7 +283,7 @@ void Custodian::index_loaded(BootTime now) {
         index_loaded_contents(entry);
         count_log(entry);
         if (state_of(entry.held->outcome) == TaskState::dead) {
-            dead_.push_back(task);
+            dead_.add(task, entry.record.spec.skill);
         } else {
             finished_.push_back({now, task});  // their 24 h begin again: kept longer, never shorter
         }

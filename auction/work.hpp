@@ -16,6 +16,7 @@
 #pragma once
 
 #include "auction/news.hpp"
+#include "auction/open_tasks.hpp"
 #include "auction/round.hpp"
 #include "auction/task.hpp"
 
@@ -93,7 +94,7 @@ struct Work {
     Bytes segment;  // its last one, while that is new
     Epoch progress;
     std::shared_ptr<Wakeup> wakeup;
-    bool is_woken = false;            // it has a limit apart from offered tasks
+    std::optional<OpenTasks::Ticket> ticket;  // nothing: it was woken
     bool is_out_of_attempts = false;  // unless the grants show a step that this node has not seen
     bool is_awaited = false;          // by other tasks
 

@@ -9,6 +9,7 @@ target_sources(starling_base PRIVATE
   condition.cpp
   crypto.cpp
   durations.cpp
+  sizes.cpp
   effects.cpp
   error.cpp
   hash.cpp

@@ -137,6 +137,10 @@ enum class Kind : std::uint8_t {
     events_wanted = 80,
     events_given = 81,
 
+    // the event log of a peer, for a group whose events this node has deleted
+    group_log_wanted = 86,
+    group_log_given = 87,
+
     // overviews and feeds
     activity_wanted = 77,
     activity_report = 78,
@@ -214,7 +218,7 @@ enum class Kind : std::uint8_t {
         Kind::handler_sought, Kind::handler_found, Kind::consult_opened, Kind::consult_polled,
         Kind::consult_replied, Kind::consult_closed,
         // events: a question, and a state that lasts a moment
-        Kind::events_wanted, Kind::consumers_cut_off};
+        Kind::events_wanted, Kind::group_log_wanted, Kind::consumers_cut_off};
     for (const Kind each : open) {
         if (each == kind) return false;
     }

@@ -31,6 +31,7 @@ enum class Table : std::uint8_t {
     event_volumes = 26,   // volume -> with which number it begins
     event_gaps = 27,      // origin -> which of its events never came; who is being asked for them
     event_streams = 28,   // what a group gives out -> how far this node has it
+    event_losses = 29,    // group, slot -> the events that were deleted before it handled them
     revocations = 34,     // node id -> its removal; "rotations" -> those of the authority
     tombstones = 30,      // task id, offer -> life of a task that ended and is no longer kept
     salvage = 31,         // table, key -> agreed data for a backup or a forced recovery

@@ -100,9 +100,13 @@
     STARLING_EVENT(keys_copied, "auction.keys_copied", info, "epoch tasks")                       \
     STARLING_EVENT(result_collected, "auction.result_collected", debug, "task pieces bytes")      \
     STARLING_EVENT(result_missing, "auction.result_missing", warn, "task pieces have")            \
+    STARLING_EVENT(dead_letter_evicted, "auction.dead_letter_evicted", warn, "task kept")         \
     STARLING_EVENT(events_dropped, "crdt.events_dropped", debug, "volume log_bytes")              \
     STARLING_EVENT(events_missed, "crdt.events_missed", info, "origins")                          \
     STARLING_EVENT(events_came, "node.events_came", info, "from events")                          \
+    STARLING_EVENT(events_lost, "node.events_lost", warn, "group_hash events")                    \
+    STARLING_EVENT(mail_lost, "node.mail_lost", warn, "messages log_bytes")                       \
+    STARLING_EVENT(log_borrowed, "node.log_borrowed", info, "group_hash peer events")             \
     STARLING_EVENT(slot_taken, "node.slot_taken", info, "group_hash slot next_output")            \
     STARLING_EVENT(slot_lost, "node.slot_lost", info, "group_hash slot next_output")              \
     STARLING_EVENT(event_rejected, "node.event_rejected", warn, "group_hash slot attempts")       \

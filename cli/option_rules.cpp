@@ -165,6 +165,8 @@ bool is_listed_in(std::span<const std::string_view> names, std::string_view name
 
 // Spelling out a default changes nothing, so it is always allowed.
 bool has_default_value(const Invocation& call, std::string_view name) {
+    // It has no fallback, because setting it also limits the events.
+    if (name == "history-size") return call.text(name) == "256M";
     const auto& options = call.command->options;
     const auto option = std::ranges::find(options, name, &Option::name);
     return option != options.end() && !option->fallback.empty() &&

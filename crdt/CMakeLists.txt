@@ -10,6 +10,7 @@ target_sources(starling_crdt PRIVATE
   event_gaps.cpp
   event_log.cpp
   event_streams.cpp
+  event_types.cpp
   fading.cpp
   given_ids.cpp
   given_snapshots.cpp

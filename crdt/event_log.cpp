@@ -17,6 +17,7 @@ namespace {
 constexpr std::uint64_t end_record = ~0ULL;      // no volume has this number
 constexpr std::size_t number_record_bytes = 10;  // at most, in Table::event_times
 constexpr std::size_t event_tail_bytes = 8 + NodeId::size + 2 * 8;  // time, dot
+constexpr std::size_t volume_types_max = 64;
 constexpr std::string_view event_skips_key = "event_skips";
 
 struct Numbers {
@@ -26,15 +27,17 @@ struct Numbers {
     std::uint64_t freed = 0;
     std::optional<std::uint64_t> mixed_end{};  // of the end; without it all of the log may be mixed
     std::optional<std::uint64_t> indexed_from{};  // of the end; without it no event has a key
+    TypeNumbers types{};                          // of a volume; it follows the two fields above
 
     void encode(Writer& out) const {
-        out.list(indexed_from ? 6 : mixed_end ? 5 : freed == 0 ? 3 : 4);
+        out.list(!types.empty() ? 7 : indexed_from ? 6 : mixed_end ? 5 : freed == 0 ? 3 : 4);
         out.uint(event);
         out.uint(bytes);
         out.uint(ms);
         if (mixed_end || freed != 0) out.uint(freed);
         if (mixed_end) out.uint(*mixed_end);
         if (indexed_from) out.uint(*indexed_from);
+        if (!types.empty()) write_type_numbers(out, types);
     }
 
     static bool decode(Reader& in, Numbers& out) {
@@ -44,6 +47,7 @@ struct Numbers {
         if (in.remaining() > 0) out.freed = in.uint();
         if (in.remaining() > 0) out.mixed_end = in.uint();
         if (in.remaining() > 0) out.indexed_from = in.uint();
+        if (in.remaining() > 0) out.types = read_type_numbers(in);
         return in.ok();
     }
 };
@@ -89,22 +93,42 @@ bool is_past(std::uint64_t since_ms, Duration age, WallTime now) {
 
 }  // namespace
 
-EventLog::EventLog(const RecordSource& records, const Budget& budget) : budget_(budget) {
+std::deque<EventLog::Volume> EventLog::volumes_in(const RecordSource& records) {
+    std::deque<Volume> volumes;
     Decoder decoder;
     records.scan(Table::event_volumes, [&](ByteView key, ByteView value) {
         const std::uint64_t number = load_u64(key.first(number_bytes));
+        if (number == end_record) return;
         const auto numbers = loaded_record<Numbers>(decoder, Table::event_volumes, key, value);
-        if (number == end_record) {
-            end_ = numbers.event;
-            bytes_ = numbers.bytes;
-            mixed_end_ = numbers.mixed_end.value_or(end_);
-            indexed_from_ = numbers.indexed_from.value_or(end_);
-        } else {
-            volumes_.push_back({number, numbers.event, numbers.bytes, numbers.ms, numbers.freed});
-            freed_ += numbers.freed;
-        }
+        volumes.push_back({number, numbers.event, numbers.bytes, numbers.ms, numbers.freed});
+        for (const auto& [type, bytes] : numbers.types) volumes.back().types.add(type, bytes);
     });
-    if (volumes_.empty()) volumes_.emplace_back();
+    if (volumes.empty()) volumes.emplace_back();
+    return volumes;
+}
+
+void EventLog::store(const Volume& volume, Effects& out) {
+    Numbers numbers{volume.first, volume.bytes, volume.began_ms, volume.freed};
+    numbers.types = volume.types.all();
+    if (!numbers.types.empty()) numbers.mixed_end = numbers.indexed_from = 0;
+    out.persist(Table::event_volumes, key_of(volume.number), numbers);
+}
+
+EventLog::EventLog(const RecordSource& records, const Budget& budget)
+    : budget_(budget), volumes_(volumes_in(records)), deleted_(records, first()) {
+    for (const Volume& volume : volumes_) {
+        freed_ += volume.freed;
+        for (const auto& [type, bytes] : volume.types.all()) types_.add(type, bytes);
+    }
+    const Bytes key = key_of(end_record);
+    if (const auto record = records.read(Table::event_volumes, key)) {
+        Decoder decoder;
+        const auto numbers = loaded_record<Numbers>(decoder, Table::event_volumes, key, *record);
+        end_ = numbers.event;
+        bytes_ = numbers.bytes;
+        mixed_end_ = numbers.mixed_end.value_or(end_);
+        indexed_from_ = numbers.indexed_from.value_or(end_);
+    }
     skips_ = records.read(Table::meta, view_of(event_skips_key)).value_or(Bytes());
 }
 
@@ -135,7 +159,15 @@ void EventLog::add(const StoredEvent& event, Effects& out) {
     out.persist(Table::events, key_of(end_), ByteView(record));
     const Bytes time = time_key(volumes_.back().number, event);
     out.persist(Table::event_times, time, EventNumber{end_});
-    bytes_ += room_of(record, time) + add_key(end_, event, out);
+    const std::uint64_t room = room_of(record, time);
+    bytes_ += room + add_key(end_, event, out);
+    TypeBytes& types = volumes_.back().types;
+    const bool has_entry =
+        types.all().size() < volume_types_max || types.all().contains(event.type);
+    if (has_entry && !event.type.starts_with(own_event_types)) {
+        types.add(event.type, room);
+        types_.add(event.type, room);
+    }
     ++end_;
     has_moved_ = true;
 }
@@ -172,16 +204,55 @@ EventLog::Stretch EventLog::volume_of(std::uint64_t number) const {
     return {volumes_[place].first, end, volumes_[place].began_ms};
 }
 
-void EventLog::drop(std::uint64_t number, const StoredEvent& event, Effects& out) {
+void EventLog::drop(std::span<const NumberedEvent> events, Effects& out) {
+    if (events.empty()) return;
+    ++drops_;
+    std::set<std::size_t> places;
+    for (const auto& [number, event] : events) {
+        Volume& volume = volumes_[*places.insert(place_of(number)).first];
+        const Bytes time = time_key(volume.number, event);
+        const std::uint64_t room = room_of(encoded(event), time);
+        volume.freed += room;
+        freed_ += room;
+        types_.subtract(event.type, volume.types.subtract(event.type, room));
+        deleted_.note(event.type, number);
+        out.erase(Table::events, key_of(number));
+        out.erase(Table::event_times, time);
+    }
+    for (const std::size_t place : places) store(volumes_[place], out);
+    deleted_.store(first(), out);
+}
+
+bool EventLog::has_untyped(std::size_t place) const {
+    const Volume& volume = volumes_[place];
+    return volumes_[place + 1].bytes - volume.bytes > volume.freed + volume.types.sum();
+}
+
+std::optional<EventLog::Stretch> EventLog::oldest_with(const Types& types,
+                                                       std::uint64_t untyped_from) const {
+    const auto is_named = [&](const auto& each) { return types.contains(each.first); };
+    for (std::size_t place = 0; place + 1 < volumes_.size(); ++place) {
+        const Volume& volume = volumes_[place];
+        const std::uint64_t end = volumes_[place + 1].first;
+        if (std::ranges::any_of(volume.types.all(), is_named) ||
+            (end > untyped_from && has_untyped(place))) {
+            return Stretch{volume.first, end, volume.began_ms};
+        }
+    }
+    return std::nullopt;
+}
+
+bool EventLog::oldest_has_only(const Types& types) const {
+    const auto is_named = [&](const auto& each) { return types.contains(each.first); };
+    return volumes_.size() > 1 && !has_untyped(0) &&
+           std::ranges::all_of(volumes_.front().types.all(), is_named);
+}
+
+void EventLog::forget_types(std::uint64_t number, const Types& types) {
     Volume& volume = volumes_[place_of(number)];
-    const Bytes time = time_key(volume.number, event);
-    const std::uint64_t room = room_of(encoded(event), time);
-    volume.freed += room;
-    freed_ += room;
-    out.erase(Table::events, key_of(number));
-    out.erase(Table::event_times, time);
-    out.persist(Table::event_volumes, key_of(volume.number),
-                Numbers{volume.first, volume.bytes, volume.began_ms, volume.freed});
+    for (const std::string& type : types) {
+        types_.subtract(type, volume.types.subtract(type, UINT64_MAX));
+    }
 }
 
 void EventLog::keep_end(Effects& out) {
@@ -196,32 +267,46 @@ void EventLog::keep_to_budget(WallTime now, Effects& out) {
     const bool is_full = bytes_ - current.bytes - current.freed > volume_bytes();
     const bool is_old = is_past(current.began_ms, budget_.age / limits::event_volumes, now);
     if (is_used && (is_full || is_old)) {
+        store(current, out);
         volumes_.push_back({current.number + 1, end_, bytes_, wall_ms(now)});
-        out.persist(Table::event_volumes, key_of(volumes_.back().number),
-                    Numbers{end_, bytes_, wall_ms(now)});
+        store(volumes_.back(), out);
     }
-    const auto may_go = [&] { return !asks_first_ || bytes() > 3 * budget_.bytes; };
-    while (is_due(now) && may_go()) drop_oldest(out);
+    while (!asks_first_ && is_due(now)) drop_oldest({{"", oldest_end() - 1}}, out);
 }
 
 std::uint64_t EventLog::volume_bytes() const {
-    return budget_.bytes / limits::event_volumes;
+    return std::min(budget_.bytes / limits::event_volumes, limits::event_volume_bytes);
+}
+
+bool EventLog::is_full() const {
+    return volumes_.size() > 1 && STARLING_MUTANT(170, bytes() > budget_.bytes, false);
+}
+
+bool EventLog::is_expired(WallTime now) const {
+    const Duration age = budget_.age == Duration{} ? Duration{} : std::max(budget_.age, longest_);
+    return volumes_.size() > 1 && is_past(volumes_[1].began_ms, age, now);
+}
+
+bool EventLog::has_too_many_volumes() const {
+    return volumes_.size() >
+           std::max<std::uint64_t>(limits::event_volumes_max,
+                                   4 * (budget_.bytes / limits::event_volume_bytes));
 }
 
 bool EventLog::is_due(WallTime now) const {
-    if (volumes_.size() == 1) return false;
-    const Duration age = budget_.age == Duration{} ? Duration{} : std::max(budget_.age, longest_);
-    return STARLING_MUTANT(170, bytes() > budget_.bytes, false) ||
-           volumes_.size() > limits::event_volumes_max || is_past(volumes_[1].began_ms, age, now);
+    return is_full() || is_expired(now) || has_too_many_volumes();
 }
 
-void EventLog::drop_oldest(Effects& out) {
+void EventLog::drop_oldest(const TypeNumbers& last, Effects& out) {
     STARLING_ASSERT(volumes_.size() > 1);  // I4
     STARLING_PROBE(events_dropped);
     const Volume oldest = volumes_.front();
     out.trace(Event::events_dropped, oldest.number, bytes());
     volumes_.pop_front();
     freed_ -= oldest.freed;
+    for (const auto& [type, bytes] : oldest.types.all()) types_.subtract(type, bytes);
+    for (const auto& [type, number] : last) deleted_.note(type, number);
+    deleted_.store(first(), out);
     if (oldest.first < first()) out.trim(Table::events, key_of(oldest.first), key_of(first() - 1));
     out.trim(Table::event_times, key_of(oldest.number), end_of(oldest.number));
     out.erase(Table::event_volumes, key_of(oldest.number));

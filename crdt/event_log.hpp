@@ -1,12 +1,13 @@
 // Events in the order in which they came here, on the disk alone, cut into volumes: the oldest goes
-// when it is too old or the budget is spent.
+// when it is too old or the budget is spent. Single events can leave any volume.
 //
 //   event ──> the next number ──> Table::events                      what is new since I looked?
 //                           ├──> Table::event_times, by type and time      what happened, and when?
 //                           └──> Table::event_times, by the key that an Indexer gives it, if any
 //
 //   records   Table::event_volumes   volume -> its first number, how long the log was then, when,
-//                                              the bytes that were taken out of it
+//                                              the bytes that were taken out of it, and
+//                                              those of each type
 //                                    end    -> the next number, how long the log is, mixed_end(),
 //                                              indexed_from()
 //
@@ -16,7 +17,7 @@
 //       or moved.  These lie before mixed_end().
 //   I3  No memory for an event: a volume takes some bytes.
 //   I4  The current volume stays.
-//   I5  Who is asked first does not hold more than three times the budget.
+//   I5  After ask_first(), no event is deleted but by drop() and drop_oldest().
 //
 // Not thread safe.
 #pragma once
@@ -24,20 +25,29 @@
 #include "base/effects.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
+#include "crdt/event_types.hpp"
 #include "crdt/stored_event.hpp"
 
 #include <cstdint>
 #include <deque>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 
 namespace starling::crdt {
 
+struct NumberedEvent {
+    std::uint64_t number = 0;
+    StoredEvent event;
+};
+
 class EventLog {
 public:
+    using Types = std::set<std::string, std::less<>>;
+
     // An age of 0 does not matter.
     struct Budget {
         std::uint64_t bytes = 0;
@@ -84,8 +94,15 @@ public:
     // Volumes stay for this time, if it is longer than the budget's.
     void keep_for(Duration age) { longest_ = age; }
 
-    // Takes one event out.  REQUIRES: it is here.
-    void drop(std::uint64_t number, const StoredEvent& event, Effects& out);
+    [[nodiscard]] std::uint64_t budget() const { return budget_.bytes; }
+
+    void set_budget(std::uint64_t bytes) { budget_.bytes = bytes; }
+
+    // Takes single events out.  REQUIRES: they are here.
+    void drop(std::span<const NumberedEvent> events, Effects& out);
+
+    // Counts those calls. Events that were read before it changed may be gone.
+    [[nodiscard]] std::uint64_t drops() const { return drops_; }
 
     struct Stretch {
         std::uint64_t first = 0;
@@ -103,13 +120,34 @@ public:
     // From now on somebody calls drop_oldest() when the log is_due().
     void ask_first() { asks_first_ = true; }
 
-    // Whether the oldest volume is to go.
+    // Whether the oldest volume is to go, for any of the three reasons below.
     [[nodiscard]] bool is_due(WallTime now) const;
+
+    [[nodiscard]] bool is_full() const;
+    [[nodiscard]] bool is_expired(WallTime now) const;
+    [[nodiscard]] bool has_too_many_volumes() const;
 
     [[nodiscard]] bool is_twice_full() const { return bytes() > 2 * budget_.bytes; }
 
-    // REQUIRES: the log is due.
-    void drop_oldest(Effects& out);
+    // `last` has the highest number of each type in it.  REQUIRES: the log is due.
+    void drop_oldest(const TypeNumbers& last, Effects& out);
+
+    [[nodiscard]] const DeletedEvents& deleted() const { return deleted_; }
+
+    [[nodiscard]] const TypeBytes& types() const { return types_; }
+
+    // Of the mesh's own events, of types that a volume had no entry left for, and of events that
+    // were in the current volume at a restart.
+    [[nodiscard]] std::uint64_t untyped_bytes() const { return bytes() - types_.sum(); }
+
+    // The oldest closed volume that has one of the types, or that has untyped bytes and ends after
+    // `untyped_from`.
+    [[nodiscard]] std::optional<Stretch> oldest_with(const Types& types,
+                                                     std::uint64_t untyped_from) const;
+    [[nodiscard]] bool oldest_has_only(const Types& types) const;
+
+    // Counts what is left of these types in a volume as untyped, such as undecodable events.
+    void forget_types(std::uint64_t number, const Types& types);
 
     // The number behind the last event of the oldest volume.
     [[nodiscard]] std::uint64_t oldest_end() const {
@@ -144,14 +182,20 @@ private:
         std::uint64_t bytes = 0;     // of all events that came before it, dropped ones too
         std::uint64_t began_ms = 0;  // then the one before was closed
         std::uint64_t freed = 0;     // bytes of single events that went
+        TypeBytes types{};
     };
 
+    [[nodiscard]] static std::deque<Volume> volumes_in(const RecordSource& records);
+    static void store(const Volume& volume, Effects& out);
+    [[nodiscard]] bool has_untyped(std::size_t place) const;
     [[nodiscard]] std::size_t place_of(std::uint64_t number) const;
     // Returns the room that the key takes.
     std::uint64_t add_key(std::uint64_t number, const StoredEvent& event, Effects& out) const;
 
     Budget budget_;
     std::deque<Volume> volumes_;  // the last one is current
+    DeletedEvents deleted_;
+    TypeBytes types_;  // the sum of the volumes'
     std::uint64_t end_ = 0;
     std::uint64_t mixed_end_ = 0;
     Bytes skips_;  // as Table::meta has them: from which number to which, eight bytes each
@@ -159,6 +203,7 @@ private:
     Indexer indexer_ = nullptr;
     std::uint64_t bytes_ = 0;  // of all events that ever came
     std::uint64_t freed_ = 0;  // of all volumes that are here
+    std::uint64_t drops_ = 0;
     Duration longest_{};
     bool has_moved_ = false;  // since its end was kept
     bool asks_first_ = false;

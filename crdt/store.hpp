@@ -247,11 +247,12 @@ public:
 
     void close_gap(const EventGap& gap, Effects& out) { event_gaps_.close(gap, out); }
 
-    // From now on old events go only by drop_events(), when EventLog::is_due().
+    // From now on old events go only by drop_oldest_events() and drop_events().
     void ask_before_events_go() { events_.ask_first(); }
 
     // Drops the oldest events, but for these, which move to the end of the log.
-    void drop_events(std::span<const StoredEvent> kept, Effects& out);
+    void drop_oldest_events(const TypeNumbers& last, std::span<const StoredEvent> kept,
+                            Effects& out);
 
     // As in EventLog.
     void skip_events(std::uint64_t number, Effects& out) { events_.skip_to(number, out); }
@@ -262,9 +263,15 @@ public:
 
     void mark_events_indexed(Effects& out) { events_.mark_indexed(out); }
 
-    void drop_event(std::uint64_t number, const StoredEvent& event, Effects& out) {
-        events_.drop(number, event, out);
+    void drop_events(std::span<const NumberedEvent> events, Effects& out) {
+        events_.drop(events, out);
     }
+
+    void forget_event_types(std::uint64_t number, const EventLog::Types& types) {
+        events_.forget_types(number, types);
+    }
+
+    void set_event_budget(std::uint64_t bytes) { events_.set_budget(bytes); }
 
     // The next event that a group gave out.  REQUIRES: it is behind the last one of its stream.
     void take_output(const StoredEvent& event, Effects& out);

@@ -105,9 +105,10 @@ void Store::take_output(const StoredEvent& event, Effects& out) {
     events_.keep_end(out);
 }
 
-void Store::drop_events(std::span<const StoredEvent> kept, Effects& out) {
+void Store::drop_oldest_events(const TypeNumbers& last, std::span<const StoredEvent> kept,
+                               Effects& out) {
     for (const StoredEvent& event : kept) events_.add_late(event, out);
-    events_.drop_oldest(out);
+    events_.drop_oldest(last, out);
     events_.keep_end(out);
 }
 

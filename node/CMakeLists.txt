@@ -66,6 +66,7 @@ target_sources(starling_node PRIVATE
   kit/departures.cpp
   kit/key_records.cpp
   kit/mesh_level.cpp
+  kit/pools.cpp
   kit/position.cpp
   kit/public_values.cpp
   kit/reserved.cpp
@@ -89,10 +90,12 @@ target_sources(starling_node PRIVATE
   policy/conflicts.cpp
   policy/contracts.cpp
   policy/policy.cpp
+  policy/policy_parser.cpp
   policy/policy_prefixes.cpp
   policy/policy_warnings.cpp
   policy/skill_limits.cpp
   policy/standing_rules.cpp
+  policy/storage_rules.cpp
   policy/vector_rule.cpp
   policy/voter_rules.cpp
   services/agreement/agreement_service.cpp
@@ -137,10 +140,13 @@ target_sources(starling_node PRIVATE
   services/groups/consumer_liveness.cpp
   services/groups/dead_letters.cpp
   services/groups/event_keeper.cpp
+  services/groups/event_losses.cpp
   services/groups/event_sweeper.cpp
   services/groups/group_changes.cpp
   services/groups/group_deliveries.cpp
+  services/groups/group_feed.cpp
   services/groups/group_large_events.cpp
+  services/groups/group_logs.cpp
   services/groups/group_outputs.cpp
   services/groups/group_partition.cpp
   services/groups/group_progress.cpp
@@ -149,6 +155,8 @@ target_sources(starling_node PRIVATE
   services/groups/group_service.cpp
   services/groups/group_sets.cpp
   services/groups/group_share.cpp
+  services/groups/group_shares.cpp
+  services/groups/group_source.cpp
   services/groups/group_status.cpp
   services/groups/group_steps.cpp
   services/groups/group_survey.cpp
@@ -188,6 +196,7 @@ target_sources(starling_node PRIVATE
   services/members/findings.cpp
   services/members/member_service.cpp
   services/members/removal_service.cpp
+  services/members/storage_service.cpp
   services/members/upgrade_service.cpp
   services/overview/activity_service.cpp
   services/overview/attention.cpp
@@ -234,6 +243,7 @@ target_sources(starling_node PRIVATE
   services/state/strict_errors.cpp
   services/state/strict_keys.cpp
   services/state/transfer_service.cpp
+  services/state/watchers.cpp
   services/steps/block_choices.cpp
   services/steps/choice_rules.cpp
   services/steps/event_topics.cpp

@@ -23,6 +23,7 @@ target_sources(starling_quorum PRIVATE
   registers.cpp
   registers_names.cpp
   registers_seats.cpp
+  room.cpp
   seat_messages.cpp
   seat_steps.cpp
   seating.cpp

@@ -100,7 +100,7 @@ JournalId memory_in(const RecordSource& records, const JournalId& journal) {
 
 Acceptor::Acceptor(const Voter& self, const RecordSource& records, Moment now, Effects& out,
                    std::uint64_t bytes_max)
-    : self_(self), bytes_max_(bytes_max) {
+    : self_(self), room_(bytes_max) {
     if (const auto value = records.read(Table::meta, view_of(promise_ceiling_key))) {
         const auto ceiling = decoded<Ceiling>(decoder_, *value);
         if (!ceiling) ++damaged_;
@@ -124,7 +124,7 @@ Acceptor::Acceptor(const Voter& self, const RecordSource& records, Moment now, E
 // I9
 Acceptor::Acceptor(const Voter& self, const Handover& handed, Effects& out, std::uint64_t bytes_max)
     : self_(self),
-      bytes_max_(bytes_max),
+      room_(bytes_max),
       highest_round_(handed.round),
       floor_(STARLING_MUTANT(142, handed.floor, Forgotten{})),
       ceiling_(handed.ceiling) {
@@ -296,11 +296,11 @@ VoterVerdict Acceptor::unusable(const NodeId& from, const Ballot& ballot,
 
 // I6
 bool Acceptor::is_full_for(const std::string& name) const {
-    return bytes_ >= bytes_max_ && !records_.contains(name);
+    return room_.is_full_for(name) && !records_.contains(name);
 }
 
 bool Acceptor::is_full_for(const Accept& message) const {
-    if (bytes_ < bytes_max_ || over_after(message.state)) return false;
+    if (!room_.is_full_for(message.name) || over_after(message.state)) return false;
     const auto found = records_.find(message.name);
     if (found == records_.end()) return true;
     const auto* next = std::get_if<Bytes>(&message.state.snapshot.contents);
@@ -325,10 +325,7 @@ bool Acceptor::breaks_rules(const Accept& message) const {
 }
 
 void Acceptor::count_bytes(std::string_view name, Record& record, std::uint64_t bytes) {
-    bytes_ = bytes_ - record.bytes + bytes;
-    if (name.starts_with(decision_name(""))) {
-        decision_bytes_ = decision_bytes_ - record.bytes + bytes;
-    }
+    room_.count(name, record.bytes, bytes);
     record.bytes = bytes;
 }
 
@@ -459,7 +456,7 @@ std::optional<BootTime> Acceptor::over_at(const std::string& name) const {
 }
 
 Duration Acceptor::retention() const {
-    return decision_retention(decision_bytes_, bytes_max_);
+    return decision_retention(room_.decisions(), room_.coordination_size());
 }
 
 std::optional<BootTime> Acceptor::retained_until(const std::string& name) const {

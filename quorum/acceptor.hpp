@@ -10,7 +10,7 @@
 //   I3  Strict rounds: a ballot is promised only if its round is above the accepted one's.
 //   I4  Accepting a ballot raises the promise and never lowers it, duplicates included.
 //   I5  One ballot, one state: the same ballot again is answered again if the state is the same.
-//   I6  Names are bounded by the bytes of their records; what exists may still change and end when
+//   I6  Names are bounded by their pools (room.hpp); what exists may still change and end when
 //       there is no room.  Promises without a record are folded into a common floor.
 //   I7  `unchanged` of a lease is at most the time since this voter, in this process, first kept
 //       the lease as it is.
@@ -34,6 +34,7 @@
 #include "quorum/kept_results.hpp"
 #include "quorum/messages.hpp"
 #include "quorum/recovery.hpp"
+#include "quorum/room.hpp"
 #include "quorum/seat_messages.hpp"
 
 #include <cstdint>
@@ -123,7 +124,11 @@ public:
     [[nodiscard]] std::size_t size() const { return records_.size(); }
 
     // Of all records, about as much as they take in memory.
-    [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+    [[nodiscard]] std::uint64_t bytes() const { return room_.all(); }
+
+    [[nodiscard]] const Room& room() const { return room_; }
+
+    void set_data_room(std::uint64_t bytes) { room_.set_data_size(bytes); }
 
     [[nodiscard]] const Forgotten& floor() const { return floor_; }
 
@@ -191,14 +196,12 @@ private:
     std::map<std::string, Record, std::less<>> records_;
     std::map<std::string, Waiting, std::less<>> waiting_;
     KeptResults results_;
-    std::uint64_t bytes_max_;
-    std::uint64_t bytes_ = 0;
-    std::uint64_t decision_bytes_ = 0;  // the part of bytes_ that decisions take
-    std::uint64_t highest_round_ = 0;   // accepted
-    Forgotten floor_;                   // up to which rounds names came free (I8)
-    Ballot absent_floor_;               // what every name without a record counts as promised to
-    Ballot restart_floor_;              // what every name counts as promised to
-    std::uint64_t ceiling_ = 0;         // durable once the frames of this turn leave
+    Room room_;
+    std::uint64_t highest_round_ = 0;  // accepted
+    Forgotten floor_;                  // up to which rounds names came free (I8)
+    Ballot absent_floor_;              // what every name without a record counts as promised to
+    Ballot restart_floor_;             // what every name counts as promised to
+    std::uint64_t ceiling_ = 0;        // durable once the frames of this turn leave
     Decoder decoder_;
     std::size_t damaged_ = 0;
 };

@@ -144,6 +144,8 @@ public:
     [[nodiscard]] std::size_t watched() const { return decisions_.watched(); }
 
     // For answers that say why there is no quorum, and for status.
+    void set_data_room(std::uint64_t bytes) { registers_.set_data_room(bytes); }
+
     [[nodiscard]] const Registers& registers() const { return registers_; }
 
 private:

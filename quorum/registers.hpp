@@ -178,6 +178,11 @@ public:
     // A voter that copies the tasks sends this to its links, at least every copy_report_period.
     [[nodiscard]] Seats report() const { return seating_.report(); }
 
+    // For the registers and strict keys of users, as long as this node has its seat.
+    void set_data_room(std::uint64_t bytes) {
+        if (acceptor_) acceptor_->set_data_room(bytes);
+    }
+
     [[nodiscard]] const Acceptor* acceptor() const { return acceptor_ ? &*acceptor_ : nullptr; }
 
 private:

@@ -18,6 +18,7 @@ target_sources(starling_server PRIVATE
   http/certificate.cpp
   http/channel.cpp
   http/client.cpp
+  http/client_sockets.cpp
   http/exchange.cpp
   http/headers.cpp
   http/lasting.cpp

@@ -276,7 +276,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "node_test"},
     {230, "node/services/groups/slot_queue.cpp",
      "a full slot leaves out events that its node missed", "node_test"},
-    {231, "node/services/groups/group_share.cpp",
+    {231, "node/services/groups/group_feed.cpp",
      "a group works on before it found the events that were missed", "node_test"},
     {232, "crdt/waiting.cpp", "live batches keep out those that a node needs to catch up",
      "crdt_store"},

@@ -42,6 +42,12 @@ Result<Exit> group_ls(const Invocation& call, Terminal& terminal) {
                 "the events that are still retained",
                 name, dropped));
         }
+        if (const auto lost = number_at(group, "lost"); lost > 0) {
+            terminal.note(
+                fmt::format("{} events of {} were deleted before it handled them; starling doctor "
+                            "shows the space for events",
+                            lost, name));
+        }
         if (!flag_at(group, "alarm")) continue;
         terminal.note(fmt::format(
             "alarm: events of {} have waited longer than max_lag; start more consumers", name));

@@ -161,7 +161,9 @@ constexpr std::string_view policy_notes =
     "A prefix may have \"owners\", \"defer\", a \"contract\" (starling help contract push) and "
     "\"conflicts\": {\"merge\": latest, max, min, union, owner or priority, \"negotiate\": TIME, "
     "\"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" may "
-    "have \"contract\", \"keep\", \"notify\" and \"max_lag\". A skill under \"skills\" may have "
+    "have \"contract\", \"keep\", \"notify\", \"max_lag\" and \"when_full\". The section "
+    "\"storage\" sets the space for \"events\", \"registers\" and \"dead_letters\". A skill under "
+    "\"skills\" may have "
     "\"contract\", \"prefer\", \"max_running\", \"rate\", \"per\" and \"stuck_after\". "
     "docs/reference/policy.md explains each field.";
 

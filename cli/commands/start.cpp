@@ -85,6 +85,7 @@ Result<Options> node_options_of(const Invocation& call) {
                            "starling help node");
         }
         options.history_bytes = *bytes;
+        options.events_bytes = *bytes / 4;
     }
     if (call.has("causes-size")) {
         const auto bytes = parse_size(call.text("causes-size"));
@@ -379,8 +380,8 @@ const std::vector<Command> node_table{
           {"trials", "", "allow clients to inject network faults, as starling dev cut does"},
           {"no-vote", "", "do not become a voter; if the node is one, a spare replaces it"},
           {"history-size", "SIZE",
-           "size limit of the change log, used for history and for catching up offline nodes",
-           "256M"},
+           "size limit of the change log, used for history and for catching up offline nodes "
+           "(default 256M); if it is set, events have a quarter of it"},
           {"history-age", "TIME", "maximum age of change log entries (default no limit)"},
           {"events-age", "TIME", "event retention (default 24h)"},
           {"causes-size", "SIZE", "size limit of the steps behind starling why; 0 records none",

@@ -79,6 +79,7 @@ struct STARLING_EXPORT EventPage {
     std::vector<CloudEvent> events;
     std::string last;   // ask again with it as `after`
     bool more = false;  // at once: there may be more already
+    bool gap = false;   // the node has deleted events of the query's type after its `after`
 };
 
 }  // namespace starling

@@ -114,6 +114,7 @@ struct GroupInfo {
     std::uint64_t dropped = 0;   // dead letters that were lost to retention or to a limit
     bool alarm = false;          // an event has waited for longer than `max_lag` of the policy
     bool ordered = true;
+    std::uint64_t lost = 0;  // events that were deleted before the group handled them
 };
 
 // A dead letter of a group.

@@ -244,6 +244,10 @@ public:
     // them.  EventQuery::wait does not matter.
     [[nodiscard]] Result<Watch> on_event(const EventQuery& query, EventHandler handler);
 
+    // The same, and calls `on_gap` if the node has deleted events before the handler got them.
+    [[nodiscard]] Result<Watch> on_event(const EventQuery& query, EventHandler handler,
+                                         std::function<void()> on_gap);
+
     // ---- consumer groups: group.hpp
 
     // Makes this program a member of a group until the Watch ends.  The handler gets work, which it

@@ -54,8 +54,7 @@ struct Options {
     std::uint64_t history_bytes = 256ULL * 1024 * 1024;
     std::chrono::nanoseconds history_age{};
 
-    // Events are kept for so long, while they take no more than a quarter of history_bytes, which
-    // they have beside it; 0: their age does not matter.
+    // Events are kept for so long, while they fit into events_bytes; 0: their age does not matter.
     std::chrono::nanoseconds events_age = std::chrono::hours(24);
 
     // Node::close lets what the node has taken on finish for so long at most: see Node::drain.
@@ -105,6 +104,10 @@ struct Options {
     // With a size of 0 it records none, and with a time of 0 their age does not matter.
     std::uint64_t causes_bytes = 1024ULL * 1024 * 1024;
     std::chrono::nanoseconds causes_age = std::chrono::hours(30 * 24);
+
+    // The size of this node's event log. With 0 it is a quarter of history_bytes if that differs
+    // from its default, and otherwise `storage.events` of the policy, or less on a small disk.
+    std::uint64_t events_bytes = 0;
 };
 
 }  // namespace starling

@@ -56,11 +56,6 @@ gossip::Setup gossip_setup(const Setup& setup) {
 }
 
 // Those that all cores of this process share, if they share any.
-crdt::EventLog::Budget event_budget(const Setup& setup) {
-    const std::uint64_t share = setup.history_bytes / limits::event_bytes_part;
-    return {setup.events_bytes == 0 ? share : setup.events_bytes, setup.events_age};
-}
-
 std::shared_ptr<NodeInterner> numbers_of(const Setup& setup) {
     if (setup.commons == nullptr) return nullptr;
     return {setup.commons, &setup.commons->numbers};
@@ -87,7 +82,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
              .log_bytes = setup.history_bytes,
              .log_age = setup.history_age,
              .random_seed = setup.random_seed,
-             .events = event_budget(setup)},
+             .events = {setup.own_events_bytes().value_or(limits::events_bytes), setup.events_age}},
             verifier, records, now),
       rules(gossip),
       quorum({.self = {setup.key.id(), setup.journal},

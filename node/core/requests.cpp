@@ -3,6 +3,7 @@
 #include "node/calls/state.hpp"
 #include "node/core/agent_actions.hpp"
 #include "node/core/large_requests.hpp"
+#include "node/core/low_disk.hpp"
 #include "node/core/step_request.hpp"
 #include "node/core/token_requests.hpp"
 #include "node/kit/public_values.hpp"
@@ -49,21 +50,6 @@ void refuse_reserved_key(const Serving& request, std::string_view key) {
 
 void refuse_with(const Serving& request, const Error& error) {
     request.turn.out.answer(request.call, Failed{error});
-}
-
-void refuse_for_lack_of_room(const Serving& request) {
-    if (request.parts.health.is_journal_deleted) {
-        return refuse_with(
-            request, {ErrorCode::failed, "journal_missing",
-                      "the node's journal.db has been deleted or moved",
-                      "run starling backup before you stop the node, and then starling restore",
-                      Changed::no});
-    }
-    request.turn.out.answer(
-        request.call,
-        Failed{Error{ErrorCode::overloaded, "disk_low",
-                     "the disk of the data directory has less than 64 MiB free",
-                     "free some disk space; the node resumes writes automatically", Changed::no}});
 }
 
 // ServedAsks has a base class for each request, so one deduction finds its service. Trying each
@@ -417,8 +403,8 @@ void decode_and_serve(const Serving& request, ByteView bytes, LargeRequest& larg
     }
     const bool needs_room = Ask::call.effect == Effect::kept || bytes.size() > limits::frame_bytes;
     if (needs_room && request.parts.health.is_disk_low()) {
-        refuse_for_lack_of_room(request);
-        return;
+        const auto refusal = refusal_on_low_disk(request.parts.health, only_deletes(*ask));
+        if (refusal) return refuse_with(request, *refusal);
     }
     if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
     if constexpr (requires(StepRequest & in_step) { in_step.identify(*ask); }) {

@@ -13,7 +13,6 @@
 #include "node/services/events/event_service.hpp"
 #include "node/services/features/feature_service.hpp"
 #include "node/services/gates/gate_service.hpp"
-#include "node/services/groups/event_sweeper.hpp"
 #include "node/services/groups/group_service.hpp"
 #include "node/services/groups/group_status.hpp"
 #include "node/services/groups/mail_service.hpp"
@@ -27,6 +26,7 @@
 #include "node/services/members/departure_service.hpp"
 #include "node/services/members/doctor_service.hpp"
 #include "node/services/members/removal_service.hpp"
+#include "node/services/members/storage_service.hpp"
 #include "node/services/members/upgrade_service.hpp"
 #include "node/services/overview/activity_service.hpp"
 #include "node/services/overview/feed_service.hpp"
@@ -57,12 +57,12 @@ namespace starling::node {
 using Services =
     std::tuple<ActivityService, RecoveryService, VoterService, StateService, HistoryService,
                ContractService, TokenService, TransferService, EventService, EventExchange,
-               SearchService, EventSweeper, GroupService, SurveyService, MailService, SeenByService,
+               SearchService, GroupService, SurveyService, MailService, SeenByService,
                AgreementService, TaskService, TaskSearchService, FindService, ScanService,
                WorkerService, GateService, AskService, AgentService, ActService, ClaimService,
                RemovalService, DepartureService, FeatureService, MarkService, QuestionService,
                ConsultService, HandlerService, VoteService, LimitService, ScheduleService,
                DeadlineService, StepService, GraphService, DoctorService, OverviewService,
-               FeedService, LadderService, CauseService, UpgradeService>;
+               FeedService, LadderService, CauseService, UpgradeService, StorageService>;
 
 }  // namespace starling::node

@@ -18,6 +18,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -47,7 +48,7 @@ struct Setup {
     std::uint64_t history_bytes = limits::log_bytes;
     Duration history_age{};
     Duration events_age = limits::events_kept;  // for so long; 0: their age does not matter
-    std::uint64_t events_bytes = 0;  // the size of the event log; 0: a quarter of history_bytes
+    std::uint64_t events_bytes = 0;             // see own_events_bytes()
     Voting voting = Voting::spare;
     std::string api_endpoint{};     // see api_endpoint.hpp; empty: it serves no remote clients
     gossip::Rotations rotations{};  // of the mesh file
@@ -55,6 +56,13 @@ struct Setup {
     Duration causes_age = limits::causes_kept;          // 0: their age does not matter
     Levels levels = release_levels();
     std::uint8_t level = first_level;  // of the mesh file
+
+    // The size of the event log, if the node has one of its own. Otherwise the policy sets it.
+    [[nodiscard]] std::optional<std::uint64_t> own_events_bytes() const {
+        if (events_bytes != 0) return events_bytes;
+        if (history_bytes == limits::log_bytes) return std::nullopt;
+        return history_bytes / limits::event_bytes_part;
+    }
 };
 
 // What happened to an outgoing connection or a probe.  `link` is the one of the command.

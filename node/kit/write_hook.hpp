@@ -10,6 +10,7 @@
 #include "base/hash.hpp"
 #include "crdt/store.hpp"
 #include "node/kit/cause_log.hpp"
+#include "node/kit/pools.hpp"
 #include "node/kit/turn.hpp"
 #include <starling/error.hpp>
 #include <starling/state.hpp>
@@ -23,6 +24,10 @@
 #include <string>
 #include <string_view>
 #include <vector>
+
+namespace starling {
+struct GroupInfo;
+}
 
 namespace starling::node {
 
@@ -66,8 +71,13 @@ struct WriteHooks {
     std::vector<EventHook> events;
     std::vector<CopyHook> copies;
     std::vector<ChangeHook> changes;
+    std::vector<std::function<PoolUse()>> pools;
     // Adds to a listed conflict how far it has been escalated.
     std::function<void(Contest& contest, const Turn& turn)> describe_conflict;
+    // Why the event log takes no further event of a type.
+    std::function<std::optional<Error>(std::string_view type)> no_room_for_event;
+    // Adds the events that this node has deleted, and that the group has not been told of yet.
+    std::function<void(GroupInfo& group)> add_losses;
     // The handlers of this node that set keys in the latest commits of their groups.
     std::map<CommittedSet, Cause> set_causes;
 };

@@ -1,46 +1,15 @@
 #include "node/policy/policy.hpp"
 
-#include "auction/bid_values.hpp"
-#include "base/durations.hpp"
-#include "base/nearest.hpp"
 #include "base/value_codec.hpp"
-#include "crdt/operation.hpp"
 #include "node/kit/reserved.hpp"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 namespace starling::node {
 namespace {
 
-constexpr std::size_t rules_max = 4096;
-constexpr std::size_t id_digits = 8;                      // so many name a node
-constexpr Duration notice_max = std::chrono::seconds{3};  // clients give up a little later
-
-tl::unexpected<Error> wrong(const std::string& field, const std::string& what) {
-    return failure(ErrorCode::invalid, "policy_malformed", field + ": " + what,
-                   "see starling help apply");
-}
-
-// Whether it begins keys: a key, or one that ends with '/'.
-bool is_prefix(std::string_view text) {
-    if (text.ends_with('/')) text.remove_suffix(1);
-    return crdt::is_key(text);
-}
-
-// 6ab1d7b ignored a last field name that lacks its closing quote. A policy that it stored keeps
-// that meaning, and policy_warnings() refuses such a condition in a new one.
-Result<Condition> deferral_condition(std::string_view text) {
-    auto condition = Condition::parse(text);
-    const std::size_t dot = text.rfind(".\"");
-    if (condition || dot == std::string_view::npos) return condition;
-    const std::size_t next = text.find_first_of("\"\\", dot + 2);
-    if (next != std::string_view::npos && text[next] == '"') return condition;
-    auto shorter = Condition::parse(text.substr(0, dot + 1));  // the name was the whole path
-    if (!shorter) shorter = Condition::parse(text.substr(0, dot));
-    return shorter ? shorter : condition;
-}
+constexpr std::size_t id_digits = 8;  // so many name a node
 
 const Value& field_of(const Value& value, const std::string& field) {
     static const Value none;
@@ -49,21 +18,6 @@ const Value& field_of(const Value& value, const std::string& field) {
     if (fields == nullptr) return none;
     const auto found = fields->find(field);
     return found == fields->end() ? none : found->second;
-}
-
-std::vector<std::string> fields_governing(Governed what) {
-    std::vector<std::string> fields{"contract"};
-    if (what == Governed::tasks)
-        fields = {"contract", "prefer", "max_running", "rate", "per", "stuck_after"};
-    if (what == Governed::events) fields = {"contract", "keep", "max_lag", "notify", "within"};
-    return fields;
-}
-
-// The place of a field, for people.
-std::string below(std::string place, std::string_view field) {
-    place += '.';
-    place += field;
-    return place;
 }
 
 bool has(const std::vector<std::string>& names, std::string_view name) {
@@ -82,281 +36,6 @@ const Rule* rule_for(const std::map<std::string, Rule, std::less<>>& rules, std:
 }
 
 }  // namespace
-
-// Keeps the first thing that is wrong.
-class Policy::Parser {
-public:
-    Result<Policy> parse(const Value& document) {
-        const auto* parts = map_at("the policy", document);
-        if (parts == nullptr) return tl::unexpected(*fault_);
-        for (const auto& [name, part] : *parts) {
-            if (name == "records") {
-                take_records(part);
-            } else if (name == "agents") {
-                take_agents(part);
-            } else if (name == "voters") {
-                const auto rules = VoterRules::parse(part);
-                if (!rules) return tl::unexpected(rules.error());
-                policy_.voters_ = *rules;
-            } else if (name == "may_apply") {
-                policy_.may_apply_ = names_at(name, part);
-            } else if (name == "events") {
-                take_governed(name, part, Governed::events);
-            } else if (name == "skills") {
-                take_governed(name, part, Governed::tasks);
-            } else if (name == "results") {
-                take_governed(name, part, Governed::results);
-            } else {
-                unknown(name, {"records", "agents", "voters", "may_apply", "events", "skills",
-                               "results"});
-            }
-        }
-        if (fault_) return tl::unexpected(*fault_);
-        return std::move(policy_);
-    }
-
-private:
-    void fault(const std::string& field, const std::string& what) {
-        if (!fault_) fault_ = wrong(field, what).value();
-    }
-
-    void unknown(const std::string& place, const std::vector<std::string>& known) {
-        const auto meant = nearest(std::string_view(place).substr(place.rfind('.') + 1), known);
-        fault(place, "unknown field" + (meant ? "; did you mean " + *meant + "?" : std::string()));
-    }
-
-    const Value::Map* map_at(const std::string& place, const Value& value) {
-        const auto* map = value.as<Value::Map>();
-        if (map == nullptr) fault(place, "expected an object such as {}");
-        if (map != nullptr && map->size() > rules_max)
-            fault(place, "expected at most 4,096 fields");
-        return fault_ ? nullptr : map;
-    }
-
-    std::string name_at(const std::string& place, const Value& value) {
-        const auto* name = value.as<std::string>();
-        if (name == nullptr || name->empty()) fault(place, "expected an agent name");
-        return name == nullptr ? std::string() : *name;
-    }
-
-    std::vector<std::string> names_at(const std::string& place, const Value& value) {
-        std::vector<std::string> names;
-        const auto* list = value.as<Value::List>();
-        if (list == nullptr) return {name_at(place, value)};
-        for (const Value& each : *list) names.push_back(name_at(place, each));
-        return names;
-    }
-
-    void take_agents(const Value& part) {
-        const auto* agents = map_at("agents", part);
-        if (agents == nullptr) return;
-        for (const auto& [agent, rules] : *agents) {
-            const std::string place = "agents." + agent;
-            const auto* fields = map_at(place, rules);
-            if (fields == nullptr) return;
-            for (const auto& [field, value] : *fields) {
-                if (field != "nodes") return unknown(below(place, field), {"nodes"});
-                policy_.speakers_[agent] = names_at(below(place, field), value);
-            }
-        }
-    }
-
-    std::string contract_at(const std::string& place, const Value& value) {
-        const auto* name = value.as<std::string>();
-        if (name == nullptr || !ContractName::parse(*name)) {
-            fault(place, "expected a contract and its version, such as \"customer/2\"");
-            return {};
-        }
-        policy_.contracts_.emplace(*name, place);
-        return *name;
-    }
-
-    void take_governed(const std::string& section, const Value& part, Governed what) {
-        const auto* names = map_at(section, part);
-        if (names == nullptr) return;
-        for (const auto& [name, rules] : *names) {
-            const std::string place = below(section, name);
-            if (name.empty()) return fault(section, "a name is missing");
-            const auto* fields = map_at(place, rules);
-            if (fields == nullptr) return;
-            for (const auto& [field, value] : *fields) {
-                if (field == "contract") {
-                    policy_.governed_[what][name] = contract_at(below(place, field), value);
-                } else if (field == "prefer" && what == Governed::tasks) {
-                    take_preference(name, value);
-                } else if (field == "stuck_after" && what == Governed::tasks) {
-                    policy_.stuck_after_[name] = time_at(below(place, field), value);
-                } else if (SkillLimits::has_field(field) && what == Governed::tasks) {
-                    take_skill_limit(name, field, rules);
-                } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
-                    unknown(below(place, field), fields_governing(what));
-                }
-            }
-        }
-    }
-
-    void take_preference(const std::string& skill, const Value& value) {
-        const auto preference = auction::preference_of(value);
-        if (!preference) return fault(below("skills", skill), preference.error().message);
-        policy_.preferences_[skill] = *preference;
-    }
-
-    void take_skill_limit(const std::string& skill, const std::string& field, const Value& rules) {
-        const auto mistake = policy_.skill_limits_[skill].take(field, rules);
-        if (mistake) fault(below(below("skills", skill), field), *mistake);
-    }
-
-    Duration time_at(const std::string& place, const Value& value) {
-        const auto* text = value.as<std::string>();
-        const auto time = text == nullptr ? std::nullopt : parse_duration(*text);
-        if (time && time->count() > 0) return *time;
-        fault(place, R"(it is a time such as "30s", "12h" or "7d", at most a year)");
-        return {};
-    }
-
-    // False: events have no such field.
-    bool take_event_rule(const std::string& type, const std::string& field, const Value& rules) {
-        const std::string place = below("events." + type, field);
-        if (field == "keep") {
-            policy_.keeps_[type] = time_at(place, rules[field]);
-        } else if (field == "max_lag") {
-            policy_.max_lags_[type] = time_at(place, rules[field]);
-        } else if (field == "notify") {
-            const auto& groups = policy_.notices_[type].groups = names_at(place, rules[field]);
-            if (!std::ranges::all_of(groups, is_group_name))
-                fault(place, "expected names of consumer groups");
-        } else if (field == "within") {
-            const Duration within = policy_.notices_[type].within = time_at(place, rules[field]);
-            if (rules["notify"].is_null()) fault(place, R"(it goes with "notify")");
-            if (within > notice_max)
-                fault(place, "expected at most 3s; a publisher can wait longer with seen_by");
-        } else {
-            return false;
-        }
-        return true;
-    }
-
-    void take_records(const Value& part) {
-        const auto* records = map_at("records", part);
-        if (records == nullptr) return;
-        for (const auto& [prefix, rules] : *records) {
-            const std::string place = "records." + prefix;
-            if (!is_prefix(prefix)) return fault(place, "no valid key has this prefix");
-            if (prefix.starts_with(reserved_prefix)) {
-                return fault(place, "this prefix is reserved");
-            }
-            const auto* fields = map_at(place, rules);
-            if (fields == nullptr) return;
-            policy_.records_[prefix] = records_in(prefix, *fields);
-        }
-    }
-
-    Records records_in(const std::string& prefix, const Value::Map& fields) {
-        const std::string place = below("records", prefix);
-        Records records;
-        for (const auto& [field, value] : fields) {
-            const std::string where = below(place, field);
-            if (field == "strict") {
-                const auto* flag = value.as<bool>();
-                if (flag == nullptr) fault(where, "expected true or false");
-                records.strict = flag != nullptr && *flag;
-            } else if (field == "owners") {
-                take_owners(where, value, records);
-            } else if (field == "defer") {
-                take_deferrals(where, value, records);
-            } else if (field == "conflicts") {
-                take_conflicts(where, value, records);
-            } else if (field == "contract") {
-                records.contract = contract_at(where, value);
-            } else if (field == "ttl") {
-                records.ttl = time_at(where, value);
-            } else if (field == "vector") {
-                take_vector(prefix, value, records);
-            } else {
-                unknown(where,
-                        {"strict", "owners", "defer", "conflicts", "contract", "ttl", "vector"});
-            }
-        }
-        if (records.strict) return records;
-        if (fields.contains("defer")) {
-            fault(below(place, "defer"), "requires strict records: add \"strict\": true");
-        }
-        if (!records.owners.empty() && !records.owners.contains("")) {
-            fault(below(place, "owners"),
-                  "only fields of strict records have owners: add \"strict\": true, or name one "
-                  "agent for the whole prefix");
-        }
-        return records;
-    }
-
-    void take_vector(const std::string& prefix, const Value& value, Records& records) {
-        auto rule = VectorRule::parse(prefix, value);
-        if (!rule) {
-            if (!fault_) fault_ = std::move(rule.error());
-            return;
-        }
-        records.vector = std::move(*rule);
-        policy_.vector_prefixes_.push_back(prefix);
-    }
-
-    void take_owners(const std::string& place, const Value& value, Records& records) {
-        if (value.as<std::string>() != nullptr) {
-            records.owners[""] = name_at(place, value);
-            return;
-        }
-        const auto* owners = map_at(place, value);
-        if (owners == nullptr) return;
-        for (const auto& [field, owner] : *owners) {
-            if (field.empty()) return fault(place, "the field name is empty");
-            records.owners[field] = name_at(below(place, field), owner);
-        }
-    }
-
-    void take_deferrals(const std::string& place, const Value& value, Records& records) {
-        const auto* list = value.as<Value::List>();
-        if (list == nullptr) return fault(place, "expected a list of rules");
-        for (const Value& each : *list) {
-            const auto* fields = map_at(place, each);
-            if (fields == nullptr) return;
-            Deferral rule;
-            for (const auto& [field, what] : *fields) {
-                const std::string where = below(place, field);
-                if (field == "agents") {
-                    if (what != Value("*")) rule.agents = names_at(where, what);
-                } else if (field == "to") {
-                    rule.to = name_at(where, what);
-                } else if (field == "while") {
-                    const auto* text = what.as<std::string>();
-                    const auto condition = deferral_condition(text == nullptr ? "" : *text);
-                    if (!condition) return fault(where, condition.error().message);
-                    rule.text = *text;
-                    rule.condition = *condition;
-                } else {
-                    return unknown(where, {"agents", "to", "while"});
-                }
-            }
-            if (rule.to.empty() || rule.text.empty()) {
-                return fault(place, "a rule must name the agent to defer to, and a condition");
-            }
-            records.deferrals.push_back(std::move(rule));
-        }
-    }
-
-    void take_conflicts(const std::string& place, const Value& value, Records& records) {
-        const auto* fields = map_at(place, value);
-        if (fields == nullptr) return;
-        auto rule = conflict_rule_in(*fields);
-        if (!rule) return fault(below(place, rule.error().field), rule.error().what);
-        records.conflicts = std::move(*rule);
-    }
-
-    Policy policy_;
-    std::optional<Error> fault_;
-};
-
-Result<Policy> Policy::parse(const Value& document) {
-    return Parser().parse(document);
-}
 
 const Policy::Records* Policy::records_of(std::string_view key) const {
     if (records_.empty()) return nullptr;
@@ -465,6 +144,11 @@ const std::string* Policy::contract_of(Governed what, std::string_view name) con
 
 const Duration* Policy::keep_of(std::string_view type) const {
     return rule_for(keeps_, type);
+}
+
+bool Policy::refuses_when_full(std::string_view type) const {
+    const bool* refuses = rule_for(refusing_, type);
+    return refuses != nullptr && *refuses;
 }
 
 const Duration* Policy::max_lag_of(std::string_view type) const {

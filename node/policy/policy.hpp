@@ -30,9 +30,11 @@
 #include "auction/bids.hpp"
 #include "base/bytes.hpp"
 #include "base/condition.hpp"
+#include "base/protocol.hpp"
 #include "node/policy/conflicts.hpp"
 #include "node/policy/contracts.hpp"
 #include "node/policy/skill_limits.hpp"
+#include "node/policy/storage_rules.hpp"
 #include "node/policy/vector_rule.hpp"
 #include "node/policy/voter_rules.hpp"
 #include "quorum/record.hpp"
@@ -78,6 +80,11 @@ public:
     [[nodiscard]] static Result<Policy> parse(const Value& document);
 
     [[nodiscard]] const VoterRules& voters() const { return voters_; }
+
+    [[nodiscard]] const StorageRules& storage() const { return storage_; }
+
+    // The lowest protocol level at which every node knows all of its fields.
+    [[nodiscard]] std::uint8_t level() const { return level_; }
 
     [[nodiscard]] bool is_strict(std::string_view key) const;
 
@@ -136,6 +143,7 @@ public:
     [[nodiscard]] const Duration* keep_of(std::string_view type) const;
     [[nodiscard]] const Duration* max_lag_of(std::string_view type) const;
     [[nodiscard]] const Notice* notice_of(std::string_view type) const;
+    [[nodiscard]] bool refuses_when_full(std::string_view type) const;
 
     // The `prefer` for tasks of this skill whose offer has none.
     [[nodiscard]] std::optional<auction::Preference> preference_of(std::string_view skill) const;
@@ -196,12 +204,15 @@ private:
     std::optional<std::vector<std::string>> may_apply_;
     std::vector<std::string> vector_prefixes_;
     VoterRules voters_;
+    StorageRules storage_;
+    std::uint8_t level_ = first_level;
     // Names of contracts, by what is governed and its name; of records they stand in records_.
     std::map<Governed, std::map<std::string, std::string, std::less<>>> governed_;
     std::map<std::string, std::string> contracts_;
     std::map<std::string, Duration, std::less<>> keeps_;  // these by type or pattern
     std::map<std::string, Duration, std::less<>> max_lags_;
     std::map<std::string, Notice, std::less<>> notices_;
+    std::map<std::string, bool, std::less<>> refusing_;
     std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
     std::map<std::string, SkillLimits, std::less<>> skill_limits_;
     std::map<std::string, Duration, std::less<>> stuck_after_;  // by skill

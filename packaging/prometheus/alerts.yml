@@ -132,14 +132,27 @@ groups:
             {{ $labels.instance }} reports a removed node that still has a voter's seat.
           description: Restore the quorum, or add a node that can take the seat.
       - alert: StarlingRegistersLarge
-        expr: starling_register_bytes > 0.8 * 256 * 2^20
+        expr: starling_pool_used{pool=~"registers|coordination"} > 0.8 * starling_pool_size
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: >-
             Strict keys, registers and leases take over 80% of their space on {{ $labels.instance
             }}.
-          description: Delete those that you do not need. At 256 MiB the voters refuse new ones.
+          description: Delete those that you do not need, or raise storage.registers in the policy.
+      - alert: StarlingPoolFull
+        expr: starling_pool_refusing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The pool {{ $labels.pool }} of {{ $labels.instance }} refuses new data."
+          description: starling doctor shows what fills it.
+      - alert: StarlingEventsLost
+        expr: increase(starling_events_lost_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has deleted events before their group handled them."
+          description: Add consumers, or raise storage.events in the policy.
 
   - name: starling-access
     rules:

@@ -232,6 +232,11 @@ class _Stream:
             self._opened += name == "opened"
             if name == "cursor":  # unlike an offset, it is valid at every node
                 self._fields["after"] = document["cursor"]
+            elif name == "gap":
+                log.warning(
+                    "the node has deleted events of the type %s before this subscriber got them",
+                    self._fields["type"],
+                )
             elif name in ("event", "caught_up"):
                 if not self._node.is_remote:
                     self._fields["after"] = document["place"]

@@ -48,6 +48,11 @@ class GroupInfo:
     ordered: bool
     document: Document = field(repr=False, compare=False)
 
+    @property
+    def lost(self) -> int:
+        """The number of events that were deleted before the group handled them."""
+        return int(self.document.get("lost", 0))
+
     @classmethod
     def of(cls, document: Document) -> GroupInfo:
         return cls(

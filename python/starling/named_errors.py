@@ -332,7 +332,7 @@ class NotApplied(Conflict):
 
 
 class RegisterTableFull(Overloaded):
-    """Registers, leases and decisions have reached the voters' limit of 256 MiB."""
+    """A pool of the voters is full: that of registers and strict keys, or that of coordination."""
 
 
 class Expired(Unknown):
@@ -551,6 +551,10 @@ class JournalFailed(Failed):
 
 class DiskLow(Overloaded):
     """The data directory's disk has less than 64 MiB free. Nothing changed."""
+
+
+class EventsFull(Overloaded):
+    """The event log is full, and the policy refuses further events of this type."""
 
 
 class NotReady(Overloaded):

@@ -21,7 +21,7 @@ import starling
 from starling import places
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
-CHECKS = ["node", "reachability", "quorum", "clocks", "disk", "versions", "certificate"]
+CHECKS = ["node", "reachability", "quorum", "clocks", "disk", "storage", "versions", "certificate"]
 
 
 def run(*words: str | Path) -> subprocess.CompletedProcess[str]:
@@ -112,6 +112,33 @@ def test_doctor_reports_every_check_as_json_and_as_text(node: Service) -> None:
     text = run("doctor", "--node", node.node).stdout
     assert re.search(r"^ok +quorum +1 of 1 voters are available.*\n +-> a mesh needs", text, re.M)
     assert run("doctor", "--node", node.node + ".absent").returncode == 3
+
+
+@pytest.mark.parametrize(
+    ("options", "size"), [((), "1 MiB"), (("--history-size", "256M"), "64 MiB")]
+)
+def test_the_policy_sizes_the_event_log_unless_the_node_has_a_history_size(
+    options: tuple[str, ...], size: str, tmp_path: Path
+) -> None:
+    (tmp_path / "policy.json").write_text('{"storage": {"events": "1M"}}')
+    with service(*options) as node:
+        node.until("READY=1")
+        assert run("apply", "-f", tmp_path / "policy.json", "--node", node.node).returncode == 0
+        assert f"events: 0 B of {size}\n" in run("doctor", "--node", node.node).stdout
+
+
+def test_a_stream_that_resumes_after_deleted_events_is_told_first() -> None:
+    with service("--history-size", "1M") as node:
+        node.until("READY=1")
+        with starling.connect_sync("shop", node=node.node, timeout=PATIENCE) as mesh:
+            for _ in range(40):
+                mesh.publish("log", "x" * 30_000)
+        with socket.socket(socket.AF_UNIX) as line:
+            line.settimeout(PATIENCE)
+            line.connect(node.node.removeprefix("unix:"))
+            line.sendall(b"GET /v1/events/stream?type=log&after=1 HTTP/1.1\r\nHost: n\r\n\r\n")
+            names = (each for each in line.makefile("rb") if each.startswith(b"event:"))
+            assert [next(names).split()[1] for _ in range(2)] == [b"gap", b"event"]
 
 
 def test_alerts_and_dashboard_use_only_metrics_that_exist(node: Service) -> None:

@@ -72,6 +72,7 @@ io::DriverOptions driver_options(const Options& options) {
     driver.history_age = options.history_age;
     driver.events_age = options.events_age;
     driver.causes_bytes = options.causes_bytes;
+    driver.events_bytes = options.events_bytes;
     driver.causes_age = options.causes_age;
     driver.voting = options.voting;
     driver.api = options.api;

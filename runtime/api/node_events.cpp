@@ -16,11 +16,13 @@ public:
     using Read = std::function<Pending<EventPage>(const EventQuery&)>;
 
     EventTail(EventQuery query, Read read, std::shared_ptr<detail::Inbox> inbox,
-              Node::EventHandler handler)
+              Node::EventHandler handler, std::function<void()> on_gap)
         : query_(std::move(query)),
           read_(std::move(read)),
           inbox_(std::move(inbox)),
-          handler_(std::move(handler)) {
+          handler_(std::move(handler)),
+          on_gap_(std::move(on_gap)),
+          expects_all_(!query_.after.empty() || !query_.since_ms) {
         query_.wait = page_awaited;
     }
 
@@ -38,6 +40,14 @@ private:
         if (!page && page.error().name == "node_closed") return;
         if (page) {
             query_.after = page->last;
+            const bool is_new_gap = page->gap && !std::exchange(had_gap_, true);
+            if (is_new_gap && expects_all_ && on_gap_) {
+                inbox_->post([self = shared_from_this()] {
+                    if (!self->ended_) self->on_gap_();
+                });
+            }
+            had_gap_ = page->gap;
+            expects_all_ = expects_all_ || !page->more;
             for (const CloudEvent& event : page->events) {
                 inbox_->post([self = shared_from_this(), event] {
                     const TraceScope scope({event.traceparent});
@@ -52,6 +62,9 @@ private:
     const Read read_;
     const std::shared_ptr<detail::Inbox> inbox_;
     const Node::EventHandler handler_;
+    const std::function<void()> on_gap_;
+    bool expects_all_;  // it is past the events that were retained when it began
+    bool had_gap_ = false;
     std::atomic<bool> ended_{false};
 };
 
@@ -66,6 +79,11 @@ Pending<EventPage> Node::events(const EventQuery& query) const {
 }
 
 Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
+    return on_event(query, std::move(handler), nullptr);
+}
+
+Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler,
+                             std::function<void()> on_gap) {
     if (auto fault = node::fault_in_pattern(query.type)) return tl::unexpected(std::move(*fault));
     const auto& inbox = inside_->shared_inbox();
     const std::weak_ptr<Inside> weak = inside_;
@@ -74,7 +92,8 @@ Result<Watch> Node::on_event(const EventQuery& query, EventHandler handler) {
         if (inside) return inside->ask(calls::events(asked));
         return detail::failed_call<EventPage>(inbox, detail::node_closed());
     };
-    const auto tail = std::make_shared<EventTail>(query, read, inbox, std::move(handler));
+    const auto tail =
+        std::make_shared<EventTail>(query, read, inbox, std::move(handler), std::move(on_gap));
     const detail::Line line{[tail](const detail::Line::Sink&) {
                                 tail->ask();
                                 return CallId{1};

@@ -187,6 +187,11 @@ void DriverLoop::tell_health(Moment now, Effects& out) {
     if (const auto oldest = turns_.oldest()) health.oldest_batch = now.boot_time - *oldest;
     health.last_turn = last_turn_;
     health.free_bytes = watchdog_->free_bytes();
+    // Deleted data leaves its space in the file, but the journal's logs need some outside of it.
+    if (health.free_bytes >= limits::disk_floor_bytes &&
+        health.free_bytes != journal::free_bytes_unknown) {
+        health.free_bytes += journal_->unused_bytes();
+    }
     health.is_journal_deleted = watchdog_->is_journal_deleted();
     health.handed = handed_;
     health.durable = journal_->durable();

@@ -179,10 +179,12 @@ Result<void> FoldThread::shrink_some() {
     if (!is_measured_ && !journal_.has_chores()) {
         if (auto measured = journal_.measure(); !measured) return measured;
         is_measured_ = true;
+        unused_bytes_ = journal_.space().unused;
     }
     if (copying_ || !shrinking_.is_due(journal_)) return {};
     auto done = shrinking_.step(journal_);
     if (done) file_bytes_ = journal_.file_bytes();
+    unused_bytes_ = journal_.space().unused;
     return done;
 }
 

@@ -78,6 +78,9 @@ public:
 
     [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_.load(); }
 
+    // The part of the file that new records will use before it grows.
+    [[nodiscard]] std::uint64_t unused_bytes() const { return unused_bytes_.load(); }
+
     // Applies what was handed over, then ends the thread.
     void close();
 
@@ -108,6 +111,7 @@ private:
     journal::Journal& journal_;
     Handlers handlers_;
     std::atomic<std::uint64_t> file_bytes_{0};
+    std::atomic<std::uint64_t> unused_bytes_{0};
 
     std::mutex mutex_;
     std::condition_variable changed_;

@@ -80,6 +80,8 @@ public:
 
     [[nodiscard]] std::uint64_t file_bytes() const { return folding_.file_bytes(); }
 
+    [[nodiscard]] std::uint64_t unused_bytes() const { return folding_.unused_bytes(); }
+
     // Makes durable what was handed over, then ends the thread and closes the file.
     void close();
 

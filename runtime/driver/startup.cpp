@@ -199,6 +199,10 @@ node::Setup setup_of(const Ground& ground, const DriverOptions& options) {
         .history_bytes = std::max(options.history_bytes, history_min),
         .history_age = options.history_age,
         .events_age = options.events_age,
+        .events_bytes =
+            options.events_bytes == 0
+                ? 0
+                : std::max(options.events_bytes, history_min / limits::event_bytes_part),
         .voting = options.voting,
         .rotations = ground.mesh.rotations,
         .causes_bytes = options.causes_bytes == 0 ? 0 : std::max(options.causes_bytes, history_min),

@@ -38,6 +38,7 @@ struct DriverOptions {
     std::string api_pin{};
     std::uint64_t causes_bytes = limits::causes_bytes;
     Duration causes_age = limits::causes_kept;
+    std::uint64_t events_bytes = 0;
 };
 
 struct Ground {

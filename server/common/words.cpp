@@ -24,21 +24,6 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
     return number;
 }
 
-std::optional<std::uint64_t> parse_size(std::string_view text) {
-    constexpr std::string_view units = "KMGT";
-    const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-    const auto count = parse_number(text.substr(0, digits));
-    std::string_view unit = text.substr(digits);
-    if (unit.ends_with("iB")) unit.remove_suffix(2);
-    if (!count || unit.size() > 1) return std::nullopt;
-    if (unit.empty()) return count;
-    const std::size_t place = units.find(static_cast<char>(std::toupper(unit[0])));
-    if (place == std::string_view::npos) return std::nullopt;
-    const std::size_t shift = 10 * (place + 1);
-    if (*count > (UINT64_MAX >> shift)) return std::nullopt;
-    return *count << shift;
-}
-
 std::string duration_text(std::chrono::nanoseconds duration) {
     const auto ms = std::max<std::int64_t>(0, duration / milliseconds(1));
     if (ms < 10) return "now";

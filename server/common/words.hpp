@@ -6,6 +6,7 @@
 #include "base/characters.hpp"
 #include "base/durations.hpp"
 #include "base/nearest.hpp"
+#include "base/sizes.hpp"
 #include <starling/error.hpp>
 
 #include <chrono>
@@ -21,13 +22,11 @@ namespace starling::cli {
 using starling::first_broken;
 using starling::harmless;
 using starling::parse_duration;
+using starling::parse_size;
 using starling::place_text;
 using starling::printable;
 using starling::shell_word;
 using starling::shortened;
-
-// "512K", "256M", "2G", or bytes; nothing when malformed.
-[[nodiscard]] std::optional<std::uint64_t> parse_size(std::string_view text);
 
 // For people: "now", "340ms", "4.1s", "3m12s", "2h05m".
 [[nodiscard]] std::string duration_text(std::chrono::nanoseconds duration);

@@ -63,7 +63,8 @@ Value::Map envelope_of(const CloudEvent& event) {
 Value::Map document_of(const EventPage& page) {
     Value::List items;
     for (const CloudEvent& event : page.events) items.emplace_back(envelope_of(event));
-    return {{"items", std::move(items)}, {"last", page.last}, {"more", page.more}};
+    return {
+        {"items", std::move(items)}, {"last", page.last}, {"more", page.more}, {"gap", page.gap}};
 }
 
 Value::Map document_of(const GroupWork& work) {

@@ -100,6 +100,12 @@ constexpr auto meanings = std::to_array<std::pair<std::string_view, std::string_
     {"state_conflicts_settled",
      "Changes that left concurrent values which a policy rule resolves."},
     {"events_kept_bytes", "Size of the events retained on disk."},
+    {"events_lost", "Events that this node deleted before a group handled them, for each group."},
+    {"messages_lost", "Unread messages that this node deleted for lack of room."},
+    {"pool_evicted", "Records that a pool deleted before their time, for lack of room."},
+    {"pool_refusing", "1 while a pool is full and refuses new data."},
+    {"pool_size", "The limit of a pool, in bytes, or in tasks for tasks and dead letters."},
+    {"pool_used", "What a pool holds, in the unit of its size."},
     {"large_values_bytes", "Size of the large values stored on disk."},
     {"large_values_missing", "Large values that the node has yet to fetch from other nodes."},
     {"state_log_bytes", "Size of the stored state change log."},
@@ -145,6 +151,10 @@ constexpr auto labels = std::to_array<FamilyLabels>({
     {"agent_decision", "kind", "agent"},
     {"conflicts_ended", "rung"},
     {"group_ack", "group"},
+    {"pool_evicted", "pool"},
+    {"pool_refusing", "pool"},
+    {"pool_size", "pool"},
+    {"pool_used", "pool"},
     {"rollbacks", "kind"},
 });
 
@@ -243,18 +253,22 @@ bool is_event(const Metric& counter) {
     return family_of(counter.name).find('.') != std::string::npos;
 }
 
-void add_counters(std::string& out, const std::vector<Metric>& counters, MetricNames names) {
+void add_metrics(std::string& out, const std::vector<Metric>& metrics, std::string_view type,
+                 MetricNames names) {
+    const std::string end = type == "counter" ? "_total" : "";
     std::string last;
-    for (const Metric& counter : counters) {
-        const std::string label = labels_of(counter.name);
+    for (const Metric& metric : metrics) {
+        // The second is the free space of a disk that does not know its size.
+        if (is_event(metric) || (type == "gauge" && metric.value == UINT64_MAX)) continue;
+        const std::string label = labels_of(metric.name);
         if (label.empty()) {
-            if (!is_event(counter)) add_metric(out, counter, "counter", "_total", names);
+            add_metric(out, metric, type, end, names);
             continue;
         }
-        const std::string name = family_of(counter.name);
+        const std::string name = family_of(metric.name);
         if (std::exchange(last, name) != name)
-            begin_family(out, name + "_total", meaning_of(name), "counter");
-        out += fmt::format("starling_{}_total{{{}}} {}\n", name, label, counter.value);
+            begin_family(out, name + end, meaning_of(name), type);
+        out += fmt::format("starling_{}{}{{{}}} {}\n", name, end, label, metric.value);
     }
 }
 
@@ -270,11 +284,8 @@ std::string metrics_text(const Metrics& metrics, MetricNames names) {
         if (!is_event(event)) continue;
         out += fmt::format("starling_events_total{{event=\"{}\"}} {}\n", event.name, event.value);
     }
-    add_counters(out, metrics.counters, names);
-    for (const Metric& gauge : metrics.gauges) {
-        // Of a disk that does not know its size.
-        if (gauge.value != UINT64_MAX) add_metric(out, gauge, "gauge", "", names);
-    }
+    add_metrics(out, metrics.counters, "counter", names);
+    add_metrics(out, metrics.gauges, "gauge", names);
     add_histograms(out, metrics.histograms);
     return out;
 }
@@ -299,6 +310,8 @@ std::string metrics_text(const GroupList& list) {
     add("group_members", "Consumers in the group.", &GroupInfo::members);
     add("group_dead", "Events that the group rejected.",
         [](const GroupInfo& group) { return group.dead + group.dropped; });
+    add("group_lost_total", "Events that were deleted before the group handled them.",
+        &GroupInfo::lost);
     add("group_repeated_total", "Events that may have been handled twice.", &GroupInfo::repeated);
     return out;
 }

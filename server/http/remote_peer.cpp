@@ -51,7 +51,7 @@ void HttpServer::admit_remote(Descriptor fd) {
     client.since = Clock::now();
     client.remote = std::make_unique<RemotePeer>(
         RemotePeer{TlsStream(remote_port_.certificate->context(), client.fd.get()), client.since});
-    clients_.emplace(next_++, std::move(client));
+    add(std::move(client));
 }
 
 // I1. A client that has just finished its handshake may be sending a request, and is spared.

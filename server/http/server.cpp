@@ -3,12 +3,10 @@
 #include "server/http/channel.hpp"
 
 #include <poll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 
 namespace starling::cli {
@@ -16,7 +14,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t request_read_bytes = 16 * 1024;
 constexpr auto silent_after = 200ms;  // a request follows its connection sooner than that
 constexpr auto accept_pause = 200ms;
 constexpr std::chrono::milliseconds sweep_every = 1s;  // for heartbeats and stalled connections
@@ -36,38 +33,6 @@ Error error_of(Reading why) {
                           "the headers are larger than 16 KiB");
     }
     return http_error(ErrorCode::invalid, "http_malformed", "the request is not valid HTTP/1.1");
-}
-
-// The journal and the links need some, too: a process without any cannot accept its peers.
-int descriptors_for_clients() {
-    constexpr rlim_t unlimited = 1'000'000;
-    rlimit limit{unlimited, unlimited};
-    ::getrlimit(RLIMIT_NOFILE, &limit);
-    const rlim_t most = std::min(limit.rlim_cur, unlimited);
-    return static_cast<int>(most - std::clamp<rlim_t>(most / 8, 1, 64));
-}
-
-bool is_shortage(int number) {
-    return number == EMFILE || number == ENFILE || number == ENOBUFS || number == ENOMEM;
-}
-
-// Bytes that came, or nothing left; false once the connection is over.
-bool receive(int fd, std::string& input) {
-    std::array<char, request_read_bytes> buffer{};
-    const auto count = ::recv(fd, buffer.data(), buffer.size(), 0);
-    if (count > 0) input.append(buffer.data(), static_cast<std::size_t>(count));
-    return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR));
-}
-
-// As receive(), without a use for the bytes: many at a time, so that their sender gets to its end.
-bool pass_over(int fd) {
-    constexpr int reads_per_turn = 64;
-    for (int i = 0; i < reads_per_turn; ++i) {
-        std::string ignored;
-        if (!receive(fd, ignored)) return false;
-        if (ignored.empty()) break;
-    }
-    return true;
 }
 
 }  // namespace
@@ -136,7 +101,18 @@ void HttpServer::watch(int fd, std::function<void()> ready) {
 HttpServer::Client* HttpServer::client(std::uint64_t id, std::uint64_t request) {
     const auto found = clients_.find(id);
     if (found == clients_.end() || found->second.gone) return nullptr;
-    return found->second.request == request ? &found->second : nullptr;  // I5
+    return found->second.request == request ? &wake(id) : nullptr;  // I5
+}
+
+HttpServer::Client& HttpServer::add(Client client) {
+    Client& kept = clients_.emplace(next_, std::move(client)).first->second;
+    return *(active_[next_++] = &kept);
+}
+
+HttpServer::Client& HttpServer::wake(std::uint64_t id) {
+    Client& client = clients_.at(id);
+    if (active_.emplace(id, &client).second) quiet_.remove(client.fd.get());
+    return client;
 }
 
 // A client that does not take its answers is not read from either: its output stays bounded.
@@ -145,13 +121,15 @@ bool HttpServer::may_read(const Client& client) {
            (client.state == State::reading && client.output.empty());
 }
 
-// The listeners, what is watched, then the clients in the order of the map.
+// The listeners, what is watched, the quiet streams, then the active clients by their ids.
 std::vector<pollfd> HttpServer::polled() const {
     const bool accepts = Clock::now() >= accept_again_;
     std::vector<pollfd> fds;
     for (const Door& door : doors_) fds.push_back({accepts ? door.listener.get() : -1, POLLIN, 0});
     for (const auto& [fd, ready] : watched_) fds.push_back({fd, POLLIN, 0});
-    for (const auto& [id, client] : clients_) {
+    fds.push_back({quiet_.fd(), POLLIN, 0});
+    for (const auto& [id, each] : active_) {
+        const Client& client = *each;
         int events = (may_read(client) ? POLLIN : 0) | (client.output.empty() ? 0 : POLLOUT);
         // A client that leaves a Unix socket is noticed without asking.
         const bool waits = client.place != Place::unix_socket && client.state == State::handling;
@@ -183,14 +161,20 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
     std::vector<pollfd> fds = polled();
     const std::size_t own = fds.size();
     for (const Pollable* each : others) fds.push_back({each->fd(), each->events(), 0});
-    const bool more = std::ranges::any_of(clients_, [](const auto& each) {
-        return may_read(each.second) && !each.second.in_request && !each.second.input.empty();
+    const bool more = std::ranges::any_of(active_, [](const auto& each) {
+        return may_read(*each.second) && !each.second->in_request && !each.second->input.empty();
     });
     auto wait = more ? 0ms : clients_.empty() ? timeout : std::min(timeout, sweep_every);
     if (fds.front().fd < 0) wait = std::min<std::chrono::milliseconds>(wait, accept_pause);
     if (::poll(fds.data(), fds.size(), static_cast<int>(until_due(wait).count())) > 0) {
         auto fd = fds.begin() + static_cast<std::ptrdiff_t>(doors_.size() + watched_.size());
-        for (auto& [id, client] : clients_) serve(id, client, (fd++)->revents);
+        QuietSockets::Ready ready;
+        if ((fd++)->revents != 0) quiet_.append_ready(ready);
+        for (const auto& [id, client] : active_) {
+            if (const short events = (fd++)->revents; events != 0) ready.emplace_back(id, events);
+        }
+        std::ranges::sort(ready);
+        for (const auto& [id, events] : ready) serve(id, wake(id), events);
         for (std::size_t i = 0; i < watched_.size(); ++i) {
             if (fds[i + doors_.size()].revents != 0) watched_[i].second();
         }
@@ -203,14 +187,14 @@ void HttpServer::turn(std::chrono::milliseconds timeout, const std::vector<Polla
         }
     }
     run_due();
-    send_heartbeats();
+    sweep_streams();
     drop_stalled();
     drop_gone();
 }
 
 std::optional<std::chrono::milliseconds> HttpServer::idle_for() const {
-    const bool has_work = std::ranges::any_of(clients_, [](const auto& each) {
-        const Client& client = each.second;
+    const bool has_work = std::ranges::any_of(active_, [](const auto& each) {
+        const Client& client = *each.second;
         const bool waits = client.state == State::reading && !client.in_request;
         return client.gone || (waits && may_read(client) && !client.input.empty());
     });
@@ -242,7 +226,7 @@ void HttpServer::admit(Descriptor fd, Place place) {
     Client client{std::move(fd), place};
     client.since = Clock::now();
     client.is_writing = !fits && spare && is_free(Seat::parting, place);
-    Client& kept = clients_.emplace(next_++, std::move(client)).first->second;
+    Client& kept = add(std::move(client));
     if (fits) return;
     kept.keep_alive = false;  // I1
     send(kept, problem(full(is_turned_away ? "its TCP port has 64 connections"
@@ -313,7 +297,7 @@ void HttpServer::read_from(std::uint64_t id, Client& client) {
     if (tls_of(client) != nullptr) return read_encrypted(id, client);
     const bool is_heard = client.state == State::reading;  // others have nothing more to say
     const int fd = client.fd.get();
-    if (!(is_heard ? receive(fd, client.input) : pass_over(fd))) {
+    if (!(is_heard ? receive_some(fd, client.input) : pass_over(fd))) {
         client.gone = true;
         return;
     }
@@ -322,7 +306,8 @@ void HttpServer::read_from(std::uint64_t id, Client& client) {
 
 // Requests that came together with the one before them.
 void HttpServer::read_waiting() {
-    for (auto& [id, client] : clients_) {
+    for (const auto& [id, each] : active_) {
+        Client& client = *each;
         const bool waits = !client.gone && client.state == State::reading && !client.in_request;
         if (waits && may_read(client) && !client.input.empty()) read_request(id, client);
     }
@@ -390,18 +375,25 @@ void HttpServer::push(Client& client, const std::string& event, bool is_exempt) 
 
 std::size_t HttpServer::queued_bytes() const {
     std::size_t bytes = 0;
-    for (const auto& [id, client] : clients_) bytes += client.output.size() - client.sent;
+    for (const auto& [id, client] : active_) bytes += client->output.size() - client->sent;
     return bytes;
 }
 
 // A heartbeat that does not fit into the socket is skipped, so that it never stalls a stream.
 // TLS cannot take back a record that it has begun to send.
-void HttpServer::send_heartbeats() {
+void HttpServer::sweep_streams() {
     const auto now = Clock::now();
+    if (now < swept_ + std::min(sweep_every, patience_.heartbeat) / 4) return;
+    swept_ = now;
     for (auto& [id, client] : clients_) {
-        const bool is_idle = client.state == State::streaming && client.output.empty();
-        if (client.gone || !is_idle || now - client.since < patience_.heartbeat) continue;
-        client.since = now;
+        if (client.gone || client.state != State::streaming || !client.output.empty()) continue;
+        if (now - client.since < patience_.heartbeat) {
+            const bool is_quiet = !client.remote && now - client.since >= sweep_every;  // I8
+            if (is_quiet && active_.contains(id) && quiet_.add(client.fd.get(), id))
+                active_.erase(id);
+            continue;
+        }
+        wake(id).since = now;
         client.output = http_heartbeat;
         write_to(client);
         if (client.output == http_heartbeat && !client.remote) client.output.clear();
@@ -455,7 +447,8 @@ bool HttpServer::is_stalled(const Client& client, Clock::time_point now) const {
 
 void HttpServer::drop_stalled() {
     const auto now = Clock::now();
-    for (auto& [id, client] : clients_) {
+    for (const auto& [id, each] : active_) {
+        Client& client = *each;
         if (client.remote && !client.gone) drop_if_overdue(client, now);
         if (client.gone || !is_stalled(client, now)) continue;
         if (client.state == State::handling) {
@@ -468,16 +461,18 @@ void HttpServer::drop_stalled() {
 }
 
 void HttpServer::drop_gone() {
-    for (auto each = clients_.begin(); each != clients_.end();) {
-        if (!each->second.gone && each->second.state == State::last_words && each->second.ended) {
-            if (const auto ended = take_ended(each->second)) ended();
+    for (auto each = active_.begin(); each != active_.end();) {
+        Client& client = *each->second;
+        if (!client.gone && client.state == State::last_words && client.ended) {
+            if (const auto ended = take_ended(client)) ended();
         }
-        if (!each->second.gone) {
+        if (!client.gone) {
             ++each;
             continue;
         }
-        const auto ended = take_ended(each->second);
-        each = clients_.erase(each);
+        const auto ended = take_ended(client);
+        clients_.erase(each->first);
+        each = active_.erase(each);
         if (ended) ended();
     }
 }

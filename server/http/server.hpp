@@ -22,11 +22,13 @@
 //       accepting pauses.
 //   I7  A request of a web page (it has an Origin) reaches no handler of a Unix socket, except
 //       after admit_web_pages(). Then, and on a TCP port, the handler checks Origin and Host.
+//   I8  A local stream that has been quiet for a second costs a turn nothing.
 //
 // Not thread safe: one thread turns it and replies.
 #pragma once
 
 #include "server/common/descriptor.hpp"
+#include "server/http/client_sockets.hpp"
 #include "server/http/message.hpp"
 #include "server/http/remote_peer.hpp"
 #include <starling/error.hpp>
@@ -241,13 +243,15 @@ private:
     void send(Client& client, const HttpResponse& response);
     void push(Client& client, const std::string& event, bool is_exempt);  // from the 1 MiB of I2
     [[nodiscard]] std::size_t queued_bytes() const;
-    void send_heartbeats();
+    void sweep_streams();
     [[nodiscard]] bool is_stalled(const Client& client, Clock::time_point now) const;
     void drop_stalled();
     void drop_gone();
     void run_due();
     [[nodiscard]] std::chrono::milliseconds until_due(std::chrono::milliseconds most) const;
     [[nodiscard]] Client* client(std::uint64_t id, std::uint64_t request);
+    Client& add(Client client);
+    Client& wake(std::uint64_t id);  // I8
     [[nodiscard]] static bool may_read(const Client& client);
     [[nodiscard]] std::vector<pollfd> polled() const;
 
@@ -273,6 +277,9 @@ private:
     HttpPatience patience_;
     bool admits_web_pages_ = false;
     std::map<std::uint64_t, Client> clients_;  // by a number that is never used again
+    std::map<std::uint64_t, Client*> active_;  // all but the quiet streams
+    QuietSockets quiet_;
+    Clock::time_point swept_{};
     std::uint64_t next_ = 1;
     int descriptors_max_;               // those from here on are not for clients
     Clock::time_point accept_again_{};  // no descriptor was left

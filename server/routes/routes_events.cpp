@@ -169,6 +169,7 @@ public:
     EventPush(Node& node, EventQuery query, const Exchange& exchange)
         : node_(node), query_(std::move(query)), exchange_(exchange) {
         query_.max = stream_page;
+        is_resumed_ = !query_.after.empty();
     }
 
     void send_cursors() { cursor_.emplace(node_.id(), query_); }
@@ -188,6 +189,11 @@ public:
 
 private:
     void take(EventPage page) {
+        // A stream that begins with the retained events has missed none of the older ones.
+        if (page.gap && (is_resumed_ || caught_up_) && !has_told_gap_) {
+            exchange_.push("gap", json_text(Value::Map{{"place", query_.after}}));
+        }
+        has_told_gap_ = page.gap;
         query_.after = page.last;
         if (cursor_) cursor_->advance(page);
         std::ranges::move(page.events, std::back_inserter(waiting_));
@@ -222,6 +228,8 @@ private:
     std::optional<PortableCursor> cursor_;
     bool caught_up_ = false;
     bool has_mark_ = false;
+    bool is_resumed_ = false;
+    bool has_told_gap_ = false;
 };
 
 void stream_events(Node& node, const HttpRequest& request, const Exchange& exchange) {

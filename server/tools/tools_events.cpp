@@ -35,7 +35,9 @@ Value::Map events_for_model(const EventPage& page) {
         if (!event.agent.empty()) shown["agent"] = event.agent;
         items.emplace_back(std::move(shown));
     }
-    return {{"items", std::move(items)}, {"after", page.last}, {"more", page.more}};
+    Value::Map shown{{"items", std::move(items)}, {"after", page.last}, {"more", page.more}};
+    if (page.gap) shown["gap"] = "some events after your offset have been deleted";
+    return shown;
 }
 
 // The node returns an empty page when a stretch of its log has no event of the type.
@@ -43,7 +45,7 @@ void give_first_events(Node& node, const ToolAnswer& answer, const EventQuery& q
                        std::uint32_t skipped) {
     node.events(query).then([&node, answer, query, skipped](const Result<EventPage>& page) {
         if (!page) return answer.refuse(page.error());
-        if (!page->events.empty() || !page->more || skipped == empty_pages_max) {
+        if (!page->events.empty() || !page->more || page->gap || skipped == empty_pages_max) {
             return answer.give(events_for_model(*page));
         }
         EventQuery rest = query;

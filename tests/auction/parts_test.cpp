@@ -257,6 +257,21 @@ TEST_CASE("a node runs as many auctions as the limit", "[auction][announcer]") {
     }
     CHECK(parts.announcer.offer(quote(), CallId{1}, at(0s), parts.out).verdict ==
           OfferVerdict::overloaded);
+
+    // Another skill has room beyond it, and then subtasks still have.
+    TaskSpec other = quote();
+    other.skill = "chat";
+    std::size_t taken = 0;
+    while (parts.announcer.offer(other, CallId{1}, at(0s), parts.out).verdict ==
+           OfferVerdict::taken) {
+        ++taken;
+        parts.out.clear();
+    }
+    CHECK(taken == OpenTasks::few);
+    TaskSpec subtask = quote();
+    subtask.key = subtask_key({task(1), 0}, "page");
+    CHECK(parts.announcer.offer(subtask, CallId{1}, at(0s), parts.out).verdict ==
+          OfferVerdict::taken);
 }
 
 TEST_CASE("an invalid task is refused with its fault", "[auction][announcer]") {

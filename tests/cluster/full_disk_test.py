@@ -104,6 +104,31 @@ class LowDisk(unittest.TestCase):
                 self.assertNotEqual(code, 0)
                 self.assertIn("64 MiB free", error)
 
+    def test_writes_resume_once_keys_are_deleted_or_have_expired(self):
+        for expiry in ([], ["--ttl", "8s"]):
+            with self.subTest(expiry=expiry), Mesh(1, started=False) as mesh:
+                node = mesh.nodes[0]
+                with sandbox.small_disk(os.path.join(mesh.root, "disk"), 200 << 20) as disk:
+                    sandbox.do("cp", "-a", node.directory, os.path.join(disk, node.name))
+                    node.directory = os.path.join(disk, node.name)
+                    node.start().wait_ready()
+                    self.fill_and_free(node, disk, expiry)
+                    node.kill()
+
+    def fill_and_free(self, node, disk, expiry):
+        at = ["--node", f"unix:{node.socket}"]
+        for number in range(200):
+            must("set", f"page/{number}", "x" * 60_000, *expiry, *at)
+        room = os.statvfs(disk)
+        with open(os.path.join(disk, "ballast"), "wb") as ballast:
+            os.posix_fallocate(ballast.fileno(), 0, room.f_bavail * room.f_frsize - (60 << 20))
+        if not expiry:
+            await_true(lambda: starling("set", "colour", "blue", *at)[0] != 0, "a refused write")
+            for number in range(200):
+                must("del", f"page/{number}", *at)
+        await_true(lambda: node.status()["free_bytes"] > 64 << 20, "the freed space")
+        must("set", "colour", "red", *at)
+
 
 class UnknownDisk(unittest.TestCase):
     def test_a_disk_that_does_not_know_its_size_is_not_full(self):

@@ -26,8 +26,8 @@ STARLING_FUZZ_MESSAGES(Reject, Mark, Recalled, BlobWanted, BlobPiece, BlobKeep, 
                        StepsWanted, StepsGiven, StepsCopied, HandlerSought, HandlerFound,
                        ConsultOpened, ConsultPolled, ConsultReplied, ConsultClosed, EventsWanted,
                        EventsGiven, FeatureWanted, FeatureTold, FeatureClock, PermitsWanted,
-                       PermitsGiven, ConsumersCutOff, LimitInquiry, LimitReport, LimitIds,
-                       LimitSliceStored, TasksSought, TasksFound, AgentsAsked, AgentsTold, Checkup,
-                       LevelCheck, ActivityWanted, ActivityReport, FeedPulse, SalvageWanted,
-                       SalvageGiven, SignedDatagram, ClusterRequest, PeerReport, MeshPiece,
-                       AdmissionVerdict)
+                       PermitsGiven, ConsumersCutOff, GroupLogWanted, GroupLogGiven, LimitInquiry,
+                       LimitReport, LimitIds, LimitSliceStored, TasksSought, TasksFound,
+                       AgentsAsked, AgentsTold, Checkup, LevelCheck, ActivityWanted, ActivityReport,
+                       FeedPulse, SalvageWanted, SalvageGiven, SignedDatagram, ClusterRequest,
+                       PeerReport, MeshPiece, AdmissionVerdict)

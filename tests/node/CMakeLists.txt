@@ -1,3 +1,7 @@
+starling_test(node_capacity
+  SOURCES event_losses_test.cpp pools_test.cpp village.cpp
+  COMPONENTS node)
+
 starling_test(node_test
   SOURCES
     ../crdt/world.cpp

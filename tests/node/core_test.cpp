@@ -170,8 +170,8 @@ TEST_CASE("a node short of disk refuses what would have to be kept, until there 
     CHECK(village.traced(Event::disk_low) == 1);
     const TaskOfferAsk offer = quote();
     CHECK(village.ask<TaskInfo>(0, offer).error().name == "disk_low");
-    CHECK(village.ask<RegisterState>(0, RegisterCasAsk{}).error().name == "disk_low");
-    CHECK(village.ask<Written>(0, WriteAsk{}).error().name == "disk_low");
+    CHECK(village.ask<RegisterState>(0, RegisterCasAsk{"r", Value(1)}).error().name == "disk_low");
+    CHECK(village.ask<Written>(0, WriteAsk{{WriteStep::set("k", 1)}}).error().name == "disk_low");
     health.free_bytes = limits::disk_low_bytes;
     village.set_health(0, health);
     CHECK(village.ask<TaskInfo>(0, offer).has_value());

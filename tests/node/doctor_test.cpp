@@ -49,7 +49,7 @@ TEST_CASE("a healthy mesh passes every check without waiting", "[node][doctor]")
     const BootTime asked = mesh.now().boot_time;
     const Diagnosis diagnosis = mesh.diagnosis();
     CHECK(troubles(diagnosis).empty());
-    CHECK(diagnosis.findings.size() == 6);
+    CHECK(diagnosis.findings.size() == 11);  // five of them describe pools
     CHECK(mesh.now().boot_time - asked < DoctorService::probe_pause);
 }
 
@@ -114,7 +114,7 @@ TEST_CASE("clocks, versions and one-way connections have their own findings", "[
 TEST_CASE("a lone voter beside spares and nearly full registers are warnings", "[node][doctor]") {
     Examination exam = healthy_pair();
     exam.status.spares = 2;
-    exam.register_bytes = limits::register_bytes;
+    exam.pools = {{"registers", limits::register_bytes, limits::register_bytes, "delete some"}};
     CHECK(troubles(diagnosis_of(exam)) == "warning few_voters, warning registers_large");
 }
 

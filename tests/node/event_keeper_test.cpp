@@ -64,6 +64,8 @@ TEST_CASE("a message outlives the events around it until it was read", "[node][k
     REQUIRE(village->ask<GroupChanged>(0, finish)->events == 1);
     publish(*village, 4 * full);
     CHECK(events(*village, "raw").size() < 2 * full);
+    village->skip(limits::events_kept * 2);  // the flood has evicted only its own type
+    village->run(1s);
     const auto left = events(*village, box.type);
     REQUIRE(left.size() == 1);
     CHECK(left.front().data == Value("look"));

@@ -93,10 +93,10 @@ constexpr auto known = messages<
     ConsultOpened, ConsultPolled, ConsultReplied, ConsultClosed, auction::PieceWanted,
     auction::Piece, auction::QuoteWanted, auction::Quotes, TasksSought, TasksFound,
     quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
-    crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff, FeatureWanted,
-    FeatureTold, FeatureClock, VoterTime, BlobWanted, BlobPiece, BlobKeep, BlobKept, PermitsWanted,
-    PermitsGiven, auction::LogWrite, auction::LogWritten, auction::LogWanted, auction::LogGiven,
-    LevelCheck>();
+    crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff,
+    GroupLogWanted, GroupLogGiven, FeatureWanted, FeatureTold, FeatureClock, VoterTime, BlobWanted,
+    BlobPiece, BlobKeep, BlobKept, PermitsWanted, PermitsGiven, auction::LogWrite,
+    auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck>();
 
 TEST_CASE("every kind of frame has a frame that was sent", "[released]") {
     std::set<std::string> names;

@@ -107,7 +107,7 @@ constexpr auto refusals = std::to_array<Refusal>({
      "the name is in use by a different kind of object: a register, a lease or a decision",
      "use another name"},
     {Reason::table_full, ErrorCode::overloaded, "the voters have no space for another name",
-     "remove some registers, leases or decisions; the limit is 256 MiB"},
+     "starling doctor shows what fills it; raise storage.registers in the policy"},
     {Reason::overloaded, ErrorCode::overloaded, "too many requests are waiting for the voters",
      "wait, then retry"},
     {Reason::deadline, ErrorCode::overloaded, "the voters did not respond in time",

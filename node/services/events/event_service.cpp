@@ -35,6 +35,15 @@ void mark_broken(CloudEvent& event, const StandingRules& rules) {
     event.attributes = std::move(attributes);
 }
 
+// I4
+bool has_deleted(const crdt::EventLog& log, const std::string& pattern, std::uint64_t after) {
+    return std::ranges::any_of(log.deleted().ends(), [&](const auto& each) {
+        const auto& [type, end] = each;
+        const bool is_own = type == crdt::own_event_types && pattern.starts_with(type);
+        return end > after && (type.empty() || is_own || fits(pattern, type));
+    });
+}
+
 std::optional<Error> fault_in_event_cursor(const std::string& after, const crdt::EventLog& log) {
     std::uint64_t cursor = 0;
     std::from_chars(after.data(), after.data() + after.size(), cursor);
@@ -62,7 +71,7 @@ std::uint64_t EventService::beginning_of(const EventQuery& query) const {
     const auto [end, error] = std::from_chars(query.after.data(), last, next);
     // A place of another journal: all that is here may be new.
     const bool is_ours = error == std::errc() && end == last && next <= log.end();
-    return is_ours ? std::max(next, log.first()) : log.first();
+    return is_ours ? next : log.first();
 }
 
 void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
@@ -77,6 +86,8 @@ void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
     reader.query.max = std::clamp<std::uint32_t>(ask.query.max, 1, limits::page_items);
     reader.until = turn.now.boot_time + std::clamp(ask.query.wait, Duration{}, longest_wait);
     reader.next = beginning_of(ask.query);
+    if (!ask.query.after.empty() || !ask.query.since_ms) reader.began = reader.next;
+    reader.next = std::max(reader.next, store_.events().first());
     const std::uint64_t number = ++last_number_;
     const auto place = readers_.emplace(number, std::move(reader)).first;
     if (!look(number, place->second, turn)) readers_.erase(place);
@@ -85,7 +96,9 @@ void EventService::on(CallId call, const EventsAsk& ask, const Turn& turn) {
 void EventService::on_call_ended(CallId call) {
     times_.on_call_ended(call);
     for (auto& [number, reader] : readers_) {
-        if (reader.call == call) reader.until = {};  // its answer reaches nobody
+        if (reader.call != call) continue;
+        reader.until = {};  // its answer reaches nobody
+        has_news_ = true;
     }
 }
 
@@ -96,17 +109,19 @@ bool EventService::look(std::uint64_t number, Reader& reader, const Turn& turn) 
     const bool has_looked = is_at_end || reader.has_read;
     const bool is_late = has_looked && turn.now.boot_time >= reader.until;
     if (is_late || !reader.page.events.empty()) {
+        if (reader.waits) --waiting_;
+        reader.page.gap = reader.began && has_deleted(log, reader.query.type, *reader.began);
         reader.page.last = std::to_string(reader.next);
         reader.page.more = !is_at_end;
         turn.out.answer(reader.call, Ok{std::move(reader.page)});
         return false;
     }
-    if (reader.waits) return true;
-    const bool nobody_waits = !feeds_ && std::ranges::none_of(readers_, [](const auto& each) {
-        return each.second.waits;
-    });
-    if (is_at_end && nobody_waits) fed_ = reader.next;
-    reader.waits = is_at_end && reader.next >= fed_;
+    if (!reader.waits) {
+        if (is_at_end && !feeds_ && waiting_ == 0) fed_ = reader.next;
+        reader.waits = is_at_end && reader.next >= fed_;
+        if (reader.waits) ++waiting_;
+    }
+    if (reader.waits) first_until_ = earlier(first_until_, reader.until);
     if (reader.waits || reading_ == reading_max) return true;
     ++reading_;
     reader.end = log.end();
@@ -116,13 +131,14 @@ bool EventService::look(std::uint64_t number, Reader& reader, const Turn& turn) 
 }
 
 void EventService::on_tick(const Turn& turn) {
-    for (auto each = readers_.begin(); each != readers_.end();) {
-        each = look(each->first, each->second, turn) ? std::next(each) : readers_.erase(each);
+    if (std::exchange(has_news_, false) || (first_until_ && turn.now.boot_time >= *first_until_)) {
+        first_until_.reset();
+        for (auto each = readers_.begin(); each != readers_.end();) {
+            each = look(each->first, each->second, turn) ? std::next(each) : readers_.erase(each);
+        }
     }
     const std::uint64_t end = store_.events().end();
-    const bool has_readers =
-        std::ranges::any_of(readers_, [](const auto& each) { return each.second.waits; });
-    if (feeds_ || !has_readers || fed_ >= end) return;
+    if (feeds_ || waiting_ == 0 || fed_ >= end) return;
     feeds_ = end;
     fetch_events(feed_number, fed_, end, turn);
 }
@@ -132,6 +148,7 @@ bool EventService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
     if (times_.on_fetched(tag, records, turn)) return true;
     if (tag >> 56U != events_tag >> 56U) return false;
     const std::uint64_t number = tag - events_tag;
+    has_news_ = true;
     if (number == feed_number) {
         feed(records, turn);
     } else if (const auto found = readers_.find(number); found != readers_.end()) {
@@ -175,12 +192,7 @@ void EventService::take(Reader& reader, std::span<const FetchedRecord> records, 
 }
 
 std::optional<BootTime> EventService::next_deadline() const {
-    std::optional<BootTime> next;
-    if (feeds_) return next;  // what the disk gives decides who is answered
-    for (const auto& [number, reader] : readers_) {
-        if (reader.waits) next = earlier(next, reader.until);
-    }
-    return next;
+    return feeds_ ? std::nullopt : first_until_;  // what the disk gives decides who is answered
 }
 
 void EventService::measure(Metrics& metrics) const {

@@ -10,6 +10,8 @@
 //   I2  What nobody waits for is not read.
 //   I3  An event that breaks its contract has the attribute `brokencontract`, which says how: no
 //       handler is to get it.
+//   I4  A page says if events of its type were deleted after the offset that it continues from.
+//   I5  A reader that waits costs a tick nothing, unless its time is over or an event has come.
 //
 // Not thread safe.
 #pragma once
@@ -64,7 +66,8 @@ private:
         bool waits = false;                  // for what is new
         bool has_read = false;
         EventPage page{};
-        std::size_t bytes = 0;  // of the page
+        std::size_t bytes = 0;                 // of the page
+        std::optional<std::uint64_t> began{};  // I4; nothing: it asks for what is retained
     };
 
     [[nodiscard]] std::uint64_t beginning_of(const EventQuery& query) const;
@@ -78,6 +81,9 @@ private:
     const StandingRules& rules_;
     EventTimes times_;
     std::map<std::uint64_t, Reader> readers_;  // in the order in which they asked
+    std::size_t waiting_ = 0;                  // readers
+    bool has_news_ = false;                    // I5: a reader may have to move on
+    std::optional<BootTime> first_until_;      // of the readers that wait
     std::uint64_t last_number_ = 0;
     std::size_t reading_ = 0;
     std::uint64_t fed_ = 0;               // who waits has passed all before this event

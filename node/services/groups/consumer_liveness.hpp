@@ -52,6 +52,11 @@ public:
     // Of this node.
     [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
 
+    // Whether is_gone() or is_cut_off() may change without a change of a member.
+    [[nodiscard]] bool is_in_doubt() const {
+        return next_ || lacks_since_ || !suspects_.empty() || !cut_off_.empty();
+    }
+
     // Of a consumer on another node.
     [[nodiscard]] bool is_gone(const GroupMember& member, BootTime now) const;
 

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace starling::node {
 namespace {
@@ -44,12 +45,14 @@ void EventSweeper::on_tick(const Turn& turn) {
 
 void EventSweeper::begin(std::uint64_t first, std::uint64_t end, const Turn& turn) {
     if (first >= end) return;
-    pass_.emplace(Pass{GroupSurvey(store_, gossip_, turn.out), end});
+    pass_.emplace(
+        Pass{GroupSurvey(store_, gossip_, turn.out, GroupSurvey::Mailboxes::skipped), end});
     read_from(first, turn);
 }
 
 void EventSweeper::read_from(std::uint64_t first, const Turn& turn) {
     if (first >= pass_->end) return pass_.reset();
+    drops_ = store_.events().drops();
     turn.out.fetch(sweeper_tag, Table::events, crdt::key_of(first), crdt::key_of(pass_->end - 1));
 }
 
@@ -57,35 +60,48 @@ bool EventSweeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
                               const Turn& turn) {
     if (tag != sweeper_tag) return false;
     Decoder decoder;
+    if (!records.empty() && drops_ != store_.events().drops()) {  // the keeper may have taken some
+        read_from(load_u64(ByteView(records.front().key).first(crdt::number_bytes)), turn);
+        return true;
+    }
     std::uint64_t next = pass_->end;
+    std::vector<crdt::NumberedEvent> over;
+    std::vector<EventFacts> facts;
     for (const FetchedRecord& record : records) {
         const std::uint64_t number = load_u64(ByteView(record.key).first(crdt::number_bytes));
         const auto event = fetched_event(decoder, record, turn.out);
-        if (event && number >= store_.events().first()) look(number, *event, turn);
         next = number + 1;
+        if (!event || number < store_.events().first() || !look(number, *event, turn)) continue;
+        facts.push_back(EventFacts::of(*event));
+        over.push_back({number, *event});
     }
+    if (!over.empty()) keeper_.record_losses(facts, pass_->groups, turn);
+    store_.drop_events(over, turn.out);
     read_from(next, turn);
     return true;
 }
 
-void EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& stored, const Turn& turn) {
+bool EventSweeper::look(std::uint64_t number, const crdt::StoredEvent& stored, const Turn& turn) {
     const auto twin = crdt::twin_in(stored);
     const crdt::StoredEvent& event = twin ? twin->event : stored;
-    if (event.type.starts_with(reserved_prefix)) return;  // messages have times of their own
+    if (event.type.starts_with(reserved_prefix)) return false;  // messages have times of their own
     const Duration* own = rules_.policy().keep_of(event.type);
     const Duration keep = own == nullptr ? store_.events().age() : *own;
-    if (keep == Duration{}) return;
+    if (keep == Duration{}) return false;
     const auto volume = store_.events().volume_of(number);
     const std::uint64_t now = wall_ms(turn.now.wall);
     const std::uint64_t came = std::max(event.time.ms(), volume.began_ms);
     const std::uint64_t over = came + whole_ms(keep);
-    if (over <= now && STARLING_MUTANT(225, !pass_->groups.needs(event, turn.now.wall), true)) {
-        return store_.drop_event(number, stored, turn.out);
+    if (over <= now) {
+        const auto claims = pass_->groups.claims(EventFacts::of(event), turn.now.wall);
+        if (STARLING_MUTANT(225, std::ranges::none_of(claims, &EventClaim::is_live), true))
+            return true;
     }
     const std::uint64_t from = std::max(over, now + whole_ms(rest));
     const std::uint64_t due = from + (from - came) / grace_part;
     std::uint64_t& first = due_.try_emplace(volume.first, due).first->second;
     first = std::min(first, due);
+    return false;
 }
 
 }  // namespace starling::node

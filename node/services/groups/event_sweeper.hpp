@@ -13,6 +13,7 @@
 
 #include "node/kit/service.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/groups/event_keeper.hpp"
 #include "node/services/groups/group_survey.hpp"
 
 #include <cstdint>
@@ -22,12 +23,13 @@
 
 namespace starling::node {
 
-class EventSweeper : public Service {
+class EventSweeper {
 public:
     static constexpr Duration rest = std::chrono::seconds{10};  // at least, between two passes
 
-    explicit EventSweeper(const Cores& cores)
-        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules) {}
+    // `keeper` outlives it.
+    EventSweeper(const Cores& cores, EventKeeper& keeper)
+        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), keeper_(keeper) {}
 
     void on_tick(const Turn& turn);
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
@@ -40,17 +42,21 @@ private:
 
     void begin(std::uint64_t first, std::uint64_t end, const Turn& turn);
     void read_from(std::uint64_t first, const Turn& turn);
-    void look(std::uint64_t number, const crdt::StoredEvent& stored, const Turn& turn);
+    // Returns whether the event goes now. Otherwise it notes when to look again.
+    [[nodiscard]] bool look(std::uint64_t number, const crdt::StoredEvent& stored,
+                            const Turn& turn);
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
+    EventKeeper& keeper_;
     std::uint64_t version_ = 0;                   // of the policy, which the times below follow
     std::map<std::uint64_t, std::uint64_t> due_;  // by the first event of a volume: wall time in ms
     std::uint64_t looked_ = 0;                    // the first event that no pass has seen
     BootTime rests_{};
     bool sweeps_ = false;
     std::optional<Pass> pass_;
+    std::uint64_t drops_ = 0;  // of the log, when the last page was asked for
 };
 
 }  // namespace starling::node

@@ -1,6 +1,7 @@
 #include "node/services/groups/group_deliveries.hpp"
 
 #include "base/mutant.hpp"
+#include "base/protocol.hpp"
 #include "node/calls/state.hpp"
 #include "node/kit/latency.hpp"
 #include "node/kit/public_values.hpp"
@@ -117,10 +118,35 @@ void GroupDeliveries::read(std::uint64_t id, Work& work, const Turn& turn) {
     work.events.resize(work.keys.size());
     work.missing = work.keys.size();
     for (std::size_t place = 0; place < work.keys.size(); ++place) {
-        const QueuedEvent* queued = partitions_[work.slot].queue.find(work.keys[place]);
-        // If the event was acknowledged meanwhile, this key is one that the log does not have.
-        const Bytes key = crdt::key_of(queued == nullptr ? UINT64_MAX : queued->number);
-        turn.out.fetch(work_tag(id, place), Table::events, key, key);
+        SlotQueue& queue = partitions_[work.slot].queue;
+        const QueuedEvent* queued = queue.find(work.keys[place]);
+        // If the event was acknowledged meanwhile, this number is one that the log does not have.
+        const std::uint64_t number = queued == nullptr ? SlotQueue::unknown_number : queued->number;
+        // After a change of the source, the event is queued again when the feed reaches it.
+        if (queued != nullptr && number == SlotQueue::unknown_number)
+            queue.drop(std::exchange(work.keys[place], {}));
+        source_.read(work_tag(id, place), number, turn);
+    }
+}
+
+void GroupDeliveries::end_reads() {
+    for (auto each = works_.begin(); each != works_.end();) {
+        const bool is_reading = each->second.stage == Stage::reading;
+        if (is_reading) put_back(each->second, {});
+        each = is_reading ? erase(each) : std::next(each);
+    }
+}
+
+// From level 14, the source's losses count an event that was deleted while it was queued.
+void GroupDeliveries::skip_deleted(Work& work) {
+    GroupPartition& partition = partitions_[work.slot];
+    if (context_.level.current() < level_14 || partition.is_mailbox) return;
+    for (std::size_t place = work.events.size(); place-- > 0;) {
+        const QueueKey key = work.keys[place];
+        if (work.events[place] || partition.record.checkpoint.is_again(key.place)) continue;
+        partition.queue.drop(key);
+        work.keys.erase(work.keys.begin() + static_cast<std::ptrdiff_t>(place));
+        work.events.erase(work.events.begin() + static_cast<std::ptrdiff_t>(place));
     }
 }
 
@@ -133,6 +159,7 @@ void GroupDeliveries::on_event(std::uint64_t id, std::size_t place, std::optiona
     if (event && queued != nullptr) event->late = queued->late;
     work.events[place] = std::move(event);
     if (--work.missing > 0) return;
+    skip_deleted(work);
     reject_broken(work, turn);
     if (admit_large_events(work, turn)) return deliver(found, turn);
     erase(found);

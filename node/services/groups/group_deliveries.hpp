@@ -20,18 +20,11 @@
 // Not thread safe.
 #pragma once
 
-#include "crdt/store.hpp"
 #include "node/calls/groups.hpp"
-#include "node/kit/cause_log.hpp"
-#include "node/kit/decision_metrics.hpp"
-#include "node/kit/inputs.hpp"
-#include "node/kit/mesh_level.hpp"
-#include "node/kit/service_calls.hpp"
 #include "node/kit/turn.hpp"
-#include "node/kit/write_hook.hpp"
-#include "node/policy/standing_rules.hpp"
+#include "node/services/groups/group_context.hpp"
 #include "node/services/groups/group_partition.hpp"
-#include "quorum/quorum.hpp"
+#include "node/services/groups/group_source.hpp"
 
 #include <cstdint>
 #include <map>
@@ -43,42 +36,10 @@
 
 namespace starling::node {
 
-class Blobs;
-
 // For what a delivery reads from the log: its events, in order.
 [[nodiscard]] constexpr std::uint64_t work_tag(std::uint64_t work, std::size_t place) {
     return static_cast<std::uint64_t>(Table::event_streams) << 56U | work << 8U | place;
 }
-
-// The state that all groups on a node share.
-struct GroupContext {
-    crdt::Store& store;
-    const gossip::Gossip& gossip;
-    const quorum::Quorum& quorum;
-    const StandingRules& rules;
-    ServiceCalls& calls;
-    DecisionMetrics& decisions;
-    CauseLog& causes;
-    Blobs& blobs;
-    WriteHooks& hooks;
-    const DriverHealth& health;
-    const MeshLevel& level;
-    NodeId self;
-    Boot boot;
-    std::uint64_t last_work = 0;
-    bool is_draining = false;
-
-    // Two nodes can have the same boot, and a remote client may report to either. The id has no
-    // hyphen, because the mail service appends its key after one.
-    [[nodiscard]] std::string id_prefix() const {
-        return self.brief() + "." + std::to_string(boot.value) + ".";
-    }
-
-    // The id of a delivery or a consumer, which no other node or boot uses.
-    [[nodiscard]] std::string id_of(std::uint64_t number) const {
-        return id_prefix() + std::to_string(number);
-    }
-};
 
 struct GroupConsumer {
     GroupOptions options;
@@ -94,9 +55,10 @@ struct GroupConsumer {
 
 class GroupDeliveries {
 public:
-    // `context` and `partitions` outlive it.
-    GroupDeliveries(GroupContext& context, std::string group, GroupPartitions& partitions)
-        : context_(context), group_(std::move(group)), partitions_(partitions) {}
+    // `context`, `partitions` and `source` outlive it.
+    GroupDeliveries(GroupContext& context, std::string group, GroupPartitions& partitions,
+                    GroupSource& source)
+        : context_(context), group_(std::move(group)), partitions_(partitions), source_(source) {}
 
     // A consumer may be erased once it has ended and has no works.
     [[nodiscard]] std::map<CallId, GroupConsumer>& consumers() { return consumers_; }
@@ -111,6 +73,9 @@ public:
 
     // The consumer no longer owns the slot, or the group was reset.
     void abandon(std::uint32_t slot, const Turn& turn);
+
+    // The source has changed, so the events that are being read go back into their queues.
+    void end_reads();
 
     // A commit of the slot was made, or has ended.
     void on_commit(std::uint32_t slot);
@@ -127,6 +92,8 @@ public:
 
     // REQUIRES: has(id).
     [[nodiscard]] CallId consumer_of(std::uint64_t id) const { return works_.at(id).consumer; }
+
+    [[nodiscard]] bool empty() const { return works_.empty(); }
 
     [[nodiscard]] bool is_busy() const;
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -176,6 +143,7 @@ private:
     void read(std::uint64_t id, Work& work, const Turn& turn);
     void deliver(Works::iterator work, const Turn& turn);
     void reject_expired(Works::iterator found, const Turn& turn);
+    void skip_deleted(Work& work);
     void reject_broken(Work& work, const Turn& turn);
     // group_large_events.cpp. Returns false if the delivery must wait for the data of an event.
     [[nodiscard]] bool admit_large_events(Work& work, const Turn& turn);
@@ -211,6 +179,7 @@ private:
     GroupContext& context_;
     std::string group_;
     GroupPartitions& partitions_;
+    GroupSource& source_;
     std::map<CallId, GroupConsumer> consumers_;
     Works works_;
     std::vector<std::uint64_t> acks_;

@@ -66,6 +66,7 @@ struct GroupPartition {
     bool is_spread = false;         // the last outputs are known to be on other nodes
     bool has_news = false;          // the queue's tries have to be committed
     bool has_survived = false;      // a handler has returned since this node took the slot
+    bool has_losses = false;        // the source lacks events that are neither handled nor reported
     bool is_tidy = false;           // tidied() has looked at this version
     std::uint64_t repeated = 0;     // not in the record yet
     std::uint64_t swept_epoch = 0;  // unused pages of dead letters are deleted up to it

@@ -9,7 +9,7 @@ namespace starling::node {
 
 std::optional<GroupProgress> GroupShare::progress() const {
     constexpr std::uint64_t unread_max = 4096;
-    if (!record_ || is_mail(record_->type) || level_at_) return std::nullopt;
+    if (!record_ || is_mail(record_->type) || feed_.is_sorting()) return std::nullopt;
     GroupProgress progress{name_};
     for (const GroupPartition& slot : slots_) {
         const auto oldest = slot.queue.oldest();
@@ -18,7 +18,7 @@ std::optional<GroupProgress> GroupShare::progress() const {
         progress.oldest_ms = std::min(progress.oldest_ms, oldest->ms());
         progress.waiting += slot.queue.size();
     }
-    const bool is_reading = cursor_ + unread_max < context_.store.events().end();
+    const bool is_reading = feed_.unread() > unread_max;
     if (progress.waiting == 0 && is_reading) return std::nullopt;
     return progress;
 }

@@ -130,6 +130,8 @@ void SlotRecord::begin_again(std::uint64_t next) {
     tries.clear();
     pages.clear();
     ++pages_epoch;
+    lost = 0;
+    reported.clear();
 }
 
 void SlotRecord::add_output(GroupOutput output, std::uint8_t level) {
@@ -141,8 +143,9 @@ void SlotRecord::add_output(GroupOutput output, std::uint8_t level) {
 }
 
 void SlotRecord::encode(Writer& out) const {
-    write_fields(out, reset, owner, deaths, repeated, checkpoint, dead, last_ms, first_output,
-                 outputs, sets, dropped, gathered, tries, pages, pages_epoch);
+    write_all_but(lost == 0 ? 2U : 0U, out, reset, owner, deaths, repeated, checkpoint, dead,
+                  last_ms, first_output, outputs, sets, dropped, gathered, tries, pages,
+                  pages_epoch, lost, reported);
 }
 
 bool SlotRecord::decode(Reader& in, SlotRecord& record) {
@@ -151,6 +154,7 @@ bool SlotRecord::decode(Reader& in, SlotRecord& record) {
     if (in.remaining() > 0) read_fields(in, record.sets, record.dropped);  // since protocol 7
     if (in.remaining() > 0) read_fields(in, record.gathered);
     if (in.remaining() > 0) read_fields(in, record.tries, record.pages, record.pages_epoch);
+    if (in.remaining() > 0) read_fields(in, record.lost, record.reported);
     return in.ok();
 }
 

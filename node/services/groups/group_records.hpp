@@ -195,6 +195,14 @@ struct SlotSets {
     STARLING_FIELDS(commit, values, agent, time_ms)
 };
 
+// A gap event has counted the deleted events of one type and origin up to this one.
+struct ReportedLoss {
+    std::uint64_t type = 0;  // its hash
+    Floor last;
+
+    STARLING_FIELDS(type, last)
+};
+
 struct SlotRecord {
     std::uint64_t reset = 0;     // which the checkpoint counts for
     GroupMember owner;           // nobody: it is free
@@ -209,8 +217,10 @@ struct SlotRecord {
     std::uint64_t dropped = 0;   // dead letters that were lost to retention or to a limit
     std::uint64_t gathered = 0;  // events of the last commit
     std::vector<EventTries> tries{};
-    std::vector<DeadPageRef> pages{};  // the oldest first
-    std::uint64_t pages_epoch = 0;     // rises with every change of the set of pages
+    std::vector<DeadPageRef> pages{};      // the oldest first
+    std::uint64_t pages_epoch = 0;         // rises with every change of the set of pages
+    std::uint64_t lost = 0;                // level 14: the events that its gap events have counted
+    std::vector<ReportedLoss> reported{};  // of those, the ones that no floor has passed yet
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 

@@ -20,7 +20,6 @@ namespace starling::node {
 namespace {
 
 constexpr std::uint64_t work_tags = work_tag(0, 0);
-constexpr std::uint64_t feed_tag = static_cast<std::uint64_t>(Table::event_times) << 56U;
 constexpr std::uint64_t finish_tags = static_cast<std::uint64_t>(Table::event_volumes) << 56U;
 constexpr std::uint32_t batch_max = 256;
 
@@ -107,14 +106,25 @@ std::optional<std::uint64_t> work_in(const std::string& id, const std::string& b
 
 GroupService::GroupService(const Cores& cores)
     : store_(cores.store),
-      context_{cores.store,     cores.gossip,      cores.quorum,    cores.rules, cores.calls,
-               cores.decisions, cores.causes,      cores.blobs,     cores.hooks, cores.health,
-               cores.level,     cores.gossip.id(), cores.setup.boot},
+      losses_(cores.records),
+      lender_(cores, losses_),
+      inheritance_(cores, losses_),
+      context_{cores.store,     cores.gossip, cores.quorum, cores.rules,       cores.calls,
+               cores.decisions, cores.causes, cores.blobs,  cores.hooks,       cores.health,
+               cores.level,     losses_,      inheritance_, cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
       sets_(cores.store, cores.quorum),
       changes_(context_, liveness_),
-      keeper_(cores.store, cores.gossip) {
+      keeper_(cores, losses_),
+      sweeper_(cores, keeper_),
+      shares_(context_, liveness_) {
+    cores.hooks.no_room_for_event = [this](std::string_view type) { return keeper_.refusal(type); };
+    cores.hooks.pools.emplace_back([this] { return keeper_.use(); });
+    cores.hooks.add_losses = [this](GroupInfo& group) {
+        const auto found = losses_.all().find(group.group);
+        if (found != losses_.all().end()) group.lost += count_of(found->second.losses);
+    };
     cores.hooks.events.push_back({reserved_prefix, check_own_type});
     cores.hooks.copies.push_back({group_prefix, [this](AgreedCopy& copy, const Turn& turn) {
                                       return sets_.operations_for(copy, turn);
@@ -128,14 +138,14 @@ GroupService::GroupService(const Cores& cores)
 
 std::vector<GroupProgress> GroupService::progress() const {
     std::vector<GroupProgress> all;
-    for (const auto& [name, share] : shares_) {
+    for (const auto& [name, share] : shares_.all()) {
         if (auto each = share.progress()) all.push_back(std::move(*each));
     }
     return all;
 }
 
 void GroupService::list_presence(std::vector<AgentPresence>& all) const {
-    for (const auto& [name, share] : shares_) {
+    for (const auto& [name, share] : shares_.all()) {
         for (const auto& [call, consumer] : share.deliveries().consumers()) {
             if (!consumer.has_ended)
                 all.push_back({.agent = consumer.options.agent, .is_consumer = true});
@@ -147,49 +157,44 @@ void GroupService::list_presence(std::vector<AgentPresence>& all) const {
 
 void GroupService::on(CallId call, const GroupServeAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in(ask.options)) return turn.out.answer(call, Failed{*fault});
-    const std::string& name = ask.options.group;
-    shares_.try_emplace(name, context_, liveness_, name).first->second.join(call, ask.options);
+    shares_.join(call, ask.options);
 }
 
 void GroupService::on(CallId call, const GroupReportAsk& ask, const Turn& turn) {
     const WorkReport& report = ask.report;
     const std::uint64_t work = work_in(report.id, context_.id_prefix()).value_or(0);
-    for (auto& [name, share] : shares_) {
-        if (!share.deliveries().has(work)) continue;
-        if (report.group.empty() || report.group == name) {
-            return share.deliveries().report(work, report, call, turn);
-        }
-        return turn.out.answer(call,
-                               of_other_group("the delivery " + report.id, name, report.group));
+    const auto found = shares_.with_work(work);
+    if (found == shares_.awake().end()) return turn.out.answer(call, Ok{WorkReported{false}});
+    const auto& [name, share] = *found;
+    if (report.group.empty() || report.group == name) {
+        return share->deliveries().report(work, report, call, turn);
     }
-    turn.out.answer(call, Ok{WorkReported{false}});
+    turn.out.answer(call,
+                    of_other_group("the delivery " + report.id, std::string(name), report.group));
 }
 
 void GroupService::on(CallId call, const GroupDrainAsk& ask, const Turn& turn) {
     const CallId consumer{work_in(ask.consumer, context_.id_prefix()).value_or(0)};
-    for (auto& [name, share] : shares_) {
-        if (!share.deliveries().consumers().contains(consumer)) continue;
-        if (!ask.group.empty() && ask.group != name) {
-            return turn.out.answer(call,
-                                   of_other_group("the consumer " + ask.consumer, name, ask.group));
-        }
-        share.drain(consumer);
+    const std::string* name = shares_.group_of(consumer);
+    if (name != nullptr && !ask.group.empty() && ask.group != *name) {
+        return turn.out.answer(call,
+                               of_other_group("the consumer " + ask.consumer, *name, ask.group));
     }
+    if (GroupShare* share = name == nullptr ? nullptr : shares_.wake(*name)) share->drain(consumer);
     turn.out.answer(call, Ok{GroupChanged{}});
 }
 
 const std::string* GroupService::agent_of_delivery(const std::string& id) const {
     const std::uint64_t work = work_in(id, context_.id_prefix()).value_or(0);
-    for (const auto& [name, share] : shares_) {
-        if (!share.deliveries().has(work)) continue;
-        return agent_of_consumer(context_.id_of(share.deliveries().consumer_of(work).value));
-    }
-    return nullptr;
+    const auto found = shares_.with_work(work);
+    if (found == shares_.awake().end()) return nullptr;
+    const GroupDeliveries& deliveries = found->second->deliveries();
+    return &deliveries.consumers().at(deliveries.consumer_of(work)).options.agent;
 }
 
 const std::string* GroupService::agent_of_consumer(const std::string& id) const {
     const CallId consumer{work_in(id, context_.id_prefix()).value_or(0)};
-    for (const auto& [name, share] : shares_) {
+    for (const auto& [name, share] : shares_.all()) {
         const auto& consumers = share.deliveries().consumers();
         const auto found = consumers.find(consumer);
         if (found != consumers.end()) return &found->second.options.agent;
@@ -198,7 +203,7 @@ const std::string* GroupService::agent_of_consumer(const std::string& id) const 
 }
 
 void GroupService::on_call_ended(CallId call) {
-    for (auto& [name, share] : shares_) share.leave(call);
+    shares_.leave(call);
     std::erase_if(seeing_, [&](const Seeing& seeing) { return seeing.call == call; });
 }
 
@@ -308,8 +313,24 @@ void GroupService::on_copy(const crdt::Change& copy, const Turn& turn) {
         const auto record = record_in<SlotRecord>(detail::unpacked(*copy.after));
         if (record) outputs_.take(*place, *record, turn);
     }
-    const auto share = shares_.find(place->group);
-    if (share != shares_.end()) share->second.on_copy(place->slot, turn);
+    if (losses_.all().contains(place->group)) settle_losses(place->group, turn.out);
+    if (GroupShare* share = shares_.wake(place->group)) share->on_copy(place->slot, turn);
+}
+
+void GroupService::settle_losses(const std::string& name, Effects& out) {
+    const auto group = agreed_record<GroupRecord>(store_, group_key(name), out).first;
+    if (!group) return;  // its replica is on its way
+    std::map<std::uint32_t, SlotRecord> slots;
+    const auto is_over = [&](const Loss& loss, std::uint64_t reset) {
+        if (group->reset != reset) return group->reset > reset;
+        const auto [slot, is_new] = slots.try_emplace(loss.slot);
+        if (is_new) {
+            slot->second = agreed_record<SlotRecord>(store_, slot_key(name, loss.slot), out)
+                               .first.value_or(SlotRecord());
+        }
+        return group->is_removed() || unsettled(loss, slot->second, reset) == 0;
+    };
+    losses_.settle(name, is_over, out);
 }
 
 void GroupService::on_tick(const Turn& turn) {
@@ -317,50 +338,33 @@ void GroupService::on_tick(const Turn& turn) {
     std::erase_if(seeing_, [&](Seeing& seeing) { return !look(seeing, turn); });
     const auto peers = [this] {
         std::set<NodeId> all;
-        for (const auto& [name, share] : shares_) share.add_peers(all);
+        for (const auto& [name, share] : shares_.all()) share.add_peers(all);
         return all;
     };
-    liveness_.on_tick(!shares_.empty(), peers, turn);
+    liveness_.on_tick(!shares_.all().empty(), peers, turn);
     changes_.on_tick(turn);
-    for (auto share = shares_.begin(); share != shares_.end();) {
-        share->second.on_tick(turn);
-        share = share->second.is_over() ? shares_.erase(share) : std::next(share);
-    }
+    inheritance_.on_tick(turn);
+    shares_.on_tick(turn);
+    sweeper_.on_tick(turn);
     keeper_.on_tick(turn);
     for (WriteAsk& gap : keeper_.take_gaps(turn.now.boot_time)) context_.calls.ask(std::move(gap));
-    read_on(turn);
 }
 
 // ------------------------------------------------------------------------------------------ events
 
-// For all groups at once, from where the last of them is.
-void GroupService::read_on(const Turn& turn) {
-    if (reading_) return;
-    const crdt::EventLog& log = store_.events();
-    std::uint64_t from = log.end();
-    for (const auto& [name, share] : shares_) from = std::min(from, share.wanted().value_or(from));
-    if (from == log.end()) return;
-    reading_ = {from, log.end()};
-    turn.out.fetch(feed_tag, Table::events, crdt::key_of(std::max(from, log.first())),
-                   crdt::key_of(log.end() - 1));
-}
-
-void GroupService::take_events(std::span<const FetchedRecord> records, const Turn& turn) {
-    const Reading reading = *std::exchange(reading_, std::nullopt);
-    const std::uint64_t end = records.empty() ? reading.end : event_number_of(records.back()) + 1;
-    std::vector<GroupShare*> readers;  // one that began again meanwhile reads on from there
-    for (auto& [name, share] : shares_) {
-        if (share.wanted() && *share.wanted() >= reading.from) readers.push_back(&share);
+void GroupService::on(const NodeId& from, const GroupLogGiven& given, const Turn& turn) {
+    if (given.question == 0) {
+        inheritance_.on(from, given, turn);
+        return settle_losses(given.group, turn.out);
     }
-    Decoder decoder;
-    for (const FetchedRecord& record : records) {
-        const auto event = fetched_event(decoder, record, turn.out);
-        if (!event) continue;
-        for (GroupShare* share : readers) {
-            share->look(event_number_of(record), *event, turn.now.wall);
-        }
-    }
-    for (GroupShare* share : readers) share->looked_up_to(end);
+    GroupShare* share = shares_.wake(given.group);
+    const auto tag = share == nullptr ? std::nullopt : share->feed().on_given(from, given, turn);
+    if (!tag) return;
+    std::vector<FetchedRecord> records;
+    // The event has no offset on this node, so it gets the one that no event has.
+    if (!given.events.empty())
+        records.push_back({crdt::key_of(UINT64_MAX), given.events.front().record});
+    take_work(*tag, records, turn);
 }
 
 void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> records,
@@ -374,19 +378,19 @@ void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> r
         if (auto twin = stored ? crdt::twin_in(*stored) : std::nullopt) stored = twin->event;
         if (stored) event = event_of(*stored, event_number_of(records.front()), turn.now.wall);
     }
-    for (auto& [name, share] : shares_) {
-        GroupDeliveries& deliveries = share.deliveries();
-        if (deliveries.has(work)) return deliveries.on_event(work, place, std::move(event), turn);
-    }
+    const auto found = shares_.with_work(work);
+    if (found == shares_.awake().end()) return;
+    found->second->deliveries().on_event(work, place, std::move(event), turn);
 }
 
 bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                               const Turn& turn) {
     if (keeper_.on_fetched(tag, records, turn)) return true;
+    if (sweeper_.on_fetched(tag, records, turn)) return true;
     if (changes_.on_fetched(tag, records, turn)) return true;
-    if (tag == feed_tag) {
-        take_events(records, turn);
-    } else if (tag >> 56U == finish_tags >> 56U) {
+    if (shares_.on_fetched(tag, records, turn)) return true;
+    if (lender_.on_fetched(tag, records, turn)) return true;
+    if (tag >> 56U == finish_tags >> 56U) {
         take_found(tag, records, turn);
     } else if (tag >> 56U == work_tags >> 56U) {
         take_work(tag, records, turn);
@@ -397,7 +401,8 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 }
 
 void GroupService::measure(Metrics& metrics) const {
-    for (const auto& [name, share] : shares_) {
+    keeper_.measure(metrics);
+    for (const auto& [name, share] : shares_.all()) {
         const auto& counts = share.deliveries().ack_counts();
         if (!counts.empty())
             metrics.histograms.push_back(histogram_of("group_ack/" + name, counts));
@@ -408,8 +413,7 @@ std::optional<BootTime> GroupService::next_deadline() const {
     std::optional<BootTime> next = earlier(outputs_.next_deadline(), changes_.next_deadline());
     next = earlier(next, liveness_.next_deadline());
     for (const Seeing& seeing : seeing_) next = earlier(next, seeing.until);
-    for (const auto& [name, share] : shares_) next = earlier(next, share.next_deadline());
-    return next;
+    return earlier(earlier(next, inheritance_.next_deadline()), shares_.next_deadline());
 }
 
 }  // namespace starling::node

@@ -16,10 +16,11 @@
 #include "node/kit/service.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/groups/event_keeper.hpp"
+#include "node/services/groups/event_sweeper.hpp"
 #include "node/services/groups/group_changes.hpp"
 #include "node/services/groups/group_outputs.hpp"
 #include "node/services/groups/group_sets.hpp"
-#include "node/services/groups/group_share.hpp"
+#include "node/services/groups/group_shares.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -38,7 +39,7 @@ public:
     using Asks =
         std::tuple<GroupServeAsk, GroupReportAsk, GroupDrainAsk, GroupResetAsk, GroupRemoveAsk,
                    GroupRequeueAsk, DeadEventAsk, GroupFinishAsk, GroupSeenAsk>;
-    using Frames = std::tuple<ConsumersCutOff>;
+    using Frames = std::tuple<ConsumersCutOff, GroupLogWanted, GroupLogGiven>;
 
     explicit GroupService(const Cores& cores);
     GroupService(const GroupService&) = delete;  // its parts and hooks refer to it
@@ -63,15 +64,23 @@ public:
         liveness_.on_cut_off(from, frame, turn.now.boot_time);
     }
 
+    void on(const NodeId& from, const GroupLogWanted& wanted, const Turn& turn) {
+        lender_.on(from, wanted, turn);
+    }
+
+    void on(const NodeId& from, const GroupLogGiven& given, const Turn& turn);
+
     void on_member(const gossip::MemberChange& change, const Turn& turn) {
         liveness_.on_member(change, turn.now.boot_time);
+        shares_.wake_all();
     }
 
     // Deliveries in flight are finished and committed; other nodes get the rest.
     void drain() { context_.is_draining = true; }
 
     [[nodiscard]] bool is_busy() const {
-        return std::ranges::any_of(shares_, [](const auto& each) { return each.second.is_busy(); });
+        return std::ranges::any_of(shares_.awake(),
+                                   [](const auto& each) { return each.second->is_busy(); });
     }
 
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
@@ -80,11 +89,6 @@ public:
     void measure(Metrics& metrics) const;
 
 private:
-    struct Reading {
-        std::uint64_t from = 0;
-        std::uint64_t end = 0;
-    };
-
     // A call that waits until groups have acknowledged an event.
     struct Seeing {
         CallId call;
@@ -100,19 +104,21 @@ private:
     [[nodiscard]] bool look(Seeing& seeing, const Turn& turn);
     void find_event(GroupChange change, const std::string& place, const Turn& turn);
     void take_found(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
-    void read_on(const Turn& turn);
-    void take_events(std::span<const FetchedRecord> records, const Turn& turn);
+    void settle_losses(const std::string& group, Effects& out);
     void take_work(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
 
     crdt::Store& store_;
+    EventLosses losses_;
+    LogLender lender_;
+    LossInheritance inheritance_;
     GroupContext context_;
     ConsumerLiveness liveness_;
     GroupOutputs outputs_;
     GroupSets sets_;
     GroupChanges changes_;
     EventKeeper keeper_;
-    std::map<std::string, GroupShare> shares_;
-    std::optional<Reading> reading_;
+    EventSweeper sweeper_;
+    GroupShares shares_;
     std::uint64_t last_find_ = 0;
     std::map<std::uint64_t, GroupChange> finding_;  // by tag: changes that wait for their event
     std::list<Seeing> seeing_;

@@ -1,16 +1,10 @@
 #include "node/services/groups/group_share.hpp"
 
 #include "base/mutant.hpp"
-#include "base/protocol.hpp"
-#include "crdt/twin_events.hpp"
-#include "node/kit/clock_steps.hpp"
-#include "node/kit/public_values.hpp"
-#include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
 #include "node/services/groups/group_difference.hpp"
 #include "node/services/groups/group_writes.hpp"
 #include "node/services/groups/mail.hpp"
-#include "node/services/state/state_values.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -19,7 +13,6 @@ namespace starling::node {
 namespace {
 
 constexpr Duration write_rest = std::chrono::milliseconds{200};  // after one that failed
-constexpr Duration on_time = std::chrono::seconds{1};            // after it was published
 constexpr Duration handover_awaited = std::chrono::seconds{1};   // I3
 constexpr Duration commit_overdue = std::chrono::seconds{1};     // I4
 
@@ -65,10 +58,33 @@ bool GroupShare::is_over() const {
            (!record_ || std::ranges::none_of(record_->members, is_ours));
 }
 
+bool GroupShare::is_idle() const {
+    const auto has_work = [](const GroupPartition& slot) {
+        return slot.is_writing || slot.has_news || !slot.done.empty() || !slot.queue.empty();
+    };
+    const auto is_joined = [](const auto& each) {
+        return each.second.is_told && !each.second.has_ended;
+    };
+    return record_ && !writing_ && deliveries_.empty() && !feed_.is_sorting() &&
+           feed_.unread() == 0 && feed_.source().is_quiet() &&
+           std::ranges::none_of(slots_, has_work) &&
+           std::ranges::all_of(deliveries_.consumers(), is_joined) && !next_deadline();
+}
+
 GroupConsumer* GroupShare::consumer_of(const GroupMember& member) {
     if (member.boot != context_.boot || member.node != context_.self) return nullptr;
     const auto found = deliveries_.consumers().find(CallId{member.call});
     return found == deliveries_.consumers().end() ? nullptr : &found->second;
+}
+
+// A bit for each slot that falls to a consumer here.
+std::uint32_t GroupShare::own_slots() {
+    std::uint32_t slots = 0;
+    for (std::uint32_t number = 0; number < group_slots; ++number) {
+        const GroupConsumer* consumer = consumer_of(slots_[number].falls_to);
+        if (consumer != nullptr && !consumer->has_ended) slots |= 1U << number;
+    }
+    return slots;
 }
 
 bool GroupShare::is_listed(const GroupMember& member) const {
@@ -82,10 +98,6 @@ void GroupShare::add_peers(std::set<NodeId>& peers) const {
         const bool is_peer = member.node != context_.self;
         if (is_peer && context_.gossip.is_present(member.node)) peers.insert(member.node);
     }
-}
-
-bool GroupShare::is_done(const GroupPartition& slot, const QueuedEvent& event) const {
-    return is_acknowledged(*record_, slot.record, {event.key.place, event.subject}, event.dated_ms);
 }
 
 // Covers every event that this node has received.
@@ -107,12 +119,6 @@ bool GroupShare::may_work(const GroupPartition& slot, const GroupConsumer& owner
     return !owner.has_ended && slot.record.reset == record_->reset;
 }
 
-// I2. The voter of a mesh of two goes on alone: nobody else has what it missed.
-bool GroupShare::is_level(const Turn& turn) const {
-    const bool is_alone = turn.links.empty() && context_.gossip.belonging_count() <= 2;
-    return !level_at_ || (has_gaps_ && is_alone);
-}
-
 // ------------------------------------------------------------------------------- what is agreed
 
 void GroupShare::read_group(const Turn& turn) {
@@ -132,22 +138,18 @@ void GroupShare::read_group(const Turn& turn) {
     for (std::uint32_t slot = 0; is_new && slot < group_slots; ++slot) on_copy(slot, turn);
     // A group that begins sorts all that is there.  One that is under way need not wait for that.
     const auto has_begun = [&](const GroupPartition& slot) { return slot.record.reset == reset; };
-    if (is_new && std::ranges::any_of(slots_, has_begun)) level_at_.reset();
+    if (is_new && std::ranges::any_of(slots_, has_begun)) feed_.continue_at_once();
 }
 
 void GroupShare::begin_again(const Turn& turn) {
-    const std::uint64_t since = record_ ? record_->begin.since_ms : 0;
-    constexpr std::uint64_t clocks_differ = 60'000;
-    cursor_ =
-        since == 0 ? 0 : context_.store.events().number_at(since - std::min(since, clocks_differ));
-    level_at_ = context_.store.events().end();
+    feed_.begin_again();
     for (std::uint32_t number = 0; number < group_slots; ++number) {
         deliveries_.abandon(number, turn);
         GroupPartition& slot = slots_[number];
         slot.give_up(turn);
         slot.queue.clear();
         slot.twins.clear();
-        if (!slot.record.checkpoint.again.empty()) cursor_ = 0;  // requeued events can be older
+        if (!slot.record.checkpoint.again.empty()) feed_.rewind();
         slot.rests = turn.now.boot_time;
     }
 }
@@ -178,7 +180,7 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
         for (const EventTries& each : slot.record.tries) slot.queue.tries()[each.place] = each;
     }
     slot.queue.drop_done([&](const QueuedEvent& event) {
-        const bool is_over = is_done(slot, event);
+        const bool is_over = feed_.is_done(slot, event);
         if (is_over) slot.latest = std::max(slot.latest, event.published);
         return is_over;
     });
@@ -186,7 +188,7 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
     const auto is_known = [&](const Floor& place) { return before.checkpoint.is_again(place); };
     if (std::ranges::all_of(slot.record.checkpoint.again, is_known)) return;
     slot.queue.look_again();
-    cursor_ = 0;
+    feed_.rewind();
 }
 
 // -------------------------------------------------------------------------------------- members
@@ -263,57 +265,6 @@ void GroupShare::tell_members(const Turn& turn) {
     }
 }
 
-// ---------------------------------------------------------------------------------------- events
-
-std::optional<std::uint64_t> GroupShare::wanted() const {
-    return record_ ? std::optional(cursor_) : std::nullopt;
-}
-
-void GroupShare::look(std::uint64_t number, const crdt::StoredEvent& stored, WallTime now) {
-    // Owners of an earlier level pass a hidden twin without handling the event.
-    const auto twin = context_.level.current() >= level_14 ? crdt::twin_in(stored) : std::nullopt;
-    const crdt::StoredEvent& event = twin ? twin->event : stored;
-    if (number < cursor_ || !is_for_group(name_, record_->type, event.type)) return;
-    const Value contents = detail::unpacked(event.contents);
-    QueuedEvent queued;
-    queued.key = {event.order(), floor_at(event.dot)};
-    queued.number = number;
-    queued.dated_ms = event.time.ms();
-    queued.published =
-        is_far_ahead(event.time.ms(), now) ? HybridTime::of(wall_ms(now), 0) : event.time;
-    queued.subject = record_->subject_for(subject_of(contents), queued.key.place);
-    GroupPartition& slot = slots_[slot_for(queued.subject)];
-    if (twin) {
-        // Unordered twins without a subject fall into different slots, which commit separately.
-        const Floor first = floor_at(twin->first);
-        if (record_->subject_for(subject_of(contents), first) != queued.subject) return;
-        slot.add_twin(first, queued.key.place);
-    }
-    const bool is_late = is_mail(event.type) && is_undeliverable(contents, event.time.ms(), now);
-    const bool is_over = is_late || is_done(slot, queued);
-    if (is_far_ahead(slot.latest.ms(), now)) slot.latest = {};
-    if (is_over) slot.latest = std::max(slot.latest, queued.published);
-    queued.late = queued.published < slot.latest && age_of(event.time, now) > on_time;
-    slot.queue.look(queued, is_over);
-}
-
-void GroupShare::looked_up_to(std::uint64_t end) {
-    cursor_ = std::max(cursor_, end);
-    for (GroupPartition& slot : slots_) slot.queue.looked_up_to(cursor_);
-}
-
-// I2.  Events that this node missed stand in its log behind later ones.
-void GroupShare::follow_log() {
-    const bool has_gaps = !context_.store.event_gaps().empty();
-    if (std::exchange(has_gaps_, has_gaps) || has_gaps) level_at_ = context_.store.events().end();
-    if (!has_gaps && level_at_ && cursor_ >= *level_at_) level_at_.reset();
-    for (GroupPartition& slot : slots_) {
-        if (const auto left = slot.queue.left_out()) cursor_ = std::min(cursor_, *left);
-    }
-    const std::uint64_t mixed_end = STARLING_MUTANT(231, context_.store.events().mixed_end(), 0U);
-    if (cursor_ < mixed_end) level_at_ = std::max(level_at_.value_or(0), mixed_end);
-}
-
 // ----------------------------------------------------------------------------------------- slots
 
 void GroupShare::on_tick(const Turn& turn) {
@@ -322,7 +273,8 @@ void GroupShare::on_tick(const Turn& turn) {
     if (!context_.store.has_caught_up()) return;  // what is agreed may not be here yet
     if (!std::exchange(is_read_, true)) read_group(turn);
     end_consumers_if_undecodable(turn);
-    follow_log();
+    if (record_ && feed_.follow_losses(own_slots(), turn)) deliveries_.end_reads();
+    feed_.follow_log();
     if (record_) {
         tell_members(turn);
         ++first_slot_;
@@ -330,7 +282,8 @@ void GroupShare::on_tick(const Turn& turn) {
             const std::uint32_t number = (first_slot_ + turns) % group_slots;
             if (auto write = tend_slot(number, turn)) write_slot(number, std::move(*write));
         }
-        follow_log();  // a slot that has parked subjects has room again
+        feed_.follow_log();  // a slot that has parked subjects has room again
+        feed_.read_on(turn);
     }
     std::erase_if(deliveries_.consumers(), [&](const auto& each) {
         const GroupConsumer& consumer = each.second;
@@ -384,7 +337,8 @@ void GroupShare::tend_writing(std::uint32_t number, const Turn& turn) {
     const bool stays =
         owner != nullptr && may_work(slot, *owner) && slot.falls_to.is(owner->member);
     // After a death, deliveries wait for a commit anyway, and this one may end that caution.
-    if (stays && turn.now.boot_time < slot.overlaps && slot.record.deaths == 0 && is_level(turn)) {
+    if (stays && turn.now.boot_time < slot.overlaps && slot.record.deaths == 0 &&
+        feed_.may_deliver(slot, turn)) {
         deliveries_.give(number, *owner, turn);  // I4
     }
     // With several voters, a commit is on two disks before its replica is.
@@ -401,7 +355,8 @@ std::optional<GroupWrite> GroupShare::tend_slot(std::uint32_t number, const Turn
     GroupPartition& slot = slots_[number];
     if (slot.is_writing) tend_writing(number, turn);
     if (slot.is_writing || turn.now.boot_time < slot.rests) return std::nullopt;
-    if (slot.queue.empty() && slot.done.empty() && is_vacant(slot.record)) return std::nullopt;
+    const bool has_work = !slot.queue.empty() || !slot.done.empty() || slot.has_losses;
+    if (!has_work && is_vacant(slot.record)) return std::nullopt;
     slot.overlaps = slot.has_failed ? BootTime{} : turn.now.boot_time + commit_overdue;
     slot.forget_committed(turn);
     if (GroupConsumer* owner = consumer_of(slot.record.owner)) {
@@ -421,7 +376,7 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     if (!stays) slot.overlaps = {};  // the next write may release the slot
     if (!stays && !slot.hands_over) slot.hands_over = now + handover_awaited;
     const bool lingers = !stays && works && slot.queue.in_hand() > 0 && now >= *slot.hands_over;
-    if ((stays || lingers) && is_level(turn)) deliveries_.give(number, owner, turn);
+    if ((stays || lingers) && feed_.may_deliver(slot, turn)) deliveries_.give(number, owner, turn);
 
     // The last outputs must be replicated before new ones replace them in the record.
     const bool gave_out = !slot.record.outputs.empty() || !slot.record.sets.values.empty();
@@ -432,9 +387,13 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
     }
     const bool may_gather = stays && !context_.is_draining && !slot.is_mailbox;
     if (may_gather && slot.is_gathering(now)) return std::nullopt;
-    if (!slot.done.empty() || (slot.has_news && (stays || slot.queue.in_hand() > 0))) {
+    const bool reports = stays && slot.has_losses && feed_.source().may_report();
+    if (reports || !slot.done.empty() || (slot.has_news && (stays || slot.queue.in_hand() > 0))) {
         deliveries_.on_commit(number);
-        SlotRecord next = slot.commit(!level_at_, context_.level.current(), turn.now.wall);
+        const std::uint8_t level = context_.level.current();
+        SlotRecord next = slot.commit(feed_.may_pass(slot), level, turn.now.wall);
+        if (reports)
+            report_losses(next, {name_, number}, feed_.source().losses(), level, turn.now.wall);
         // The last commit also releases the slot. The next owner's write replicates its outputs.
         if (!stays && slot.done.empty() && slot.queue.in_hand() == 0) next.owner = {};
         GroupWrite write = write_of(number, next);
@@ -455,7 +414,7 @@ std::optional<GroupWrite> GroupShare::take(std::uint32_t number, Effects& out) {
     }
     const bool has_requeued =
         !slot.record.checkpoint.again.empty() || DeadLetters::has_requeued(slot.record);
-    if (slot.queue.empty() && !has_requeued) return std::nullopt;
+    if (slot.queue.empty() && !has_requeued && !slot.has_losses) return std::nullopt;
     const bool is_held = !slot.record.owner.is_nobody() && is_listed(slot.record.owner);
     if (STARLING_MUTANT(174, is_held, false)) return std::nullopt;
     SlotRecord next = slot.taken(consumer->member, consumer->options.batch,
@@ -469,7 +428,7 @@ std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number) {
     const Checkpoint& checkpoint = slot.record.checkpoint;
     const bool may_shrink = !checkpoint.again.empty() || !slot.queue.tries().empty() ||
                             checkpoint.done.size() >= SlotQueue::window / 2;
-    if (slot.is_tidy || !may_shrink || level_at_ || cursor_ < context_.store.events().end()) {
+    if (slot.is_tidy || !may_shrink || !feed_.may_pass(slot) || feed_.unread() > 0) {
         return std::nullopt;
     }
     const auto next = slot.tidied(slot.queue.is_complete() ? all_known() : Checkpoint());
@@ -484,6 +443,7 @@ std::optional<BootTime> GroupShare::next_deadline() const {
     };
     add(rests_);
     add(deliveries_.next_deadline());
+    add(feed_.source().next_deadline());
     for (const GroupPartition& slot : slots_) {
         add(slot.rests);
         add(slot.hands_over);

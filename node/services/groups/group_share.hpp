@@ -1,5 +1,5 @@
 // This node's part in one consumer group: it keeps its consumers listed, takes and releases their
-// slots, feeds the slots from the log, and writes their commits.
+// slots, has them fed (group_feed.hpp), and writes their commits.
 //
 //   consumer joins ──> listed as a member ──> takes the free slots that fall to it
 //   consumer drains, is stuck or ends ──> its slots are released ──> no member any more
@@ -8,8 +8,7 @@
 //
 // Invariants:
 //   I1  Events are delivered only from slots whose record names a consumer here.
-//   I2  No event is delivered, and no floor moves, until the events that this node missed have come
-//       and were looked at.
+//   I2  No event is delivered, and no floor moves, unless the feed allows it.
 //   I3  A slot moves only while it has nothing in flight, unless its owner is gone. A long handler
 //       that keeps it from moving does not delay its other subjects.
 //   I4  Handlers do not wait for commits. A slot pauses only while a write is overdue or follows a
@@ -21,6 +20,7 @@
 #include "node/kit/activity.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
 #include "node/services/groups/group_deliveries.hpp"
+#include "node/services/groups/group_feed.hpp"
 #include "node/services/groups/group_partition.hpp"
 
 #include <cstdint>
@@ -34,7 +34,11 @@ class GroupShare {
 public:
     // Both outlive it. It must not be destroyed before is_over(), because its writes refer to it.
     GroupShare(GroupContext& context, const ConsumerLiveness& liveness, const std::string& name)
-        : context_(context), liveness_(liveness), name_(name), deliveries_(context, name, slots_) {}
+        : context_(context),
+          liveness_(liveness),
+          name_(name),
+          feed_(context, name_, record_, slots_),
+          deliveries_(context, name, slots_, feed_.source()) {}
 
     GroupShare(const GroupShare&) = delete;
     GroupShare& operator=(const GroupShare&) = delete;
@@ -52,10 +56,10 @@ public:
     // The replica of a slot's record changed; nothing: that of the group itself.
     void on_copy(const std::optional<std::uint32_t>& slot, const Turn& turn);
 
-    // The next event of the log that it wants to see; nothing: not yet.
-    [[nodiscard]] std::optional<std::uint64_t> wanted() const;
-    void look(std::uint64_t number, const crdt::StoredEvent& stored, WallTime now);
-    void looked_up_to(std::uint64_t end);
+    // It needs no tick until one of its events, records or consumers, or a member, changes.
+    [[nodiscard]] bool is_idle() const;
+
+    [[nodiscard]] GroupFeed& feed() { return feed_; }
 
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -73,14 +77,12 @@ public:
 private:
     [[nodiscard]] GroupConsumer* consumer_of(const GroupMember& member);
     [[nodiscard]] bool is_listed(const GroupMember& member) const;
-    [[nodiscard]] bool is_done(const GroupPartition& slot, const QueuedEvent& event) const;
+    [[nodiscard]] std::uint32_t own_slots();
     [[nodiscard]] Checkpoint all_known() const;
     [[nodiscard]] bool may_work(const GroupPartition& slot, const GroupConsumer& owner) const;
-    [[nodiscard]] bool is_level(const Turn& turn) const;
 
     void read_group(const Turn& turn);
     void begin_again(const Turn& turn);
-    void follow_log();
     void end_consumers_if_undecodable(const Turn& turn);
     void tell_members(const Turn& turn);
     void tend_members(BootTime now);
@@ -98,16 +100,14 @@ private:
     const ConsumerLiveness& liveness_;
     std::string name_;
     GroupPartitions slots_;
-    GroupDeliveries deliveries_;
     std::optional<GroupRecord> record_;  // nothing: the group does not exist, or was removed
-    std::uint64_t last_reset_ = 0;       // also of a removed group
+    GroupFeed feed_;
+    GroupDeliveries deliveries_;
+    std::uint64_t last_reset_ = 0;  // also of a removed group
     std::string version_;
     bool is_read_ = false;
     bool writing_ = false;
     BootTime rests_{};
-    std::uint64_t cursor_ = 0;               // all events before it were looked at
-    std::optional<std::uint64_t> level_at_;  // I2: the cursor has to come here first
-    bool has_gaps_ = false;
     std::uint32_t first_slot_ = 0;  // the next one to get work: each in its turn
     BootTime acted_{};
 };

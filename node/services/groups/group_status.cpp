@@ -4,6 +4,7 @@
 #include "crdt/twin_events.hpp"
 #include "node/blobs/blobs.hpp"
 #include "node/kit/undecodable.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/events/event_values.hpp"
 #include "node/services/state/state_values.hpp"
@@ -85,7 +86,9 @@ void SurveyService::go_on(const Turn& turn) {
     } else {
         imprint_ = reading_->survey.imprint();
         first_open_ = reading_->first_open;
-        turn.out.answer(asked.call, Ok{reading_->survey.list(turn.now.wall)});
+        GroupList list = reading_->survey.list(turn.now.wall);
+        for (GroupInfo& group : list.groups) hooks_.add_losses(group);
+        turn.out.answer(asked.call, Ok{std::move(list)});
     }
     reading_.reset();
 }

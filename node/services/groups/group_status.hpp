@@ -29,7 +29,11 @@ public:
     using Asks = std::tuple<GroupsAsk, DeadEventsAsk>;
 
     explicit SurveyService(const Cores& cores)
-        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), blobs_(cores.blobs) {}
+        : store_(cores.store),
+          gossip_(cores.gossip),
+          rules_(cores.rules),
+          blobs_(cores.blobs),
+          hooks_(cores.hooks) {}
 
     void on(CallId call, const GroupsAsk& ask, const Turn& turn);
     void on(CallId call, const DeadEventsAsk& ask, const Turn& turn);
@@ -60,6 +64,7 @@ private:
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
     const Blobs& blobs_;
+    const WriteHooks& hooks_;
     std::deque<Asked> asked_;
     std::optional<Reading> reading_;
     std::uint64_t imprint_ = 0;  // I2: of the last survey

@@ -69,6 +69,7 @@ GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effec
             const DeadLetters letters(store, slot_key(name, number), out);
             letters.follow_reset(slot, group.record);
             info.dropped += slot.dropped;
+            if (slot.reset == group.record.reset) info.lost += slot.lost;
             for (DeadEvent& each : letters.all(slot)) {
                 if (each.is_requeued)
                     group.requeued.insert(each.place);
@@ -98,7 +99,6 @@ bool GroupSurvey::is_done(const std::string& group, const crdt::StoredEvent& eve
 void GroupSurvey::Group::count(std::uint64_t published_ms) {
     ++info.lag;
     oldest_ms = oldest_ms == 0 ? published_ms : std::min(oldest_ms, published_ms);
-    newest_ms = std::max(newest_ms, published_ms);
 }
 
 bool GroupSurvey::look(const crdt::StoredEvent& event, bool is_overdue, std::uint64_t arrived_ms) {
@@ -113,12 +113,6 @@ bool GroupSurvey::look(const crdt::StoredEvent& event, bool is_overdue, std::uin
         is_open = is_open || !is_mail(group.record.type);
     }
     return is_open;
-}
-
-void GroupSurvey::look_for_dead(const crdt::StoredEvent& event) {
-    for (auto& [name, group] : groups_) {
-        if (group.dead.contains(floor_at(event.dot))) group.count(event.time.ms());
-    }
 }
 
 std::uint64_t GroupSurvey::imprint() const {
@@ -139,12 +133,24 @@ bool GroupSurvey::Group::is_live(WallTime now) const {
     return !record.members.empty() || changed_ms + week_ms > wall_ms(now);
 }
 
-bool GroupSurvey::needs(const crdt::StoredEvent& event, WallTime now) const {
-    return std::ranges::any_of(groups_, [&](const auto& each) {
-        const auto& [name, group] = each;
-        if (!group.is_live(now) || !is_for_group(name, group.record.type, event.type)) return false;
-        return group.dead.contains(floor_at(event.dot)) || !is_done(name, event);
-    });
+std::vector<EventClaim> GroupSurvey::claims(const EventFacts& event, WallTime now) const {
+    std::vector<EventClaim> all;
+    for (const auto& [name, group] : groups_) {
+        const GroupRecord& record = group.record;
+        if (is_mail(record.type) || !is_for_group(name, record.type, event.type)) continue;
+        const std::uint64_t subject = record.subject_for(event.subject, event.place);
+        const std::uint32_t number = slot_for(subject);
+        const SlotRecord& slot = group.slots[number];
+        const bool is_dead = group.dead.contains(event.place) ||
+                             group.requeued.contains(event.place) ||
+                             slot.checkpoint.is_again(event.place);
+        if (!is_dead && (is_acknowledged(record, slot, {event.place, subject}, event.time_ms) ||
+                         unsettled(Loss::of(event, number), slot, record.reset) == 0)) {
+            continue;
+        }
+        all.push_back({&name, record.reset, number, is_dead, group.is_live(now)});
+    }
+    return all;
 }
 
 bool GroupSurvey::has_dead() const {
@@ -158,15 +164,6 @@ std::map<std::string, std::string> GroupSurvey::rejections(const crdt::StoredEve
         if (found != group.dead.end()) all[name] = found->second;
     }
     return all;
-}
-
-std::vector<MissedEvents> GroupSurvey::missed(WallTime now) const {
-    std::vector<MissedEvents> missed;
-    for (const auto& [name, group] : groups_) {
-        if (!group.is_live(now) || group.info.lag == 0 || is_mail(group.record.type)) continue;
-        missed.push_back({name, group.info.lag, group.oldest_ms, group.newest_ms});
-    }
-    return missed;
 }
 
 GroupList GroupSurvey::list(WallTime now) const {

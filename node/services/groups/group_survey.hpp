@@ -7,6 +7,7 @@
 
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
+#include "node/services/groups/event_losses.hpp"
 #include "node/services/groups/group_records.hpp"
 #include <starling/group.hpp>
 
@@ -19,12 +20,13 @@
 
 namespace starling::node {
 
-// Events that a group has not done.
-struct MissedEvents {
-    std::string group;
-    std::uint64_t count = 0;
-    std::uint64_t from_ms = 0;  // when the first of them was published, and the last
-    std::uint64_t to_ms = 0;
+// A group that needs an event.
+struct EventClaim {
+    const std::string* group = nullptr;  // it lives as long as the survey
+    std::uint64_t reset = 0;
+    std::uint32_t slot = 0;
+    bool is_dead_letter = false;  // also a requeued one; the checkpoint has passed it
+    bool is_live = false;         // the group had a member within a week
 };
 
 class GroupSurvey {
@@ -44,14 +46,11 @@ public:
     bool look(const crdt::StoredEvent& event, bool is_overdue = false,
               std::uint64_t arrived_ms = UINT64_MAX);
 
-    // Counts it as missed for the groups that have it as a dead letter.
-    void look_for_dead(const crdt::StoredEvent& event);
-
     // Events that all groups had done stay done for as long as this stays the same.
     [[nodiscard]] std::uint64_t imprint() const;
 
-    // Whether a group that had a member within a week has not done it, or rejected it.
-    [[nodiscard]] bool needs(const crdt::StoredEvent& event, WallTime now) const;
+    // The groups that have rejected it, or have neither handled it nor been told of its loss.
+    [[nodiscard]] std::vector<EventClaim> claims(const EventFacts& event, WallTime now) const;
 
     [[nodiscard]] bool has_dead() const;
 
@@ -64,9 +63,6 @@ public:
 
     [[nodiscard]] GroupList list(WallTime now) const;
 
-    // Of groups that had a member within a week.
-    [[nodiscard]] std::vector<MissedEvents> missed(WallTime now) const;
-
 private:
     struct Group {
         GroupRecord record;
@@ -74,7 +70,6 @@ private:
         GroupInfo info;
         std::uint64_t changed_ms = 0;  // when its members were last written
         std::uint64_t oldest_ms = 0;   // of the events that are not done
-        std::uint64_t newest_ms = 0;
         std::map<Floor, std::string> dead;
         std::set<Floor> requeued;  // dead letters that wait for their slot's owner
 

@@ -90,6 +90,18 @@ void SlotQueue::look_again() {
     }
 }
 
+void SlotQueue::change_log() {
+    for (auto each = events_.begin(); each != events_.end();) {
+        each->second.number = unknown_number;
+        const bool waits = each->second.state == QueuedEvent::State::waits;
+        if (waits) unlist(each->second);
+        each = waits ? events_.erase(each) : std::next(each);
+    }
+    parked_.clear();
+    seen_.clear();
+    intake_ = {};
+}
+
 std::optional<std::uint64_t> SlotQueue::left_out() {
     std::optional<std::uint64_t> first;
     const auto reopen = [&](Intake& intake) {

@@ -67,6 +67,7 @@ public:
     static constexpr std::size_t room = 4096;
     static constexpr std::size_t window = 256;
     static constexpr std::size_t held_max = 128;
+    static constexpr std::uint64_t unknown_number = UINT64_MAX;
 
     using Subjects = std::multiset<std::uint64_t>;
 
@@ -76,6 +77,8 @@ public:
     void looked_up_to(std::uint64_t end);
     // No event is ignored for having been offered before.
     void look_again();
+    // The events will be offered from another log. Those that do not wait stay, without a number.
+    void change_log();
 
     // The first event to offer again, now that there is room for some that were left out.
     [[nodiscard]] std::optional<std::uint64_t> left_out();

@@ -58,6 +58,10 @@ void ShareKeeper::change(const std::string& limit, const Round& round, const Tur
         auto record = unpacked_record<LimitRecord>(current);
         if (!record) return current;
         if (attempt->round) attempt->round->apply_to(*record);
+        // An empty share only says that its node knows ids, and a removed node knows none.
+        std::erase_if(record->shares, [this](const ShareStatement& share) {
+            return share.size == 0 && gossip_.is_removed(share.node);
+        });
         plan(limit, *record, *attempt, at.now.boot_time);
         return packed_record(*record);
     };

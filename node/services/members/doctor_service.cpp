@@ -139,13 +139,8 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
     auto ended = rounds_.extract(number);
     if (ended.empty()) return;
     Round& round = ended.mapped();
-    const quorum::Acceptor* acceptor = quorum_.registers().acceptor();
-    Examination examination{status,
-                            vitals_of(status, turn.now),
-                            acceptor == nullptr ? 0 : acceptor->bytes(),
-                            {},
-                            round.unprobed,
-                            level_.record().next};
+    Examination examination{status,         vitals_of(status, turn.now), {}, {},
+                            round.unprobed, level_.record().next};
     for (auto& [id, peer] : round.peers) {
         const auto member = gossip_.member(id);
         const auto heard = member ? member->heard : std::nullopt;
@@ -153,6 +148,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         peer.is_dialled = std::ranges::binary_search(turn.links, id);
         examination.peers.push_back(std::move(peer));
     }
+    for (const auto& use : hooks_.pools) examination.pools.push_back(use());
     examination.ahead = std::move(round.ahead);
     examination.certificate = certificate_;
     examination.is_journal_deleted = health_.is_journal_deleted;

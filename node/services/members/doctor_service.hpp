@@ -15,6 +15,7 @@
 #include "node/calls/diagnosis.hpp"
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/service.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/services/members/findings.hpp"
 
 #include <cstdint>
@@ -56,7 +57,8 @@ public:
           quorum_(cores.quorum),
           calls_(cores.calls),
           level_(cores.level),
-          health_(cores.health) {}
+          health_(cores.health),
+          hooks_(cores.hooks) {}
 
     void diagnose(CallId call, const ProtocolRefusals& refusals, std::vector<Finding> ahead,
                   const Turn& turn);
@@ -86,6 +88,7 @@ private:
     ServiceCalls& calls_;
     const MeshLevel& level_;
     const DriverHealth& health_;
+    const WriteHooks& hooks_;
     std::optional<ApiCertificateAsk> certificate_;
     ClusterOptionsAsk cluster_;
     std::map<std::uint64_t, Round> rounds_;

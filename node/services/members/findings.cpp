@@ -258,15 +258,43 @@ Findings check_disks(const Examination& exam) {
     for (const ProbedPeer& peer : exam.peers) {
         if (peer.vitals) check_disk_of(peer.id, peer_label(peer), *peer.vitals, found);
     }
-    if (exam.register_bytes > limits::register_bytes / 5 * 4) {
-        found.push_back(finding_about(
-            exam.status.id, Severity::warning, "registers_large",
-            "strict keys, registers and leases take " + mebibytes_text(exam.register_bytes) +
-                " of " + mebibytes_text(limits::register_bytes),
-            "delete those that you do not need; at the limit the voters refuse new ones"));
-    }
     return or_passed(std::move(found),
                      "at least 1 GiB is free and writes keep up, on " + respondents_text(exam));
+}
+
+std::string use_text(const PoolUse& pool) {
+    std::string text =
+        pool.name + ": " + pool.amount_text(pool.used) + " of " + pool.amount_text(pool.size);
+    for (const auto& [user, amount] : pool.largest) {
+        text += &user == &pool.largest.front().first ? "; largest: " : ", ";
+        text += quoted_or(user, "(a long name)") + " " + pool.amount_text(amount);
+    }
+    return pool.evicted == 0 ? text : text + "; " + std::to_string(pool.evicted) + " evicted early";
+}
+
+Findings check_storage(const Examination& exam) {
+    constexpr std::size_t losses_shown = 5;
+    Findings found;
+    const auto add = [&](Severity severity, std::string name, std::string message,
+                         std::string advice) {
+        found.push_back(finding_about(exam.status.id, severity, std::move(name), std::move(message),
+                                      std::move(advice)));
+    };
+    for (const PoolUse& pool : exam.pools) {
+        if (pool.is_refusing) {
+            add(Severity::problem, pool.name + "_full", use_text(pool) + "; new data is refused",
+                pool.advice);
+        } else if (!pool.evicts && pool.used > pool.size / 5 * 4) {
+            add(Severity::warning, pool.name + "_large", use_text(pool), pool.advice);
+        } else {
+            add(Severity::ok, "ok", use_text(pool), {});
+        }
+        for (std::size_t place = 0; place < std::min(pool.losses.size(), losses_shown); ++place) {
+            add(Severity::warning, pool.name + "_lost",
+                "this node has deleted " + printable(pool.losses[place]), pool.advice);
+        }
+    }
+    return found;
 }
 
 Findings check_versions(const Examination& exam) {
@@ -360,6 +388,7 @@ Diagnosis diagnosis_of(const Examination& examination) {
     add("quorum", check_quorum(examination));
     add("clocks", check_clocks(examination));
     add("disk", check_disks(examination));
+    add("storage", check_storage(examination));
     add("versions", check_versions(examination));
     if (examination.certificate) {
         add("certificate", check_certificate(examination, *examination.certificate));

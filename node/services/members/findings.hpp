@@ -11,6 +11,7 @@
 #include "base/moment.hpp"
 #include "node/calls/api_certificate.hpp"
 #include "node/calls/cluster_options.hpp"
+#include "node/kit/pools.hpp"
 #include <starling/diagnosis.hpp>
 #include <starling/member.hpp>
 #include <starling/status.hpp>
@@ -47,7 +48,7 @@ struct ProbedPeer {
 struct Examination {
     Status status;
     Vitals own;
-    std::uint64_t register_bytes = 0;
+    std::vector<PoolUse> pools;
     std::vector<ProbedPeer> peers;
     std::size_t unprobed = 0;     // further members
     std::uint8_t next_level = 0;  // of a finish that has begun

@@ -88,10 +88,12 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
     const Policy& rules = policy(turn);
     // Scan until the page is full or the keys end. Older clients continue from the last entry, so
     // only the final page may be empty.
+    // Reading a view copies its value, so a step reads about as many as the page has room for.
+    std::size_t step = 2;
     for (std::string after = ask.after; !page.more;) {
-        auto views = ask.reverse ? store_.list_back(ask.prefix, after, max + 1, turn.out, now_ms)
-                                 : store_.list(ask.prefix, after, max + 1, turn.out, now_ms);
-        const bool is_last = views.size() <= max;
+        auto views = ask.reverse ? store_.list_back(ask.prefix, after, step, turn.out, now_ms)
+                                 : store_.list(ask.prefix, after, step, turn.out, now_ms);
+        const bool is_last = views.size() < step;
         if (!is_last) after = listing_resumes_at(views.back().key, ask);
         for (crdt::View& view : shown_views(std::move(views), rules)) {
             if (!hidden_range(view.key, ask.prefix).empty()) continue;
@@ -105,6 +107,10 @@ void StateService::on(CallId call, const ListAsk& ask, const Turn& turn) {
             page.last = view.key;
         }
         if (is_last) break;
+        const std::size_t listed = page.entries.size();
+        const std::size_t fit =
+            bytes == 0 ? max : std::min(max, listed * limits::page_bytes / bytes);
+        step = std::min(8 * step, fit - std::min(fit, listed) + 1);
     }
     turn.out.answer(call, Ok{std::move(page)});
 }

@@ -1,5 +1,6 @@
 // State service: the rules of the mesh, as writes meet them.
 #include "base/mutant.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/services/state/state_service.hpp"
@@ -30,7 +31,7 @@ std::optional<Error> fault_in_event(const WriteHooks& hooks, const WriteStep& st
         if (!step.key.starts_with(hook.prefix)) continue;
         if (const auto fine = hook.check(step.key, step.value, agent); !fine) return fine.error();
     }
-    return std::nullopt;
+    return hooks.no_room_for_event(step.key);
 }
 
 // An option of a write that this step would ignore.
@@ -154,6 +155,7 @@ std::optional<Error> StateService::fault_in_policy(WriteAsk& ask, const Turn& tu
     if (auto fault = foreign_policy(ask)) return fault;
     const auto next = Policy::parse(step.value);
     if (!next) return next.error();
+    if (auto fault = mesh_level_.refusal(next->level(), gossip_)) return fault;
     const auto views = read(step.key, turn);
     const Value stored = views.empty() ? Value() : entry(views.front(), turn).value();
     if (auto fault = added_rule_without_effect(step.value, stored)) return fault;

@@ -301,7 +301,7 @@ void StateService::on(CallId call, const LatestAsk& ask, const Turn& turn) {
 }
 
 void StateService::on(CallId call, const WatchAsk& ask, const Turn& /*turn*/) {
-    watchers_[call] = {ask.prefix, {}, ask.changes_only, false};
+    watchers_.add(call, ask.prefix, ask.changes_only);
 }
 
 void StateService::on(CallId call, const ContestsAsk& ask, const Turn& turn) {
@@ -339,7 +339,7 @@ std::optional<Duration> StateService::as_of(BootTime now) const {
 
 void StateService::on_call_ended(CallId call) {
     strict_.on_call_ended(call);
-    watchers_.erase(call);
+    watchers_.remove(call);
     if (const auto seeing = notifying_.extract(call)) calls_.end(seeing.mapped());
     end_waits([&](std::uint64_t /*counter*/, const Waiting& wait) { return wait.call == call; });
 }
@@ -374,10 +374,8 @@ void StateService::on_tick(const Turn& turn) {
 
 std::optional<BootTime> StateService::next_deadline() const {
     std::optional<BootTime> next = earlier(strict_.next_deadline(), reclaimer_.next_deadline());
-    for (const auto& [call, watcher] : watchers_) {
-        const bool waits = watcher.at_end && !store_.has_caught_up();
-        const bool has_more = !watcher.caught_up && !waits;
-        if (has_more) next = BootTime{};  // at once
+    for (const CallId call : watchers_.behind()) {
+        if (!watchers_.at(call).at_end || store_.has_caught_up()) next = BootTime{};  // at once
     }
     for (const auto& [counter, wait] : waiting_) next = earlier(next, wait.deadline);
     return next;
@@ -415,11 +413,12 @@ void StateService::measure(Metrics& metrics) const {
 
 void StateService::tell_change(const crdt::Change& change, const std::optional<crdt::View>& view,
                                const Turn& turn) {
-    if (watchers_.empty() || !is_shown(policy(turn), change) || has_only_acts(change)) return;
+    const std::vector<CallId> calls = watchers_.of_key(change.key);
+    if (calls.empty() || !is_shown(policy(turn), change) || has_only_acts(change)) return;
     std::optional<StateChange> record;
-    for (const auto& [call, watcher] : watchers_) {
-        const bool passed = watcher.caught_up || change.key <= watcher.passed;  // I1
-        if (!passed || !change.key.starts_with(watcher.prefix)) continue;
+    for (const CallId call : calls) {
+        const Watcher& watcher = watchers_.at(call);
+        if (watchers_.behind().contains(call) && change.key > watcher.passed) continue;  // I1
         if (is_hidden(change.key, watcher.prefix)) continue;
         if (STARLING_MUTANT(61, false, change.ends_batch && !change.after)) continue;
         if (!record) {
@@ -433,8 +432,8 @@ void StateService::tell_change(const crdt::Change& change, const std::optional<c
 
 void StateService::tell_current(const Turn& turn) {
     const Policy& rules = policy(turn);
-    for (auto& [call, watcher] : watchers_) {
-        if (watcher.caught_up) continue;
+    for (const CallId call : std::set(watchers_.behind())) {
+        Watcher& watcher = watchers_.at(call);
         const auto views = settled(store_.list(watcher.prefix, watcher.passed, current_per_turn,
                                                turn.out, wall_ms(turn.now.wall)),
                                    rules);
@@ -449,7 +448,7 @@ void StateService::tell_current(const Turn& turn) {
         if (!views.empty()) watcher.passed = resume_after(views.back().key, watcher.prefix);
         watcher.at_end = views.size() < current_per_turn;
         if (!watcher.at_end || !store_.has_caught_up()) continue;
-        watcher.caught_up = true;
+        watchers_.set_caught_up(call);
         StateChange caught_up;
         caught_up.phase = Phase::caught_up;
         turn.out.stream(call, Ok{std::move(caught_up)});

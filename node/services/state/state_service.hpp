@@ -29,6 +29,7 @@
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
+#include "node/services/state/watchers.hpp"
 
 #include <cstdint>
 #include <map>
@@ -88,13 +89,6 @@ public:
     [[nodiscard]] const std::vector<std::uint64_t>& staleness_counts() const { return staleness_; }
 
 private:
-    struct Watcher {
-        std::string prefix;
-        std::string passed;  // every key up to here was told
-        bool caught_up = false;
-        bool at_end = false;  // of the values that are here: others may still come
-    };
-
     struct Waiting {
         CallId call;
         std::string version;
@@ -160,7 +154,7 @@ private:
     StateSteps steps_;
     StrictKeys strict_;
     Reclaimer reclaimer_;
-    std::map<CallId, Watcher> watchers_;
+    Watchers watchers_;
     std::multimap<std::uint64_t, Waiting>
         waiting_;                         // by counter of the write, which may be repeated
     std::map<CallId, CallId> notifying_;  // publishers that wait for groups, and their inner calls

@@ -93,9 +93,11 @@ void TaskService::on(CallId call, const TaskOfferAsk& ask, const Turn& turn) {
             return;
         case auction::OfferVerdict::overloaded:
             turn.out.answer(
-                call, task_failure(ErrorCode::overloaded, "overloaded",
-                                   "this node has 10,000 unfinished tasks, which is its limit",
-                                   "wait, or offer on another node"));
+                call,
+                task_failure(ErrorCode::overloaded, "overloaded",
+                             "this node has no room for another unfinished task of the skill " +
+                                 ask.task.skill,
+                             "wait, or offer on another node; starling doctor shows the queues"));
             return;
     }
 }

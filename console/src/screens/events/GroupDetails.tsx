@@ -101,6 +101,7 @@ export function GroupDetails({ group, samples }: { group: Api.Group; samples: Sa
           ["Consumers", count(group.members)],
           ["Repeated", count(group.repeated)],
           ["Dead letters", count(group.dead)],
+          ["Lost", group.lost > 0 && count(group.lost)],
           ["Dropped", group.dropped > 0 && count(group.dropped)],
         ]}
       />

@@ -1,0 +1,54 @@
+// The dead letters of a custodian, the oldest first, and which of them is evicted next.
+//
+// Invariants:
+//   I1  The skill with the most dead letters loses its oldest one, so a failed batch cannot evict
+//       those of other skills.
+//
+// Not thread safe.
+#pragma once
+
+#include "base/ids.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+
+namespace starling::auction {
+
+class DeadLetterOrder {
+public:
+    using Counts = std::map<std::string, std::size_t>;
+
+    void add(const TaskId& task, const std::string& skill);
+    void remove(const TaskId& task);
+    void remove_if(const std::function<bool(const TaskId&)>& is_gone);
+    void sort_by(const std::function<std::uint64_t(const TaskId&)>& ended_ms);
+
+    // I1. REQUIRES: size() > 0.
+    [[nodiscard]] TaskId evict();
+
+    [[nodiscard]] std::size_t size() const { return letters_.size(); }
+
+    [[nodiscard]] const TaskId& operator[](std::size_t place) const { return letters_[place].task; }
+
+    [[nodiscard]] const Counts& counts() const { return counts_; }
+
+    [[nodiscard]] std::uint64_t evicted() const { return evicted_; }
+
+private:
+    struct Letter {
+        TaskId task;
+        Counts::iterator skill;
+    };
+
+    void uncount(const Letter& letter);
+
+    std::deque<Letter> letters_;
+    Counts counts_;
+    std::uint64_t evicted_ = 0;
+};
+
+}  // namespace starling::auction

@@ -1,0 +1,30 @@
+// The `storage` section of the policy: the sizes of the pools, on which all nodes agree.
+//
+//   "storage": {"events": "8G", "registers": "1G", "dead_letters": 50000}
+//
+// A size is a limit, and nothing is allocated in advance. A value, thread safe to read.
+#pragma once
+
+#include "base/limits.hpp"
+#include <starling/value.hpp>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace starling::node {
+
+struct StorageRules {
+    std::uint64_t events = limits::events_bytes;
+    std::uint64_t registers = limits::register_bytes;
+    std::uint64_t dead_letters = limits::dead_letters_kept;  // tasks, not bytes
+
+    [[nodiscard]] static std::vector<std::string> fields();
+
+    // Returns what is wrong with the value.  REQUIRES: it is one of fields().
+    [[nodiscard]] std::optional<std::string> take(std::string_view field, const Value& value);
+};
+
+}  // namespace starling::node

@@ -1,0 +1,37 @@
+// Gives the cores the sizes in the `storage` section of the policy, and reports how full their
+// pools are. The event log's keeper does the same for its own pool.
+//
+// Invariants:
+//   I1  No dead letter is evicted before the node has caught up, and so knows the policy.
+//
+// Not thread safe.
+#pragma once
+
+#include "node/kit/pools.hpp"
+#include "node/kit/service.hpp"
+
+namespace starling::node {
+
+class StorageService : public Service {
+public:
+    explicit StorageService(const Cores& cores);
+    StorageService(const StorageService&) = delete;  // its hooks refer to it
+    StorageService& operator=(const StorageService&) = delete;
+
+    void on_tick(const Turn& turn);
+    void measure(Metrics& metrics) const;
+
+private:
+    [[nodiscard]] PoolUse registers() const;
+    [[nodiscard]] PoolUse coordination() const;
+    [[nodiscard]] PoolUse open_tasks() const;
+    [[nodiscard]] PoolUse dead_letters() const;
+
+    const crdt::Store& store_;
+    quorum::Quorum& quorum_;
+    auction::Auctions& auctions_;
+    const StandingRules& rules_;
+    const WriteHooks& hooks_;
+};
+
+}  // namespace starling::node

@@ -1,0 +1,265 @@
+// A full event log: who is evicted, who is told, and who gets the events from a peer.
+#include "base/rng.hpp"
+#include "node/calls/diagnosis.hpp"
+#include "tests/node/group_mesh.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace starling::node::event_losses_test {
+namespace {
+
+using namespace std::chrono_literals;
+using group_mesh::Program;
+
+constexpr std::uint64_t small = 256 * 1024;  // of the change log, so events have 64 KiB
+constexpr std::uint64_t large = 64 * small;
+constexpr int full = 16;  // events that fill the small log
+
+struct Shop : group_mesh::Mesh {
+    explicit Shop(const std::vector<std::uint64_t>& sizes_in, Levels release = release_levels())
+        : Mesh(sizes_in.size(), release), sizes(sizes_in) {
+        for (std::size_t index = 0; index < sizes.size(); ++index) restart(index);
+    }
+
+    void restart(std::size_t index) {
+        kill(index);
+        history_bytes = sizes[index];
+        start(index);
+        REQUIRE(is_ready_soon(index));
+    }
+
+    Result<Written> try_publish(const std::string& type, std::size_t index = 0) {
+        const int number = type == "order" ? orders++ : 0;
+        const Publication event{.type = type,
+                                .data = Value::Map{{"n", number}, {"text", std::string(4000, 'x')}},
+                                .subject = std::to_string(number % 5)};
+        return ask<Written>(index, WriteAsk{{WriteStep::publish(event)}});
+    }
+
+    void send(const std::string& type, int count, std::size_t index = 0) {
+        for (int i = 0; i < count; ++i) REQUIRE(try_publish(type, index));
+        run(20ms);
+    }
+
+    Program consumer(std::size_t index) {
+        return join(index, {.group = "billing", .type = "order"});
+    }
+
+    void create_group() {
+        end_call(0, consumer(0).call);
+        run(200ms);
+    }
+
+    void handle(Program& program) {
+        hear(program);
+        for (const GroupWork& work : std::exchange(program.works, {})) {
+            const CloudEvent& event = work.events.front();
+            const bool is_order = event.type == "order";
+            const std::int64_t number = *event.data[is_order ? "n" : "count"].as<std::int64_t>();
+            if (!is_order) gaps[event.id] = number;
+            if (is_order && got.insert(number).second) {
+                CHECK(number > last_of.try_emplace(event.subject + event.node, -1).first->second);
+                last_of[event.subject + event.node] = number;
+            }
+            call(program.node, GroupReportAsk{{.id = work.id}});
+        }
+    }
+
+    // Until every order is handled or counted, and a little longer.
+    void consume(std::size_t index) {
+        Program program = consumer(index);
+        CHECK(run_until([&] {
+            handle(program);
+            return std::ssize(got) + counted() >= orders;
+        }));
+        run_until([&] { return handle(program), false; }, 600ms);
+        end_call(index, program.call);
+        run(200ms);
+    }
+
+    [[nodiscard]] std::int64_t counted() const {
+        std::int64_t sum = 0;
+        for (const auto& [id, count] : gaps) sum += count;
+        return sum;
+    }
+
+    EventPage page_after(const std::string& offset, const std::string& type) {
+        return ask<EventPage>(0, EventsAsk{{.type = type, .after = offset}}).value();
+    }
+
+    std::vector<std::string> troubles() {
+        std::vector<std::string> names;
+        const Diagnosis diagnosis = ask<Diagnosis>(0, DiagnoseAsk{}).value();
+        for (const Finding& each : diagnosis.findings) {
+            if (each.check == "storage" && each.severity != Severity::ok)
+                names.push_back(each.name);
+        }
+        return names;
+    }
+
+    std::vector<std::uint64_t> sizes;
+    int orders = 0;
+    std::set<std::int64_t> got;
+    std::map<std::string, std::int64_t> gaps;     // by id
+    std::map<std::string, std::int64_t> last_of;  // by subject and publisher
+};
+
+using Names = std::vector<std::string>;
+
+TEST_CASE("a flood of one event type does not evict another", "[node][losses]") {
+    Shop shop({small});
+    shop.create_group();
+    shop.send("order", 3);
+    shop.send("log", 4 * full);
+    shop.restart(0);
+    shop.send("log", 4 * full);
+    CHECK_FALSE(shop.page_after("0", "order").gap);
+    CHECK(shop.page_after("0", "log").gap);
+    shop.consume(0);
+    CHECK(shop.got.size() == 3);
+    CHECK(shop.gaps.empty());
+}
+
+TEST_CASE("gap events count every deleted event once, after restarts and floods",
+          "[node][losses]") {
+    Shop shop({small});
+    shop.create_group();
+    shop.send("order", 4 * full);
+    shop.restart(0);
+    shop.send("order", 2 * full);
+    shop.send("log", 4 * full);
+    const std::uint64_t lost = shop.info(0, "billing").lost;
+    CHECK(shop.troubles() == Names{"events_lost"});
+    shop.consume(0);
+    CHECK(shop.counted() > 0);
+    CHECK(std::ssize(shop.got) + shop.counted() == shop.orders);
+    CHECK(static_cast<std::uint64_t>(shop.counted()) == lost);
+    CHECK(shop.info(0, "billing").lost == lost);
+    CHECK(shop.troubles().empty());
+}
+
+TEST_CASE("nodes that deleted the same events report them once", "[node][losses]") {
+    Shop shop({small, small, small});
+    shop.create_group();
+    for (const std::size_t node : {0U, 1U, 2U}) shop.send("order", 2 * full, node);
+    for (const std::size_t node : {1U, 2U}) shop.consume(node);
+    CHECK(shop.counted() > 0);
+    CHECK(std::ssize(shop.got) + shop.counted() == shop.orders);
+}
+
+TEST_CASE("a consumer on a small node gets the events from a larger one", "[node][losses]") {
+    Shop shop({large, small, small});
+    shop.create_group();
+    shop.send("order", 6 * full);
+    shop.consume(1);
+    CHECK(std::ssize(shop.got) == shop.orders);
+    CHECK(shop.gaps.empty());
+    CHECK(shop.info(2, "billing").lost == 0);
+}
+
+TEST_CASE("a consumer is told of the rest when the larger node dies", "[node][losses]") {
+    Shop shop({large, small, small});
+    shop.create_group();
+    shop.send("order", 6 * full);
+    Program program = shop.consumer(1);
+    REQUIRE(shop.run_until([&] { return shop.handle(program), shop.got.size() >= full; }));
+    shop.kill(0);
+    CHECK(shop.run_until([&] {
+        shop.handle(program);
+        return std::ssize(shop.got) + shop.counted() >= shop.orders;
+    }));
+    CHECK(shop.counted() > 0);
+}
+
+TEST_CASE("a node that was away reports what its peers deleted meanwhile", "[node][losses]") {
+    Shop shop({small, small, small});
+    shop.create_group();
+    shop.kill(2);
+    shop.send("order", 10 * full);
+    shop.start(2);
+    REQUIRE(shop.is_ready_soon(2));
+    shop.run(3s);
+    REQUIRE(shop.traced(Event::events_missed) > 0);
+    shop.lost = {Kind::group_log_given};  // as if they had been replaced
+    shop.consume(2);
+    CHECK(std::ssize(shop.got) + shop.counted() == shop.orders);
+}
+
+TEST_CASE("a group without a consumer for a week is told of expired events", "[node][losses]") {
+    Shop shop({large});
+    if (GENERATE(false, true))
+        shop.apply({{"events", Value::Map{{"order", Value::Map{{"keep", "1h"}}},
+                                          {"log", Value::Map{{"keep", "300d"}}}}}});
+    shop.create_group();
+    shop.send("order", 3);
+    for (int day = 0; day < 10; ++day) {
+        shop.skip(24h);
+        shop.send("log", 1);
+    }
+    shop.consume(0);
+    CHECK(shop.got.empty());
+    CHECK(shop.counted() == 3);
+}
+
+TEST_CASE("every event is handled or counted, wherever the consumer moves",
+          "[node][losses][bulk]") {
+    Rng rng(GENERATE(range<std::uint64_t>(1, 9)), 0);
+    Shop shop({small << rng.below(4), small << rng.below(3), small});
+    shop.create_group();
+    for (int round = 0; round < 5; ++round) {
+        Program program = shop.consumer(rng.below(3));
+        const bool works = rng.chance(1, 2);
+        for (std::uint64_t left = rng.below(5 * full); left > 0; --left) {
+            REQUIRE(shop.try_publish(rng.chance(1, 4) ? "log" : "order", rng.below(3)));
+            if (works && rng.chance(1, 3)) shop.handle(program);
+        }
+        shop.end_call(program.node, program.call);
+        if (rng.chance(1, 3)) shop.restart(rng.below(3));
+        shop.run(100ms);
+    }
+    shop.consume(rng.below(3));
+    CHECK(std::ssize(shop.got) + shop.counted() >= shop.orders);
+}
+
+TEST_CASE("a type that refuses when full keeps its events, and other types go on",
+          "[node][losses]") {
+    Shop shop({limits::log_bytes});
+    const Value::Map rules{{"order", Value::Map{{"when_full", "refuse"}}}};
+    shop.apply({{"storage", Value::Map{{"events", "256K"}}}, {"events", rules}});
+    shop.create_group();
+    Result<Written> written;
+    while (written && shop.orders < 10 * full) written = shop.try_publish("order");
+    REQUIRE_FALSE(written);
+    CHECK(written.error().name == "events_full");
+    CHECK(--shop.orders > 3 * full);
+    CHECK(shop.troubles() == Names{"events_full"});
+    shop.send("log", 12 * full);
+    shop.consume(0);
+    CHECK(std::ssize(shop.got) == shop.orders);
+    shop.apply({{"storage", Value::Map{{"events", "2M"}}}, {"events", rules}});
+    shop.send("order", 1);
+}
+
+TEST_CASE("at level 13 a deleted gap event is counted by the next one", "[node][losses]") {
+    Shop shop({small}, {.min = first_level, .max = first_level});
+    const Value policy = Value::Map{{"storage", Value::Map{{"events", "1G"}}}};
+    const auto applied =
+        shop.ask<Written>(0, WriteAsk{{WriteStep::set("starling/policy", policy)}});
+    REQUIRE_FALSE(applied);
+    CHECK(applied.error().name == "upgrade_needed");
+    shop.create_group();
+    for (int wave = 0; wave < 3; ++wave) {
+        shop.send("order", 4 * full);
+        shop.skip(31s);
+    }
+    CHECK(shop.info(0, "billing").lost == 0);
+    shop.consume(0);
+}
+
+}  // namespace
+}  // namespace starling::node::event_losses_test

@@ -1,0 +1,120 @@
+// Full pools and a full disk: whoever filled them pays, and the work that empties them goes on.
+#include "node/calls/agreement.hpp"
+#include "node/calls/diagnosis.hpp"
+#include "node/calls/work.hpp"
+#include "quorum/names.hpp"
+#include "quorum/room.hpp"
+#include "tests/node/group_mesh.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <string>
+
+namespace starling::node::pools_test {
+namespace {
+
+using namespace std::chrono_literals;
+using group_mesh::Mesh;
+
+std::string storage_troubles(Mesh& mesh) {
+    std::string text;
+    const Diagnosis diagnosis = mesh.ask<Diagnosis>(0, DiagnoseAsk{}).value();
+    for (const Finding& each : diagnosis.findings) {
+        if (each.check == "storage" && each.severity != Severity::ok)
+            text += each.name + ": " + each.message + "\n";
+    }
+    return text;
+}
+
+TEST_CASE("full registers stop no lease, group or policy, and a larger size helps",
+          "[node][pools]") {
+    Mesh mesh(3);
+    mesh.apply({{"storage", Value::Map{{"registers", "64K"}}}});
+    mesh.run(100ms);
+    const auto store = [&](int number) {
+        return mesh.ask<RegisterState>(
+            0, RegisterCasAsk{"thread/" + std::to_string(number), Value(std::string(20'000, 'x'))});
+    };
+    for (int number = 0; number < 4; ++number) REQUIRE(store(number));
+    const auto refused = store(4);
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error().name == "register_table_full");
+    CHECK_THAT(storage_troubles(mesh),
+               Catch::StartsWith("registers_full") && Catch::Contains("thread/"));
+
+    CHECK(mesh.ask<LeaseAnswer>(1, LeaseAcquireAsk{"order-1", "ann", 5s, 5s}));
+    auto program = mesh.join(1);
+    mesh.publish(2, "a", 1);
+    mesh.work_on({&program});
+    CHECK(mesh.outputs(0) == std::vector<std::string>{"a1"});
+
+    mesh.apply({{"storage", Value::Map{{"registers", "1M"}}}});
+    mesh.run(100ms);
+    CHECK(store(4));
+}
+
+TEST_CASE("questions that fill the pool of coordination leave room for leases", "[node][pools]") {
+    quorum::Room room(1000);
+    room.count(quorum::plain_name("starling/question/1"), 0, 1000);
+    CHECK(room.is_full_for(quorum::plain_name("starling/vote/1")));
+    CHECK(room.is_full_for(quorum::decision_name("1")));
+    CHECK_FALSE(room.is_full_for(quorum::plain_name("thread/1")));
+    CHECK_FALSE(room.is_full_for(quorum::plain_name("starling/group/team")));
+    CHECK_FALSE(room.is_full_for(quorum::lease_name("1")));
+    room.count(quorum::lease_name("1"), 0, 250);
+    CHECK(room.is_full_for(quorum::lease_name("2")));
+}
+
+TEST_CASE("a failed batch evicts only its own dead letters", "[node][pools]") {
+    Mesh mesh(1);
+    mesh.apply({{"storage", Value::Map{{"dead_letters", 5}}}});
+    const auto fail = [&](const std::string& skill, const std::string& key) {
+        REQUIRE(
+            mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = skill, .key = key, .deadline = 20ms}}));
+        mesh.run(100ms);
+    };
+    fail("refund", "refund-1");
+    for (int number = 0; number < 10; ++number) fail("batch", std::to_string(number));
+    mesh.kill(0);
+    mesh.start(0);
+    REQUIRE(mesh.is_ready_soon(0));
+    fail("batch", "last");
+    CHECK_THAT(storage_troubles(mesh),
+               Catch::Contains("batch 4, refund 1") && Catch::Contains("dead_letters_lost"));
+}
+
+TEST_CASE("a node with a low disk accepts deletions, down to a floor", "[node][pools]") {
+    Mesh mesh(1);
+    const auto write = [&](WriteStep step) {
+        return mesh.ask<Written>(0, WriteAsk{{std::move(step)}});
+    };
+    REQUIRE(write(WriteStep::set("a", 1)));
+    REQUIRE(write(WriteStep::set("b", 1)));
+    REQUIRE(mesh.ask<RegisterState>(0, RegisterCasAsk{"r", Value(1)}));
+    mesh.set_health(0, {.free_bytes = limits::disk_floor_bytes});
+    CHECK_FALSE(write(WriteStep::set("c", 1)));
+    CHECK_FALSE(mesh.ask<Written>(0, WriteAsk{{WriteStep::del("a"), WriteStep::set("c", 1)}}));
+    CHECK(write(WriteStep::del("a")));
+    CHECK(mesh.ask<RegisterState>(0, RegisterCasAsk{"r", std::nullopt}));
+    mesh.set_health(0, {.free_bytes = limits::disk_floor_bytes - 1});
+    CHECK_FALSE(write(WriteStep::del("b")));
+}
+
+TEST_CASE("a policy with a wrong size is refused by name", "[node][pools]") {
+    Mesh mesh(1);
+    const auto [field, value] = GENERATE(table<std::string, Value>({{"events", "1K"},
+                                                                    {"events", "2 GB"},
+                                                                    {"events", 4096},
+                                                                    {"registers", "2T"},
+                                                                    {"dead_letters", 0},
+                                                                    {"dead_letters", "1M"},
+                                                                    {"event", "1G"}}));
+    const Value policy = Value::Map{{"storage", Value::Map{{field, value}}}};
+    const auto applied =
+        mesh.ask<Written>(0, WriteAsk{{WriteStep::set("starling/policy", policy)}});
+    REQUIRE_FALSE(applied);
+    CHECK_THAT(applied.error().message, Catch::StartsWith("storage." + field + ": "));
+}
+
+}  // namespace
+}  // namespace starling::node::pools_test
