@@ -2,6 +2,7 @@
 
 Runs in a mount namespace of its own, on a tmpfs of a few MiB.
 """
+import json
 import os
 import sys
 import time
@@ -9,7 +10,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../support"))
 import sandbox
-from mesh import Mesh, await_true, must, say, starling
+from mesh import Mesh, ask, await_true, must, say, starling
 from rounds import wait_member
 
 SIZE = 4 * 1024 * 1024
@@ -105,29 +106,31 @@ class LowDisk(unittest.TestCase):
                 self.assertIn("64 MiB free", error)
 
     def test_writes_resume_once_keys_are_deleted_or_have_expired(self):
-        for expiry in ([], ["--ttl", "8s"]):
+        for expiry in ({}, {"ttl_ms": 15_000}):
             with self.subTest(expiry=expiry), Mesh(1, started=False) as mesh:
                 node = mesh.nodes[0]
-                with sandbox.small_disk(os.path.join(mesh.root, "disk"), 200 << 20) as disk:
+                with sandbox.small_disk(os.path.join(mesh.root, "disk"), 120 << 20) as disk:
                     sandbox.do("cp", "-a", node.directory, os.path.join(disk, node.name))
                     node.directory = os.path.join(disk, node.name)
                     node.start().wait_ready()
-                    self.fill_and_free(node, disk, expiry)
+                    self.fill_and_free(node, expiry)
                     node.kill()
 
-    def fill_and_free(self, node, disk, expiry):
-        at = ["--node", f"unix:{node.socket}"]
-        for number in range(200):
-            must("set", f"page/{number}", "x" * 60_000, *expiry, *at)
-        room = os.statvfs(disk)
-        with open(os.path.join(disk, "ballast"), "wb") as ballast:
-            os.posix_fallocate(ballast.fileno(), 0, room.f_bavail * room.f_frsize - (60 << 20))
+    def fill_and_free(self, node, expiry):
+        def store(key):
+            body = json.dumps({"value": "x" * 60_000, **expiry})
+            return ask(node.socket, f"/v1/state/{key}", "PUT", body)[0] == 200
+
+        stored = 0
+        while stored < 3000 and store(f"page-{stored}"):
+            stored += 1
+            time.sleep(0.004)    # the node measures its disk only once a second
+        say(check="low_disk", stored=stored, expiry=expiry)
         if not expiry:
-            await_true(lambda: starling("set", "colour", "blue", *at)[0] != 0, "a refused write")
-            for number in range(200):
-                must("del", f"page/{number}", *at)
-        await_true(lambda: node.status()["free_bytes"] > 64 << 20, "the freed space")
-        must("set", "colour", "red", *at)
+            self.assertLess(stored, 3000)
+            for number in range(stored):
+                self.assertEqual(ask(node.socket, f"/v1/state/page-{number}", "DELETE")[0], 200)
+        await_true(lambda: store("after"), "an accepted write")
 
 
 class UnknownDisk(unittest.TestCase):
