@@ -207,8 +207,9 @@ void OwnedWaits::resume(const RunSteps& run, const NamedStep& step, const Starte
         if (probed || probed.error().name != "lock_interrupted") return;
         const std::string why =
             probed.error().message + "; requeue it with --from-step " + shell_word(name);
+        // A failure that names no escaped call would strike the failures that the handler caught.
         calls_.ask(
-            TaskFailAsk{.award = award, .reason = why, .retry = false, .where = {.step = name}});
+            TaskFailAsk{.award = award, .reason = why, .retry = false, .where = {{name}, name}});
     };
     locks_.resume(wait.subject, lock_request(wait, run_of(run)),
                   detail::unpacked(call->result->details), as_probed(wait, on_resumed), turn);
