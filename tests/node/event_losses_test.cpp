@@ -61,12 +61,12 @@ struct Shop : group_mesh::Mesh {
             const CloudEvent& event = work.events.front();
             const bool is_order = event.type == "order";
             const std::int64_t number = *event.data[is_order ? "n" : "count"].as<std::int64_t>();
-            if (!is_order) gaps[event.id] = number;
-            if (is_order && got.insert(number).second) {
-                CHECK(number > last_of.try_emplace(event.subject + event.node, -1).first->second);
-                last_of[event.subject + event.node] = number;
-            }
             call(program.node, GroupReportAsk{{.id = work.id}});
+            if (!is_order) gaps[event.id] = number;
+            if (!is_order || !got.insert(number).second) continue;
+            std::int64_t& last = last_of.try_emplace(event.subject + event.node, -1).first->second;
+            const std::int64_t before = std::exchange(last, number);
+            CHECK(number > before);
         }
     }
 
