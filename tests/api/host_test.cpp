@@ -1,18 +1,22 @@
 // What a node does to the program that runs it, and what it leaves alone.
 #include "tests/server/test_place.hpp"
+#include "tests/support/effort.hpp"
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 #include <starling/text_file.hpp>
 
 #include <catch2/catch.hpp>
+#include <dlfcn.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <ucontext.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <condition_variable>
 #include <csignal>
+#include <cstring>
 #include <filesystem>
 #include <memory>
 #include <mutex>
@@ -328,6 +332,34 @@ int use_in_child(Node& node, Pending<Status>& asked, std::optional<Watch>& watch
     return 0;
 }
 
+constexpr int hung = 100;
+constexpr int hung_in_sanitizer = 101;
+
+// The address sanitizer of GCC 12 does not release the locks of its allocator at a fork, so a child
+// can hang in any `new`. The interrupted instruction shows whose lock the child waits for.
+void report_hang(int /*signal*/, siginfo_t* /*info*/, void* context) {
+    const mcontext_t& registers = static_cast<ucontext_t*>(context)->uc_mcontext;
+#ifdef __aarch64__
+    const auto address = registers.pc;
+#else
+    const auto address = registers.gregs[REG_RIP];
+#endif
+    Dl_info library{};
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel gives the address as a number.
+    const bool is_known = ::dladdr(reinterpret_cast<void*>(address), &library) != 0;
+    const bool in_sanitizer = is_known && std::strstr(library.dli_fname, "libasan") != nullptr;
+    ::_exit(is_sanitized && in_sanitizer ? hung_in_sanitizer : hung);
+}
+
+void exit_after_ten_seconds() {
+    struct sigaction action {};
+
+    action.sa_sigaction = report_hang;
+    action.sa_flags = SA_SIGINFO;
+    ::sigaction(SIGALRM, &action, nullptr);
+    ::alarm(10);
+}
+
 TEST_CASE("a child of fork does not hang on its copy of the node", "[api][host]") {
     const cli::TestPlace place;
     std::optional<Node> node = must(Node::open(options_at(place / "ann")));
@@ -341,24 +373,28 @@ TEST_CASE("a child of fork does not hang on its copy of the node", "[api][host]"
         while (!ends) node->poll(1ms);
     });
     int failed = 0;
-    for (int round = 0; round < 30 && failed == 0; ++round) {
+    int passed = 0;
+    for (int round = 0; round < 35 && passed < 30 && failed == 0; ++round) {
         auto asked = node->status();
         std::optional<Watch> watch = must(node->watch_members());
         const pid_t child = ::fork();
         if (child == 0) {
-            ::alarm(10);
+            exit_after_ten_seconds();
             const int result = use_in_child(*node, asked, watch);
             node.reset();
             ::_exit(result);
         }
         int status = 0;
         REQUIRE(::waitpid(child, &status, 0) == child);
+        if (WIFEXITED(status) && WEXITSTATUS(status) == hung_in_sanitizer) continue;
         failed = status;
+        ++passed;
     }
     ends = true;
     busy.join();
     polling.join();
     CHECK(failed == 0);
+    CHECK(passed == 30);
     CHECK(node->status().wait());
 }
 
