@@ -5,6 +5,7 @@ target_sources(starling_auction PRIVATE
   announcer_ends.cpp
   announcer_gates.cpp
   announcer_ledger.cpp
+  announcer_lines.cpp
   announcer_moves.cpp
   announcer_quotes.cpp
   announcer_rounds.cpp
@@ -17,6 +18,7 @@ target_sources(starling_auction PRIVATE
   auctions_news.cpp
   auctions_seats.cpp
   auctions_steps.cpp
+  backlog.cpp
   bid_archive.cpp
   bid_values.cpp
   bids.cpp
@@ -28,6 +30,7 @@ target_sources(starling_auction PRIVATE
   custodian_upkeep.cpp
   custodian_waits.cpp
   dead_letter_order.cpp
+  demand.cpp
   digest_messages.cpp
   digests.cpp
   dormant_tasks.cpp
@@ -48,6 +51,7 @@ target_sources(starling_auction PRIVATE
   participant_workers.cpp
   pickups.cpp
   piece_list.cpp
+  queue_watch.cpp
   quote_messages.cpp
   quote_round.cpp
   quoter.cpp
@@ -60,8 +64,10 @@ target_sources(starling_auction PRIVATE
   step_log.cpp
   tally.cpp
   task.cpp
+  task_rows.cpp
   timing.cpp
   tombstones.cpp
   track_record.cpp
   turned_away.cpp
-  view.cpp)
+  view.cpp
+  waiting_lines.cpp)

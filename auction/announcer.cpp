@@ -10,13 +10,6 @@
 namespace starling::auction {
 namespace {
 
-// Ten seconds of waiting count as one step of priority.
-constexpr Duration priority_step = std::chrono::seconds{10};
-
-std::int64_t order_of(const TaskSpec& spec, BootTime now) {
-    return (now.time_since_epoch() - priority_step * spec.priority).count();
-}
-
 bool has_callers_to_expire(const Work& work) {
     return talks_to_ledger(work.stage) && (!work.offers.empty() || !work.cancels.empty());
 }
@@ -116,12 +109,14 @@ Offered Announcer::offer(const TaskSpec& spec, CallId call, Moment now, Effects&
         acknowledged_.push_back({call, task, AckVerdict::dead_letter});
         return {OfferVerdict::taken, SpecFault::none, task};
     }
-    if (!open_.has_room_for(spec)) return {OfferVerdict::overloaded, {}, {}};
+    if (!has_room_for(spec) && !stored().contains(task)) return {OfferVerdict::overloaded, {}, {}};
     ++offered_;
     const HomeTag home{1, self, boot, terms_ + 1, life_after(task)};
     Record record{task, spec, self, wall_ms(now.wall), home, {}, {}, home.life};
-    if (spec.key.empty()) record.custodians = shared_.members.custodians(task, limits::custodians);
+    if (spec.key.empty()) record.custodians = custodians_for(task);
     Work& work = begin(record, now);
+    // Offers of one turn keep their order.
+    work.rank.offered = last_offered_ = std::max(now.boot_time, last_offered_ + Duration{1});
     work.epoch = record.first_epoch();
     work.life_max = life_max;
     work.offers.push_back(call);
@@ -138,7 +133,18 @@ Work& Announcer::begin(const Record& record, Moment now) {
     if (is_new) work.ticket = open_.add(record.spec.skill);
     take_record(work, record, now.boot_time);
     work.term = ++terms_;
-    work.order = order_of(record.spec, now.boot_time);
+    const std::uint64_t now_ms = wall_ms(now.wall);
+    const auto age_ms = std::min(now_ms - std::min(now_ms, record.offered_ms),
+                                 static_cast<std::uint64_t>(count_ms(limits::task_duration_max)));
+    work.rank = {Rank::place_of(record.spec.priority), 0,
+                 now.boot_time - std::chrono::milliseconds{age_ms}};
+    return work;
+}
+
+// Begins a task under a later epoch than the backlog may have it.
+Work& Announcer::claim(const Record& record, Moment now) {
+    Work& work = begin(record, now);
+    for (const CallId call : backlog_.drop(record.id)) work.waits.push_back(call);
     return work;
 }
 
@@ -155,7 +161,7 @@ void Announcer::join_calls(Work& work, CallId call, BootTime now) {
 
 bool Announcer::wait(const TaskId& task, CallId call) {
     Work* work = find(task);
-    if (work == nullptr) return false;
+    if (work == nullptr) return backlog_.wait(task, call);
     work->waits.push_back(call);
     return true;
 }
@@ -174,6 +180,7 @@ bool Announcer::cancel(const TaskId& task, const Cancellation& asked, Moment now
 }
 
 void Announcer::forget(CallId call) {
+    backlog_.forget(call);
     for (auto& [task, work] : works_) {
         std::erase(work.offers, call);
         std::erase(work.waits, call);
@@ -182,6 +189,7 @@ void Announcer::forget(CallId call) {
 }
 
 void Announcer::forget(CallId call, const TaskId& task) {
+    backlog_.forget(call, task);
     Work* work = find(task);
     if (work == nullptr) return;
     std::erase(work->offers, call);
@@ -189,7 +197,7 @@ void Announcer::forget(CallId call, const TaskId& task) {
 }
 
 Work& Announcer::take_over(const Custody& custody, Moment now) {
-    Work& work = begin(custody.record, now);
+    Work& work = claim(custody.record, now);
     work.epoch = custody.highest;
     work.attempts = custody.attempts;
     work.deadline = custody.deadline;
@@ -201,7 +209,9 @@ Work& Announcer::take_over(const Custody& custody, Moment now) {
 
 void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
     if (find(custody.record.id) != nullptr) return;
-    if (!open_.has_room_for(custody.record.spec)) return;  // the custodian asks again later
+    const TaskSpec& spec = custody.record.spec;
+    // The custodian asks again later.
+    if (!open_.count(spec.skill).leaves_room(limits::auctions_open, spec)) return;
     Work& work = take_over(custody, now);
     ++shared_.counters.adopted;
     out.trace(Event::task_adopted, work.record.id.prefix(), work.epoch.round,
@@ -212,7 +222,7 @@ void Announcer::adopt(const Custody& custody, Moment now, Effects& out) {
 void Announcer::adopt_to_cancel(const Record& record, const Cancellation& asked, Moment now,
                                 Effects& out) {
     if (cancel(record.id, asked, now, out)) return;
-    Work& work = begin(record, now);
+    Work& work = claim(record, now);
     work.acknowledged = now.boot_time;
     work.cancels.push_back(asked.call);
     work.shelves = asked.shelves;
@@ -233,7 +243,11 @@ void Announcer::enter(Work& work, Stage stage, BootTime now) {
     leave_queue(work);
     if (work.stage == Stage::open) work.queued += now - work.since;
     const bool is_unsold = stage == Stage::open || stage == Stage::collecting;
+    const bool keeps_place = work.is_coming && talks_to_ledger(stage) && stage != Stage::storing;
+    if (!is_unsold && !keeps_place) leave_line(work);
+    if (stage == Stage::awarded) work.rank.place = Rank::place_of(work.record.spec.priority);
     if (!is_unsold) work.confirm_at.reset();
+    has_queue_news_ = true;
     if (is_unsold && !work.confirm_at) work.confirm_at = now + shared_.timing.duty;
     work.stage = stage;
     work.since = now;
@@ -392,6 +406,7 @@ void Announcer::on_member_alive(const NodeId& node, Boot boot, Moment now, Effec
 
 void Announcer::on_tick(Moment now, Effects& out) {
     while (const auto task = timers_.take_due(now.boot_time)) act(works_.at(*task), now, out);
+    tend_lines(now, out);
     if (look_at_ && now.boot_time >= *look_at_) look_everywhere_ = true;
     if (std::exchange(look_everywhere_, false)) {
         look_at_.reset();
@@ -404,21 +419,26 @@ void Announcer::on_tick(Moment now, Effects& out) {
     market_.on_tick(now, out);
     award_sales(now, out);
     market_.start_rounds(now, out);
+    send_demand(now.boot_time, out);
     if (notes_at_ && now.boot_time >= *notes_at_) flush_notes(out);
     forget_concluded(now.boot_time);
 }
 
 std::optional<BootTime> Announcer::next_deadline() const {
-    return earlier(earlier(timers_.next(), market_.next_deadline()), earlier(look_at_, notes_at_));
+    if (!surplus_.empty() || !promoted_.empty() || lines_.needs_refill()) return BootTime{};
+    auto next = earlier(timers_.next(), market_.next_deadline());
+    next = earlier(next, earlier(backlog_.next_deadline(), demand_.next_deadline()));
+    return earlier(next, earlier(look_at_, notes_at_));
 }
 
 std::size_t Announcer::waiting_count() const {
-    std::size_t count = market_.size();
+    std::size_t count = market_.size() + stored().rows().size();
     for (const auto& [skill, queue] : queues_) count += queue.size();
     return count;
 }
 
 std::optional<TaskView> Announcer::view(const TaskId& task, BootTime now) const {
+    if (stored().contains(task)) return stored_view(task, now);
     const auto found = works_.find(task);
     const auto ended = concluded_.find(task);
     // A repeated offer of a task that has just ended does not open it again.

@@ -11,7 +11,8 @@
 //   I5  A task without a key moves to other custodians once less than a majority of its own has
 //       been reachable for rehome_after (30 s).  A task with a key never moves: the mesh's voters
 //       keep it.
-//   I6  Waiting tasks start in order of arrival; ten seconds count as one step of priority.
+//   I6  Waiting tasks start in the order of rank.hpp. Those beyond the window of their line are
+//       in the backlog instead of this table.
 //   I7  Until its custodians have been told that a task has ended, this node shows how.
 //   I8  A result of which a majority of the custodians finds no pieces is given up, and the task
 //       done again, unless one of them shows the result under the next epoch.
@@ -24,8 +25,10 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/backlog.hpp"
 #include "auction/counters.hpp"
 #include "auction/custodian.hpp"
+#include "auction/demand.hpp"
 #include "auction/digests.hpp"
 #include "auction/market.hpp"
 #include "auction/members.hpp"
@@ -40,6 +43,7 @@
 #include "base/rng.hpp"
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -48,6 +52,9 @@
 #include <vector>
 
 namespace starling::auction {
+
+// Names the tenant of a task by a hash, or gives 0 if its skill has none.
+using TenantOf = std::function<std::uint64_t(const TaskSpec& spec)>;
 
 class Announcer {
 public:
@@ -71,6 +78,11 @@ public:
     // Whether this node, as a custodian, is asked but once at each stage: what it answers waits for
     // its disk, and so would every further answer.
     void ask_self_once(bool once) { asks_self_once_ = once; }
+
+    // The unfinished tasks that this node accepts offers for. A thousandth of them is the window.
+    void set_room(std::size_t tasks);
+
+    void set_tenants(TenantOf tenant_of) { tenant_of_ = std::move(tenant_of); }
 
     bool collect_bids(CallId call, const TaskSpec& spec, Moment now, Effects& out) {
         return market_.collect(call, spec, now, out);
@@ -104,6 +116,8 @@ public:
     Verdict on_refuse(const NodeId& from, const Refuse& message, Moment now, Effects& out);
     Verdict on_agree(const NodeId& from, const Agree& message, Moment now, Effects& out);
     Verdict on_failure(const NodeId& from, const Failure& message, Moment now, Effects& out);
+    // REQUIRES: Backlog::is_own(message.request).
+    void on_backlog_answer(const QueryAnswer& message, Moment now, Effects& out);
     Verdict on_quotes(const NodeId& from, const Quotes& message, Moment now, Effects& out);
     // Nothing when this node does not run the task: then its custodians may know.
     std::optional<Verdict> on_inform(const NodeId& from, const Inform& message, Moment now,
@@ -142,9 +156,7 @@ public:
     [[nodiscard]] std::vector<CancelAnswer> take_cancelled() { return take(cancelled_); }
 
     // Calls that wait for a task which another node runs now.
-    [[nodiscard]] std::vector<std::pair<CallId, TaskId>> take_handed_over() {
-        return take(handed_over_);
-    }
+    [[nodiscard]] std::vector<std::pair<CallId, TaskId>> take_handed_over();
 
     // Records that live with other custodians than this node's own record says.
     [[nodiscard]] std::vector<Record> take_moved() { return take(moved_); }
@@ -153,14 +165,17 @@ public:
 
     [[nodiscard]] BootTime last_deadline() const { return last_deadline_; }
 
-    [[nodiscard]] std::size_t open_count() const { return works_.size(); }
+    [[nodiscard]] std::size_t open_count() const { return works_.size() + stored().rows().size(); }
 
     [[nodiscard]] std::size_t woken_count() const { return works_.size() - open_.size(); }
 
     [[nodiscard]] const OpenTasks& open_tasks() const { return open_; }
 
+    [[nodiscard]] const TaskRows& stored() const { return backlog_.rows(); }
+
     [[nodiscard]] std::size_t waiting_count() const;
     [[nodiscard]] std::optional<TaskView> view(const TaskId& task, BootTime now) const;
+    // The tasks in memory, without those of stored().
     [[nodiscard]] std::vector<TaskView> views_after(const TaskId& after, ListFilter filter,
                                                     std::size_t limit) const;
 
@@ -178,6 +193,10 @@ private:
     // announcer.cpp
     [[nodiscard]] Work* find(const TaskId& task);
     Work& begin(const Record& record, Moment now);
+    [[nodiscard]] bool has_room_for(const TaskSpec& spec) const;
+    [[nodiscard]] std::vector<NodeId> custodians_for(const TaskId& task) const;
+    Work& claim(const Record& record, Moment now);
+    [[nodiscard]] TaskView stored_view(const TaskId& task, BootTime now) const;
     Work& take_over(const Custody& custody, Moment now);
     void end_barred_offers(const DeadLetter& letter, Effects& out);
     Work& begin_again(const DeadLetter& letter, Moment now);
@@ -269,6 +288,16 @@ private:
     Verdict on_stray_bid(const NodeId& from, const Propose& message, Moment now, Effects& out);
     [[nodiscard]] static bool rests_unsold(const Work& work, const Bid& bid);
 
+    // announcer_lines.cpp
+    [[nodiscard]] bool may_store(const Work& work) const;
+    [[nodiscard]] bool may_load(const std::string& skill) const;
+    [[nodiscard]] LineKey line_key_of(const Work& work) const;
+    [[nodiscard]] bool join_line(Work& work, BootTime now);
+    void leave_line(Work& work);
+    void count_award(const Work& work);
+    void tend_lines(Moment now, Effects& out);
+    void send_demand(BootTime now, Effects& out);
+
     // announcer_quotes.cpp
     [[nodiscard]] bool needs_quotes(const Work& work, Moment now) const;
     void enter_market(Work& work, Moment now, Effects& out);
@@ -301,10 +330,19 @@ private:
     BootTime own_run_told_from_{};  // the next local run is reported at once from then on
     std::uint64_t terms_ = 0;
     std::map<TaskId, Work> works_;
-    OpenTasks open_;
+    OpenTasks open_;  // of `works_`, without the woken ones, which have a limit of their own
+    std::size_t room_ = limits::tasks_waiting;
+    TenantOf tenant_of_;
+    WaitingLines lines_;
+    Backlog backlog_{shared_.members, shared_.timing, lines_};
+    std::vector<TaskId> surplus_;   // they go to the backlog in this turn's tick
+    std::vector<TaskId> promoted_;  // they get their share of the awards
+    BootTime last_offered_{};
+    Demand demand_{shared_.members, shared_.timing, shared_.digests};
+    bool has_queue_news_ = false;
     Timers<TaskId> timers_;
-    // Tasks that wait for a worker, by skill, lowest order first.
-    std::map<std::string, std::set<std::pair<std::int64_t, TaskId>>, std::less<>> queues_;
+    // Tasks that wait for a worker, by skill, lowest rank first.
+    std::map<std::string, std::set<std::pair<Rank, TaskId>>, std::less<>> queues_;
     std::map<std::string, std::size_t, std::less<>> collecting_;  // rounds under way, by skill
     std::set<std::string, std::less<>> gated_;                    // skills
     std::vector<TaskId> gate_news_;

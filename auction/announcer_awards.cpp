@@ -26,6 +26,7 @@ std::uint32_t last_run_at(const Attempts& attempts, const NodeId& node) {
 }  // namespace
 
 void Announcer::award(Work& work, const Bid& bid, Moment now, Effects& out) {
+    count_award(work);
     enter(work, Stage::awarded, now.boot_time);
     work.intent = Intent::award;
     work.winner = bid;
@@ -274,6 +275,7 @@ void Announcer::rest(Work& work, Attempt& failed, std::optional<Duration> asked,
 std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& message, Moment now,
                                             Effects& out) {
     Work* work = find(message.task);
+    backlog_.load(message.task);  // the worker repeats its result until it is accepted
     if (work == nullptr || work->stage == Stage::joining) return std::nullopt;
     const auto answer = [&](InformVerdict verdict) {
         out.send(from, Informed{message.task, message.epoch, verdict, shared_.members.self()});
@@ -324,6 +326,7 @@ std::optional<Verdict> Announcer::on_inform(const NodeId& from, const Inform& me
 
 // The task ended under a later epoch, run by another node.
 Verdict Announcer::on_stop(const Cancel& message, Effects& out) {
+    backlog_.on_epoch(message.task, message.epoch);
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
     if (message.epoch <= work->epoch) return Verdict::stale;
@@ -335,6 +338,10 @@ Verdict Announcer::on_stop(const Cancel& message, Effects& out) {
 }
 
 Duty Announcer::duty_of(const Duty& asked) const {
+    if (const TaskRows::Row* row = stored().find(asked.task)) {
+        const Epoch epoch = stored().epoch_of(*row);
+        if (epoch >= asked.epoch) return {asked.task, epoch, DutyNote::active};
+    }
     const auto found = works_.find(asked.task);
     const bool mine = found != works_.end() && found->second.stage != Stage::joining &&
                       found->second.epoch >= asked.epoch;
@@ -346,6 +353,7 @@ bool Announcer::tell_outcome(const NodeId& custodian, const TaskId& task, Effect
     const auto ended = concluded_.find(task);
     if (ended == concluded_.end()) return false;
     const Work* work = work_of(task);
+    if (stored().contains(task)) return false;
     if (work != nullptr && work->record.home.revives(ended->second.news.home)) return false;
     out.send(custodian, ended->second.news);
     return true;

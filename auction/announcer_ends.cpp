@@ -141,7 +141,9 @@ void Announcer::hand_over(Work& work) {
         const auto verdict = work.is_held ? AckVerdict::recorded : AckVerdict::unknown;
         acknowledged_.push_back({call, task, verdict, work.has_seen_outcome});
     }
-    for (const CallId call : work.waits) handed_over_.emplace_back(call, task);
+    for (const CallId call : work.waits) {
+        if (!backlog_.wait(task, call)) handed_over_.emplace_back(call, task);
+    }
     for (const CallId call : work.cancels) {
         cancelled_.push_back({call, task, CancelVerdict::no_quorum, {}});
     }
@@ -151,6 +153,8 @@ void Announcer::hand_over(Work& work) {
 void Announcer::erase(const TaskId& task) {
     Work& work = works_.at(task);
     leave_queue(work);
+    leave_line(work);
+    has_queue_news_ = true;
     if (work.round) --collecting_[work.record.spec.skill];
     if (gated_.contains(work.record.spec.skill)) gate_news_.push_back(task);
     if (work.ticket) open_.remove(*work.ticket);
@@ -188,6 +192,7 @@ void Announcer::spread_accepted(const Work& work, const Held& held, Effects& out
 // ----------------------------------------------------------------------------------- dead letters
 
 void Announcer::on_time_jump(const TimeJump& jump) {
+    backlog_.on_time_jump(jump);
     for (auto& [task, work] : works_) {
         if (!work.deadline) continue;
         work.deadline = jump.moved(*work.deadline, wall_deadline_ms(work.record));
@@ -265,7 +270,8 @@ Work& Announcer::begin_again(const DeadLetter& letter, Moment now) {
     record.home = {1, shared_.members.self(), shared_.members.boot(), terms_ + 1,
                    letter.epoch.next_life()};
     record.before.clear();
-    Work& work = begin(record, now);
+    Work& work = claim(record, now);
+    work.rank.offered = now.boot_time;
     work.epoch = record.first_epoch();
     work.attempts = letter.attempts;
     work.life_max = record.home.life;  // a late requeue must not restart a later dead letter

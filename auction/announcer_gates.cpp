@@ -12,10 +12,10 @@ void Announcer::set_gated(const std::string& skill, bool is_gated, Moment now, E
     for (auto& [task, work] : works_) {
         if (work.record.spec.skill != skill) continue;
         work.permit = Permit::none;
-        if (work.stage == Stage::open) waiting.push_back(&work);
+        if (work.stage == Stage::open && !work.is_coming) waiting.push_back(&work);
     }
     std::stable_sort(waiting.begin(), waiting.end(),
-                     [](const Work* a, const Work* b) { return a->order < b->order; });
+                     [](const Work* a, const Work* b) { return a->rank < b->rank; });
     for (Work* work : waiting) {
         if (work->stage == Stage::open) open(*work, now, out);
     }

@@ -134,6 +134,7 @@ void Announcer::send_record(const Work& work, const NodeId& to, BootTime now, Ef
 
 Verdict Announcer::on_granted(const NodeId& from, const GrantAnswer& message, Moment now,
                               Effects& out) {
+    backlog_.on_epoch(message.task, message.highest);
     Work* work = find(message.task);
     if (work == nullptr) return Verdict::unknown_task;
     if (!counts_vote(*work, from, message.electorate, now, out)) return Verdict::not_invited;
@@ -247,6 +248,7 @@ void Announcer::on_majority(Work& work, Moment now, Effects& out) {
         return;
     }
     if (work.stage == Stage::recording && !work.acknowledged) {
+        backlog_.hand_over(work.record.id);  // an earlier task of this key, which has ended
         acknowledge(work, now.boot_time, out);
     }
     if (work.stage == Stage::joining) {
@@ -329,8 +331,8 @@ void Announcer::outbid(Work& work, const Epoch& highest, Moment now, Effects& ou
         const TaskSpec spec = work.record.spec;
         const std::uint32_t life_max = work.life_max;
         std::vector<CallId> offers;
-        const bool can_offer = !spec.key.empty() && fault_of(spec) == SpecFault::none &&
-                               (open_.size() <= limits::auctions_open || open_.has_room_for(spec));
+        const bool can_offer =
+            !spec.key.empty() && fault_of(spec) == SpecFault::none && has_room_for(spec);
         if (!work.is_held && can_offer) offers.swap(work.offers);
         hand_over(work);
         for (const CallId call : offers) static_cast<void>(offer(spec, call, now, out, life_max));

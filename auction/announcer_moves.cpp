@@ -1,6 +1,5 @@
 // The runner of a task that moves to other custodians.
 #include "auction/announcer.hpp"
-#include "base/limits.hpp"
 #include "base/probes.hpp"
 
 namespace starling::auction {
@@ -24,7 +23,7 @@ void Announcer::rehome(Work& work, Moment now, Effects& out) {
     leave_round(work, out);
     Record& record = work.record;
     record.before = record.custodians;
-    record.custodians = shared_.members.custodians(record.id, limits::custodians);
+    record.custodians = custodians_for(record.id);
     record.home = {record.home.generation + 1, shared_.members.self(), shared_.members.boot(),
                    work.term, record.home.life};
     work.epoch = next_epoch(work);

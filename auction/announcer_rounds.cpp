@@ -29,17 +29,19 @@ std::size_t invited_after(std::size_t empty_rounds) {
 void Announcer::open(Work& work, Moment now, Effects& out) {
     enter(work, Stage::open, now.boot_time);
     if (work.rest_until && now.boot_time < *work.rest_until) {
+        leave_line(work);
         work.reason = WaitReason::backoff;
         work.act_at = *work.rest_until;
         arm(work);
         return;
     }
     work.rest_until.reset();
+    if (!join_line(work, now.boot_time)) return;
     // An adopted task may be running already, which needs no new permit.
     const bool may_look = work.intent == Intent::resume || work.permit == Permit::waived;
     if (!may_look && lacks_permit(work)) return await_permit(work, now.boot_time);
     if (needs_quotes(work, now)) return enter_market(work, now, out);
-    queues_[work.record.spec.skill].emplace(work.order, work.record.id);
+    queues_[work.record.spec.skill].emplace(work.rank, work.record.id);
     if (work.intent == Intent::resume) {
         // After an adoption those who run the task count, not who is free.
         try_round(work, Busy::included, now, out);
@@ -59,12 +61,12 @@ void Announcer::look(const std::string& skill, Moment now, Effects& out) {
     if (queue == queues_.end()) return;
     if (shared_.digests.asks_for_quotes(skill)) {
         const auto waiting = queues_.extract(queue);
-        for (const auto& [order, task] : waiting.mapped()) enter_market(works_.at(task), now, out);
+        for (const auto& [rank, task] : waiting.mapped()) enter_market(works_.at(task), now, out);
         return;
     }
     const std::uint64_t free = shared_.digests.free_workers(skill);
     std::vector<TaskId> first;
-    for (const auto& [order, task] : queue->second) {
+    for (const auto& [rank, task] : queue->second) {
         if (first.size() + collecting_[skill] >= free) break;
         first.push_back(task);
     }
@@ -89,7 +91,9 @@ void Announcer::try_round(Work& work, Busy busy, Moment now, Effects& out) {
                        Opening{now.boot_time, now.boot_time + within, haste});
     ++collecting_[spec.skill];
     const Duration left = left_until(work.deadline, now.boot_time);
-    out.send_all(invited, Cfp{task, work.epoch, spec.skill, spec.estimate, within, left});
+    Cfp call{task, work.epoch, spec.skill, spec.estimate, within, left};
+    if (shared_.members.has_level_14()) call.priority = work.rank.priority();
+    out.send_all(invited, call);
     out.trace(Event::task_called, task.prefix(), work.epoch.round, invited.size());
     work.act_at = work.round->deadline();
     arm(work);
@@ -120,7 +124,7 @@ void Announcer::leave_queue(const Work& work) {
     market_.withdraw(work.record.id);
     const auto queue = queues_.find(work.record.spec.skill);
     if (queue == queues_.end()) return;
-    queue->second.erase({work.order, work.record.id});
+    queue->second.erase({work.rank, work.record.id});
     if (queue->second.empty()) queues_.erase(queue);
 }
 
@@ -220,7 +224,7 @@ const std::string* Announcer::skill_of(const TaskId& task) const {
 Work* Announcer::first_waiting(const std::string& skill, const NodeId& bidder, BootTime now) {
     const auto queue = queues_.find(skill);
     if (queue == queues_.end()) return nullptr;
-    for (const auto& [order, task] : queue->second) {
+    for (const auto& [rank, task] : queue->second) {
         Work& work = works_.at(task);
         const Duration estimate = work.record.spec.estimate;
         const bool in_time = !work.deadline || *work.deadline - now >= estimate;
@@ -277,7 +281,7 @@ void Announcer::decline(Work& work, Moment now, Effects& out) {
     if (only_busy) work.queued += now.boot_time - work.since;  // no worker was free meanwhile
     enter(work, Stage::open, now.boot_time);
     if (only_busy) {
-        queues_[work.record.spec.skill].emplace(work.order, work.record.id);
+        queues_[work.record.spec.skill].emplace(work.rank, work.record.id);
         wait_for_worker(work, WaitReason::no_worker, now.boot_time, out);
         return;
     }

@@ -99,6 +99,12 @@ Verdict Auctions::on_stored_result(const NodeId& from, const StoredResult& messa
     return step(now, out, [&] { return announcer_.on_stored(from, message, now, out); });
 }
 
+Verdict Auctions::on_tasks_waiting(const NodeId& from, const TasksWaiting& message, Moment now,
+                                   Effects& /*out*/) {
+    participant_.on_tasks_waiting(from, message, now.boot_time);
+    return Verdict::done;
+}
+
 Verdict Auctions::on_cfp(const NodeId& from, const Cfp& message, Moment now, Effects& out) {
     return step(now, out, [&] { return participant_.on_cfp(from, message, now, out); });
 }
@@ -204,7 +210,11 @@ Verdict Auctions::on_query(const NodeId& from, const Query& message, Moment now,
 
 Verdict Auctions::on_query_answer(const NodeId& from, const QueryAnswer& message, Moment now,
                                   Effects& out) {
-    return step(now, out, [&] { return ledger_.on_answer(from, message, now, out); });
+    return step(now, out, [&] {
+        if (!Backlog::is_own(message.request)) return ledger_.on_answer(from, message, now, out);
+        announcer_.on_backlog_answer(message, now, out);
+        return Verdict::done;
+    });
 }
 
 Verdict Auctions::on_piece_wanted(const NodeId& from, const PieceWanted& message, Moment now,

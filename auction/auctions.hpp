@@ -86,6 +86,8 @@ public:
                             Effects& out);
     Verdict on_stored_result(const NodeId& from, const StoredResult& message, Moment now,
                              Effects& out);
+    Verdict on_tasks_waiting(const NodeId& from, const TasksWaiting& message, Moment now,
+                             Effects& out);
     Verdict on_cfp(const NodeId& from, const Cfp& message, Moment now, Effects& out);
     Verdict on_propose(const NodeId& from, const Propose& message, Moment now, Effects& out);
     Verdict on_refuse(const NodeId& from, const Refuse& message, Moment now, Effects& out);
@@ -186,7 +188,18 @@ public:
     // What this custodian granted lay on another disk than it has now.
     void forget_custody(Effects& out) { custodian_.forget(out); }
 
-    [[nodiscard]] const OpenTasks& open_tasks() const { return announcer_.open_tasks(); }
+    // The unfinished tasks that this node coordinates, by skill, without woken ones in memory.
+    [[nodiscard]] OpenTasks::Counts open_tasks() const;
+
+    // See Announcer. A custodian keeps as many tasks in memory as a coordinator.
+    void set_room(std::size_t tasks) {
+        announcer_.set_room(tasks);
+        custodian_.keep_in_memory(std::max<std::size_t>(8, tasks / 250));
+    }
+
+    void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
+
+    void set_level_14(bool has_level) { members_.set_level_14(has_level); }
 
     void keep_dead_letters(std::size_t count) { custodian_.keep_dead_letters(count); }
 
@@ -331,6 +344,8 @@ public:
     [[nodiscard]] bool is_dormant(const TaskId& task) const {
         return custodian_.dormant().contains(task);
     }
+
+    [[nodiscard]] bool is_on_disk_with_key(const TaskId& task) const;
 
     // Whether this node is a custodian of the task, and will hear of its end.
     [[nodiscard]] bool has_unfinished(const TaskId& task) const {

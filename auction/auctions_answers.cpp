@@ -45,6 +45,13 @@ QueryAnswer Auctions::page_of(const Query& query, BootTime now) const {
         const auto [known, fresh] = views.emplace(view.id, view);
         if (!fresh) merge(known->second, view);
     }
+    const TaskRows::Rows& stored = announcer_.stored().rows();
+    auto row = query.filter == ListFilter::dead ? stored.end() : stored.upper_bound(query.after);
+    for (std::size_t left = limit + 1; row != stored.end() && left > 0; ++row, --left) {
+        const TaskView view = *announcer_.view(row->first, now);
+        const auto [known, fresh] = views.emplace(view.id, view);
+        if (!fresh) merge(known->second, view);
+    }
     QueryAnswer answer{.request = query.request, .views = {}, .record = {}};
     std::size_t size = 0;
     for (auto& [task, view] : views) {

@@ -39,11 +39,28 @@ std::vector<Settled> Auctions::take_settled() {
     return participant_.take_settled();
 }
 
+OpenTasks::Counts Auctions::open_tasks() const {
+    OpenTasks::Counts counts = announcer_.open_tasks().counts();
+    for (const auto& [skill, count] : announcer_.stored().skills().counts()) counts[skill] += count;
+    return counts;
+}
+
+bool Auctions::is_on_disk_with_key(const TaskId& task) const {
+    const TaskRows::Row* row = custodian_.dormant().find(task);
+    if (row == nullptr) row = announcer_.stored().find(task);
+    return row != nullptr && row->has_key();
+}
+
 Gauges Auctions::gauges() const {
-    return {announcer_.open_count(),           announcer_.waiting_count(),
-            participant_.running_count(),      participant_.reporting_count(),
-            custodian_.unfinished_count(),     custodian_.finished_count(),
-            custodian_.dormant().rows().size()};
+    const std::size_t suspended = custodian_.dormant().suspended_count();
+    const std::size_t queued = custodian_.dormant().rows().size() - suspended;
+    return {announcer_.open_count(),
+            announcer_.waiting_count(),
+            participant_.running_count(),
+            participant_.reporting_count(),
+            custodian_.unfinished_count() + queued,
+            custodian_.finished_count(),
+            suspended};
 }
 
 }  // namespace starling::auction

@@ -130,8 +130,9 @@ bool Auctions::compare_suspended(const Duty& duty, Progress& answer, BootTime no
         }
         return true;
     }
+    const TaskRows::Row* row = custodian_.dormant().find(duty.task);
     const bool has_missed_end =
-        duty.note == DutyNote::finished && custodian_.dormant().contains(duty.task);
+        duty.note == DutyNote::finished && row != nullptr && row->is_suspended;
     if (duty.note != DutyNote::outdated && !has_missed_end) return false;
     copying_.request(duty.task, std::nullopt, now, out);
     return true;

@@ -57,9 +57,9 @@ Custodian::Custodian(const Members& members, const Timing& timing, Counters& cou
       tombstones_(members, timing, seed),
       alarms_(members, timing) {}
 
-bool Custodian::is_full() const {
+bool Custodian::is_full(const TaskSpec& spec) const {
     return refuses_new_ || unfinished_.size() >= limits::tasks_in_custody ||
-           dormant_.rows().size() >= limits::tasks_suspended;
+           !dormant_.skills().count(spec.skill).leaves_room(limits::tasks_waiting, spec);
 }
 
 // ------------------------------------------------------------------------------------- the ballot
@@ -106,7 +106,7 @@ GrantVerdict Custodian::record(const NodeId& from, const RecordTask& message, Mo
                                Effects& out) {
     const auto known = entries_.find(message.record.id);
     if (known == entries_.end()) {
-        if (is_full()) return GrantVerdict::overloaded;
+        if (is_full(message.record.spec)) return GrantVerdict::overloaded;
         if (may_have_known(message)) {  // I9
             STARLING_PROBE(forgotten_record_refused);
             return GrantVerdict::overloaded;
@@ -180,7 +180,7 @@ GrantVerdict Custodian::revive(const NodeId& from, const RecordTask& message, Mo
         return GrantVerdict::exists;
     }
     if (message.epoch < entry.highest) return GrantVerdict::lower;
-    if (is_full() && entry.accepted) return GrantVerdict::overloaded;
+    if (is_full(message.record.spec) && entry.accepted) return GrantVerdict::overloaded;
     begin_life(entry, out);
     entry.shared = from != message.epoch.granter;
     move_home(entry, message, now, out);
@@ -443,7 +443,7 @@ void Custodian::refuse_result(Custody& entry, const NodeId& from, const Epoch& e
 
 Verdict Custodian::on_duty(const NodeId& from, const Duty& duty, Moment now, Effects& out) {
     const auto known = entries_.find(duty.task);
-    if (known == entries_.end()) return Verdict::unknown_task;
+    if (known == entries_.end()) return on_dormant_duty(from, duty, out);
     Custody& entry = known->second;
     if (entry.accepted) return Verdict::repeated;
     if (from != duty.epoch.granter) return Verdict::not_invited;

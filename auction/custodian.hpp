@@ -28,6 +28,7 @@
 //       lesser one. It counts as a vote only at or above the highest epoch.
 //  I12  A suspended task has no runner to watch. After a second without use it is only on the disk,
 //       and every message about it waits until it has been read back.
+//       The same happens to a task that waits for a worker, once many are in memory.
 //  I13  An ended subtask outlasts its retention while a requeue of its parent may need it.
 //
 // Not thread safe.
@@ -43,6 +44,7 @@
 #include "auction/long_results.hpp"
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
+#include "auction/queue_watch.hpp"
 #include "auction/seat_messages.hpp"
 #include "auction/subtasks.hpp"
 #include "auction/time_jump.hpp"
@@ -228,6 +230,9 @@ public:
 
     [[nodiscard]] const DeadLetterOrder& dead_letters() const { return dead_; }
 
+    // Beyond so many unfinished tasks, those that wait for a worker become dormant.
+    void keep_in_memory(std::size_t count) { in_memory_max_ = count; }
+
     void refuse_new(bool refuse) { refuses_new_ = refuse; }
 
     // What it granted may have lain on another disk.
@@ -289,7 +294,7 @@ private:
         std::vector<Waiting> waiting{};
     };
 
-    [[nodiscard]] bool is_full() const;
+    [[nodiscard]] bool is_full(const TaskSpec& spec) const;
     [[nodiscard]] GrantAnswer answer_of(const TaskId& task, const Epoch& epoch) const;
     [[nodiscard]] GrantVerdict record(const NodeId& from, const RecordTask& message, Moment now,
                                       Effects& out);
@@ -340,7 +345,10 @@ private:
     void prune_outlasting(BootTime now, Effects& out);
     void look_at_subtasks(const TaskId& parent, BootTime now);
     void announce_end(const Custody& entry, BootTime now);
+    [[nodiscard]] static bool is_only_queued(const Custody& entry);
+    Verdict on_dormant_duty(const NodeId& from, const Duty& duty, Effects& out);
     void make_dormant(const TaskId& task, BootTime now);
+    void watch_queues(BootTime now, Effects& out);
     void erase_dormant(const TaskId& task, Effects& out);
     void compare_dormant(BootTime now, Effects& out);
     [[nodiscard]] bool compares_dormant() const;
@@ -407,7 +415,10 @@ private:
     Tombstones tombstones_;
     Alarms alarms_;
     DormantTasks dormant_;
-    std::set<TaskId> due_;                          // taken from the alarms, and being read
+    QueueWatch queues_{members_, timing_, dormant_};
+    std::size_t in_memory_max_ = 4 * limits::tasks_waiting / 1000;
+    std::set<TaskId> unclaimed_;  // dormant, and being read because their runner lacks them
+    std::set<TaskId> due_;        // taken from the alarms, and being read
     std::set<std::pair<TaskId, TaskId>> subtasks_;  // ancestor, unfinished subtask
     TaskId compared_;                               // the last dormant task of the previous page
     BootTime compare_at_{};

@@ -100,7 +100,9 @@ void Custodian::fill_page(TasksGiven& given, BootTime now) const {
         const bool is_dormant =
             each == entries_.end() || (row != dormant_.rows().end() && row->first < each->first);
         const TaskId task = is_dormant ? row->first : each->first;
-        if (is_dormant) {
+        if (is_dormant && !row->second.has_key()) {
+            ++row;
+        } else if (is_dormant) {
             large_bytes += row->second.bytes;
             given.large.push_back({task, dormant_.epoch_of((row++)->second).life()});
         } else if (const Custody& entry = (each++)->second; !entry.record.spec.key.empty()) {
@@ -121,8 +123,8 @@ bool Custodian::take_copy(const NodeId& from, const TaskCopy& copy, Moment now, 
     const TaskId& task = copy.record.id;
     if (const auto row = dormant_.rows().find(task); row != dormant_.rows().end()) {
         const Epoch own = dormant_.epoch_of(row->second);
-        const bool is_later =
-            copy.highest > own || (copy.held && copy.highest.life() == own.life());
+        const bool is_later = !row->second.is_suspended || copy.highest > own ||
+                              (copy.held && copy.highest.life() == own.life());
         if (is_later) dormant_.await(task, std::nullopt, out);
         return !is_later;
     }
@@ -225,7 +227,9 @@ std::size_t Custodian::erase_keyed(Effects& out) {
     for (const auto& [task, entry] : entries_) {
         if (!entry.record.spec.key.empty()) tasks.push_back(task);
     }
-    for (const auto& [task, row] : dormant_.rows()) tasks.push_back(task);
+    for (const auto& [task, row] : dormant_.rows()) {
+        if (row.has_key()) tasks.push_back(task);
+    }
     for (const TaskId& task : tasks) erase(task, out);
     alarms_.clear();
     const auto is_gone = [&](const TaskId& task) { return !entries_.contains(task); };
@@ -243,7 +247,7 @@ void Custodian::on_seats() {
         if (STARLING_MUTANT(393, entry.accepted, false)) finished_rows_.put(entry);
     }
     for (auto& [task, row] : dormant_.rows()) {
-        row.group = tally_group_of(members_.custodians_of_key(task), true);
+        if (row.has_key()) row.group = tally_group_of(members_.custodians_of_key(task), true);
     }
 }
 

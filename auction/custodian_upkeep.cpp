@@ -16,6 +16,7 @@ namespace starling::auction {
 namespace {
 
 constexpr Duration suspended_in_memory_for = std::chrono::seconds{1};
+constexpr Duration queued_in_memory_for = std::chrono::seconds{2};  // longer than an offer takes
 
 // A task has two records in the journal: what never changes under its id, and the rest beside it,
 // so that an epoch granted does not write the payload again.
@@ -259,8 +260,11 @@ void Custodian::load_state(Custody& entry, Moment now) {
         entry.deadline = std::min(*entry.deadline, now.boot_time + record.spec.deadline -
                                                        std::chrono::milliseconds{passed});
     }
-    if (!entry.accepted) reindex(entry, now.boot_time);
-    if (!entry.is_suspended()) return;
+    if (entry.accepted) return;
+    reindex(entry, now.boot_time);
+    unfinished_.insert(record.id);
+    const bool is_surplus = unfinished_.size() > in_memory_max_ && is_only_queued(entry);
+    if (!entry.is_suspended() && !is_surplus) return;
     members_.update_custodians(entry.record);
     make_dormant(TaskId{record.id}, now.boot_time);
 }
@@ -296,6 +300,9 @@ void Custodian::watch(const Custody& entry, BootTime now) {
     if (entry.accepted) return;
     orphans_.erase(entry.record.id);
     if (entry.is_suspended()) return timers_.set(entry.record.id, now + suspended_in_memory_for);
+    if (unfinished_.size() > in_memory_max_ && is_only_queued(entry)) {
+        return timers_.set(entry.record.id, now + queued_in_memory_for);
+    }
     const Duration look = timing_.duty + rng_.between(Duration{0}, timing_.duty / 4);
     const bool early = STARLING_BUGGIFY(duty_looked_at_early);
     timers_.set(entry.record.id, now + (early ? timing_.duty / 8 : look));
@@ -347,11 +354,15 @@ void Custodian::look_after(Custody& entry, Moment now) {
     }
     STARLING_PROBE(runner_asked);
     questions_[highest.granter].duties.push_back({task, highest, DutyNote::asked});
+    const bool is_crowded =
+        unfinished_.size() > in_memory_max_ || STARLING_BUGGIFY(queued_task_made_dormant);
+    if (is_crowded && is_only_queued(entry)) return make_dormant(task, now.boot_time);
     watch(entry, now.boot_time);
 }
 
 void Custodian::on_members_changed(BootTime now) {
     compare_at_ = std::min(compare_at_, now + timing_.answer_within);
+    queues_.on_members_changed();
     for (const TaskId& task : unfinished_) {
         const Custody& entry = entries_.at(task);
         const Epoch& highest = entry.highest;
@@ -404,6 +415,7 @@ void Custodian::on_tick(Moment now, Effects& out) {
         ask_runners_in_chunks(out);
     }
     for (const auto& [runner, question] : std::exchange(questions_, {})) out.send(runner, question);
+    watch_queues(now.boot_time, out);
     prune(now.boot_time, out);
     tombstones_.on_tick(now.boot_time, out);
     compare_dormant(now.boot_time, out);
@@ -423,6 +435,7 @@ void Custodian::ask_runners_in_chunks(Effects& out) {
 std::optional<BootTime> Custodian::next_deadline() const {
     if (!loaded_.empty() || !incomplete_.empty() || has_too_many_finished()) return BootTime{};
     auto next = earlier(timers_.next(), tombstones_.next_deadline());
+    next = earlier(next, queues_.next_deadline());
     if (compares_dormant()) next = earlier(next, compare_at_);
     if (!outlasting_.empty()) next = earlier(next, outlasting_.front().at + timing_.finished_for);
     if (!finished_.empty()) {
@@ -441,7 +454,7 @@ const Custody* Custodian::find(const TaskId& task) const {
 std::optional<TaskView> Custodian::view(const TaskId& task, BootTime now) const {
     if (dormant_.contains(task)) {
         TaskView view = dormant_.view(task, now);
-        view.custodians = members_.custodians_of_key(task);
+        if (!view.key.empty()) view.custodians = members_.custodians_of_key(task);
         return view;
     }
     const Custody* entry = find(task);

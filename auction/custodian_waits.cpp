@@ -10,6 +10,7 @@ namespace {
 
 constexpr Duration dormant_page_period = std::chrono::milliseconds{500};
 constexpr Duration dormant_round_period = std::chrono::minutes{1};
+constexpr std::size_t orphans_read_at_once = 256;
 
 }  // namespace
 
@@ -152,7 +153,7 @@ void Custodian::on_time_jump(const TimeJump& jump) {
     for (auto& [task, row] : dormant_.rows()) {
         if (row.deadline == BootTime{}) continue;
         row.deadline = jump.moved(row.deadline, row.deadline_ms);
-        alarms_.look_at(task, row.deadline);
+        if (row.is_suspended) alarms_.look_at(task, row.deadline);
     }
 }
 
@@ -164,11 +165,30 @@ std::optional<BootTime> Custodian::deadline_of(const TaskId& task) const {
 
 bool Custodian::is_suspended_under(const TaskId& task, const Epoch& epoch) const {
     if (const Custody* entry = find(task)) return entry->is_suspended() && entry->highest == epoch;
-    const auto dormant = dormant_.rows().find(task);
-    return dormant != dormant_.rows().end() && dormant_.epoch_of(dormant->second) == epoch;
+    const TaskRows::Row* row = dormant_.find(task);
+    return row != nullptr && row->is_suspended && dormant_.epoch_of(*row) == epoch;
 }
 
 // ---------------------------------------------------------------------------------- dormant tasks
+
+bool Custodian::is_only_queued(const Custody& entry) {
+    const bool may_run =
+        !entry.attempts.empty() && entry.attempts.back().end == AttemptEnd::running;
+    return !entry.held && !entry.withdrawn && !may_run;
+}
+
+Verdict Custodian::on_dormant_duty(const NodeId& from, const Duty& duty, Effects& out) {
+    const TaskRows::Row* row = dormant_.find(duty.task);
+    if (row == nullptr || row->is_suspended) return Verdict::unknown_task;
+    if (from != duty.epoch.granter) return Verdict::not_invited;
+    if (duty.note == DutyNote::finished) {
+        out.send(from, Progress{{{duty.task, duty.epoch, DutyNote::asked}}});
+    } else if (duty.note == DutyNote::unknown && duty.epoch >= dormant_.epoch_of(*row)) {
+        unclaimed_.insert(duty.task);
+        dormant_.await(duty.task, std::nullopt, out);
+    }
+    return Verdict::done;
+}
 
 // I12
 void Custodian::make_dormant(const TaskId& task, BootTime now) {
@@ -176,10 +196,11 @@ void Custodian::make_dormant(const TaskId& task, BootTime now) {
     if (catch_ups_.contains(task) || due_.contains(task) || dormant_.is_read(task)) {
         return watch(entry, now);
     }
-    if (dormant_.rows().empty()) compare_at_ = std::max(compare_at_, now + dormant_page_period);
-    dormant_.put(*view(task, now), entry.deadline,
-                 entry.record.spec.payload.size() + encoded(*entry.head).size());
-    dormant_.rows().at(task).deadline_ms = wall_deadline_ms(entry.record);
+    if (!compares_dormant()) compare_at_ = std::max(compare_at_, now + dormant_page_period);
+    TaskRows::Row& row = dormant_.put(*view(task, now), entry.is_suspended(), entry.deadline);
+    row.deadline_ms = wall_deadline_ms(entry.record);
+    const std::size_t head_bytes = entry.head == nullptr ? 0 : encoded(*entry.head).size();
+    row.bytes = static_cast<std::uint32_t>(entry.record.spec.payload.size() + head_bytes);
     unfinished_.erase(task);
     orphans_.erase(task);
     timers_.clear(task);
@@ -192,22 +213,36 @@ bool Custodian::on_dormant_read(std::uint64_t tag, std::span<const ByteView> sto
     if (!read) return false;
     const TaskId& task = read->task;
     for (Waiting& asked : read->waiting) ready_.emplace_back(task, std::move(asked));
+    const bool is_unclaimed = unclaimed_.erase(task) > 0;
     if (!dormant_.contains(task)) return true;
     auto entry = stored.size() == 2 ? custody_from(stored[0], stored[1]) : std::nullopt;
-    if (!entry || !entry->is_suspended()) {
+    if (!entry || entry->accepted) {
         ++counters_.malformed;
         erase(task, out);
         return true;
     }
     dormant_.erase(task);
     entry->deadline = read->deadline;
-    entry->indexed = entry->head;
+    if (entry->is_suspended()) entry->indexed = entry->head;
     members_.update_custodians(entry->record);
     unfinished_.insert(task);
     Custody& restored = entries_[task] = std::move(*entry);
     if (unskipped_.erase(task) > 0) skip_rounds_of(restored, now, out);
     watch(restored, now);
+    const Epoch& epoch = restored.highest;
+    if (is_unclaimed || members_.is_gone(epoch.granter, epoch.boot, now)) adopt_soon(restored, now);
     return true;
+}
+
+void Custodian::watch_queues(BootTime now, Effects& out) {
+    const bool has_room = unfinished_.size() < limits::tasks_in_custody / 4 &&
+                          orphans_.size() + dormant_.read_count() < 2 * orphans_read_at_once;
+    std::map<NodeId, Progress> questions;
+    for (const TaskId& task :
+         queues_.on_tick(now, has_room ? orphans_read_at_once : 0, questions)) {
+        dormant_.await(task, std::nullopt, out);
+    }
+    for (const auto& [runner, question] : questions) out.send(runner, question);
 }
 
 // Its alarms are not known here. They stay until a restart, and find nothing when they are due.
@@ -226,6 +261,7 @@ void Custodian::compare_dormant(BootTime now, Effects& out) {
     Progress page;
     auto row = dormant_.rows().upper_bound(compared_);
     for (; row != dormant_.rows().end() && page.duties.size() < limits::list_entries; ++row) {
+        if (!row->second.is_suspended) continue;
         page.duties.push_back({row->first, dormant_.epoch_of(row->second), DutyNote::suspended});
     }
     const bool has_more = row != dormant_.rows().end();
@@ -238,7 +274,7 @@ void Custodian::compare_dormant(BootTime now, Effects& out) {
 }
 
 bool Custodian::compares_dormant() const {
-    return !dormant_.rows().empty() && members_.seats().size > 1;
+    return dormant_.suspended_count() > 0 && members_.seats().size > 1;
 }
 
 bool Custodian::outdates(const Duty& duty) const {

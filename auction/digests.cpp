@@ -30,6 +30,7 @@ void Digests::set_own(const std::string& skill, std::uint32_t free, std::uint32_
     Known& own = known_[members_.self()];
     if (!has_room(skill)) return;  // I4
     ++own.sequence;
+    withheld_.erase(skill);
     if (total == 0) {
         own.skills.erase(skill);
     } else {
@@ -77,6 +78,18 @@ FreeWorkers Digests::tell_own(const std::string& skill) {
     const std::uint32_t free = found == own.skills.end() ? 0 : found->second.free;
     if (free == 0 && found != own.skills.end()) shown_free_[skill] = false;  // I3
     return {own.sequence, free};
+}
+
+FreeWorkers Digests::tell_none(const NodeId& to, const std::string& skill) {
+    if (to == members_.self()) withheld_.insert(skill);
+    shown_free_[skill] = false;  // I3
+    return {known_[members_.self()].sequence, 0};
+}
+
+std::uint32_t Digests::free_at(const NodeId& node, const SkillCount& count) const {
+    return !withheld_.empty() && node == members_.self() && withheld_.contains(count.skill)
+               ? 0
+               : count.free;
 }
 
 bool Digests::on_news(const DigestNews& message, BootTime now) {
@@ -193,9 +206,8 @@ std::vector<NodeId> Digests::candidates(const std::string& skill, std::size_t co
     for (const auto& [node, known] : known_) {
         const SkillCount* found = count_of(node, skill);
         if (found == nullptr || members_.is_behind(node)) continue;
-        if (found->free > 0 || busy == Busy::included) {
-            able.emplace_back(found->free, node);
-        }
+        const std::uint32_t free = free_at(node, *found);
+        if (free > 0 || busy == Busy::included) able.emplace_back(free, node);
     }
     // Shuffled first, so that equally free nodes are asked equally often.
     rng.shuffle(std::span(able));
@@ -214,13 +226,21 @@ std::uint64_t Digests::free_workers(const std::string& skill) const {
     std::uint64_t sum = 0;
     for (const auto& [node, known] : known_) {
         const SkillCount* found = count_of(node, skill);
-        if (found != nullptr && !members_.is_behind(node)) sum += found->free;
+        if (found != nullptr && !members_.is_behind(node)) sum += free_at(node, *found);
     }
     return sum;
 }
 
 bool Digests::is_able(const NodeId& node, const std::string& skill) const {
     return count_of(node, skill) != nullptr && !members_.is_behind(node);
+}
+
+std::vector<NodeId> Digests::able_nodes(const std::string& skill) const {
+    std::vector<NodeId> nodes;
+    for (const auto& [node, known] : known_) {
+        if (is_able(node, skill)) nodes.push_back(node);
+    }
+    return nodes;
 }
 
 std::size_t Digests::able_count(const std::string& skill) const {

@@ -41,6 +41,8 @@ public:
     [[nodiscard]] bool has_room(const std::string& skill) const;
     // The own count for a message to another node.
     [[nodiscard]] FreeWorkers tell_own(const std::string& skill);
+    // The same for a node from which the free workers are withheld.
+    [[nodiscard]] FreeWorkers tell_none(const NodeId& to, const std::string& skill);
 
     // What another node told; true when it may have more free workers now.
     bool on_news(const DigestNews& message, BootTime now);
@@ -67,6 +69,7 @@ public:
     [[nodiscard]] std::vector<std::string> skills() const;
     // It is alive, not behind, and has workers of the skill, free or not.
     [[nodiscard]] bool is_able(const NodeId& node, const std::string& skill) const;
+    [[nodiscard]] std::vector<NodeId> able_nodes(const std::string& skill) const;
     [[nodiscard]] std::size_t able_count(const std::string& skill) const;
     // The marks of all able nodes together. The version changes when theirs do, or the nodes.
     [[nodiscard]] WorkerMarks marks(const std::string& skill) const;
@@ -85,6 +88,7 @@ private:
     };
 
     [[nodiscard]] const SkillCount* count_of(const NodeId& node, const std::string& skill) const;
+    [[nodiscard]] std::uint32_t free_at(const NodeId& node, const SkillCount& count) const;
     [[nodiscard]] NodeDigest digest_of(const NodeId& node, const Known& known) const;
     [[nodiscard]] bool all_linked() const;
     [[nodiscard]] Duration edge_pause() const;
@@ -101,7 +105,8 @@ private:
     std::set<NodeId> links_;
     std::set<NodeId> fresh_;                               // digests to pass on
     std::map<std::string, bool, std::less<>> shown_free_;  // own skills: whether free, as told last
-    bool has_new_marks_ = false;                           // own ones, since the last flood
+    std::set<std::string> withheld_;  // own skills whose workers this node cannot get for now
+    bool has_new_marks_ = false;      // own ones, since the last flood
     std::optional<BootTime> flood_at_;
     BootTime flooded_at_{};
 };

@@ -62,6 +62,7 @@ void Market::park(Entry& entry, std::vector<WorkerKey> awaited, BootTime until) 
     for (const WorkerKey& worker : awaited) lane.parked_for[worker].insert(entry.place());
     entry.awaited = std::move(awaited);
     pauses_.set(entry.work->record.id, until);
+    parked_.push_back(entry.work->record.id);
 }
 
 void Market::unpark(Entry& entry) {
@@ -176,6 +177,24 @@ void Market::on_tick(Moment now, Effects& out) {
 
 std::optional<BootTime> Market::next_deadline() const {
     return earlier(round_ends_.next(), earlier(probes_.next(), pauses_.next()));
+}
+
+// A quote reserves nothing, so a task also needs a worker while its round is open.
+void Market::add_needs(NeedsBySkill& needs) const {
+    std::map<LaneId, std::uint8_t> highest;
+    for (const auto& [id, lane] : lanes_) {
+        if (!lane.queue.empty() && lane.unmatched_rounds == 0)
+            highest[id] = lane.queue.begin()->first.priority();
+    }
+    for (const auto& [request, open] : rounds_) {
+        if (open.task.is_zero()) continue;
+        const Entry& entry = tasks_.at(open.task);
+        highest[entry.lane] = std::max(highest[entry.lane], entry.work->rank.priority());
+    }
+    for (const auto& [id, priority] : highest) {
+        const Lane& lane = lanes_.at(id);
+        needs[lane.skill].push_back({lane.require, priority});
+    }
 }
 
 void Market::describe(TaskView& view) const {

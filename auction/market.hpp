@@ -17,6 +17,7 @@
 // Not thread safe.
 #pragma once
 
+#include "auction/demand.hpp"
 #include "auction/quote_round.hpp"
 #include "auction/shared.hpp"
 #include "auction/timers.hpp"
@@ -69,6 +70,11 @@ public:
         return std::exchange(collected_, {});
     }
 
+    // Tasks that were parked since the last call.
+    [[nodiscard]] std::vector<TaskId> take_parked() { return std::exchange(parked_, {}); }
+
+    void add_needs(NeedsBySkill& needs) const;
+
     // Adds why the task waits and its latest table, if the task is here.
     void describe(TaskView& view) const;
 
@@ -79,7 +85,7 @@ public:
 
 private:
     using LaneId = std::uint64_t;
-    using Place = std::pair<std::int64_t, TaskId>;  // in a queue
+    using Place = std::pair<Rank, TaskId>;  // in a queue
 
     struct Lane {
         std::string skill;
@@ -105,7 +111,7 @@ private:
         WaitReason reason{};  // none: that of its lane
         Bytes table{};
 
-        [[nodiscard]] Place place() const { return {work->order, work->record.id}; }
+        [[nodiscard]] Place place() const { return {work->rank, work->record.id}; }
     };
 
     struct OpenRound {
@@ -154,6 +160,7 @@ private:
     Timers<LaneId> probes_;
     Timers<TaskId> pauses_;
     std::vector<Sale> sales_;
+    std::vector<TaskId> parked_;
     std::vector<BidsCollected> collected_;
 };
 

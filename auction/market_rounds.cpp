@@ -75,8 +75,9 @@ Market::OpenRound* Market::ask(QuoteWanted wanted, bool needs_bids, Moment now, 
 bool Market::ask_for(Entry& entry, Moment now, Effects& out) {
     const Record& record = entry.work->record;
     Lane& lane = lanes_.at(entry.lane);
-    const QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch, .spec = record.spec};
-    if (ask(wanted, record.spec.has_terms(), now, out) == nullptr) {
+    QuoteWanted wanted{.task = record.id, .epoch = entry.work->epoch, .spec = record.spec};
+    wanted.spec.priority = entry.work->rank.priority();
+    if (ask(std::move(wanted), record.spec.has_terms(), now, out) == nullptr) {
         const bool anybody = shared_.digests.anybody(lane.skill);
         const WaitReason reason = anybody ? WaitReason::no_worker : WaitReason::no_agent;
         if (std::exchange(lane.reason, reason) != reason) {

@@ -85,6 +85,11 @@ public:
 
     [[nodiscard]] bool is_seated(const NodeId& node) const;
 
+    // Whether all members understand the frames of protocol level 14.
+    void set_level_14(bool has_level) { has_level_14_ = has_level; }
+
+    [[nodiscard]] bool has_level_14() const { return has_level_14_; }
+
     // Whether this node votes on tasks with a key (copying.hpp).
     void set_votes(bool votes) { votes_ = votes; }
 
@@ -132,6 +137,7 @@ private:
     std::set<NodeId> behind_;  // alive, but slow
     Seats seats_;
     bool votes_ = true;
+    bool has_level_14_ = false;
     mutable std::set<NodeId> disagreeing_;
 };
 

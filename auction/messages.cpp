@@ -2,6 +2,7 @@
 
 #include "auction/encoding.hpp"
 #include "auction/piece_list.hpp"
+#include "auction/rank.hpp"
 #include "base/limits.hpp"
 
 namespace starling::auction {
@@ -153,13 +154,14 @@ bool Piece::decode(Reader& in, Piece& message) {
 }
 
 void Cfp::encode(Writer& out) const {
-    out.list(6);
+    out.list(priority ? 7 : 6);
     out.id(task);
     epoch.encode(out);
     out.text(skill);
     out.duration(estimate);
     out.duration(reply_within);
     out.duration(deadline_left);
+    if (priority) out.uint(*priority);
 }
 
 bool Cfp::decode(Reader& in, Cfp& message) {
@@ -169,6 +171,7 @@ bool Cfp::decode(Reader& in, Cfp& message) {
     message.estimate = take_duration(in);
     message.reply_within = take_duration(in);
     message.deadline_left = take_duration(in);
+    if (in.remaining() > 0) message.priority = static_cast<std::uint8_t>(in.uint(priority_max));
     return in.ok();
 }
 

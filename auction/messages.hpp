@@ -158,7 +158,8 @@ struct Cfp {
     std::string skill;
     Duration estimate{};
     Duration reply_within{};
-    Duration deadline_left{};  // zero: none
+    Duration deadline_left{};                // zero: none
+    std::optional<std::uint8_t> priority{};  // from level 14; without it no worker is withheld
 
     void encode(Writer& out) const;
     static bool decode(Reader& in, Cfp& message);

@@ -1,15 +1,13 @@
-// How many tasks a coordinator runs, and whether it has room for another one.
+// Counts tasks by skill, and decides whether a pool of tasks has room for another one.
 //
 // Invariants:
-//   I1  Beyond limits::auctions_open there is as much room again, for work that a batch must not
-//       shut out: that of skills with few tasks, and subtasks, which the batch itself waits for.
-//   I2  Woken tasks have a limit of their own, and do not count here.
+//   I1  Beyond its size a pool has as much room again, for work that a batch must not shut out:
+//       that of skills with few tasks, and subtasks, which the batch itself waits for.
 //
 // Not thread safe.
 #pragma once
 
 #include "auction/subtasks.hpp"
-#include "base/limits.hpp"
 
 #include <cstddef>
 #include <map>
@@ -17,12 +15,25 @@
 
 namespace starling::auction {
 
+struct TaskCount {
+    std::size_t all = 0;
+    std::size_t of_skill = 0;
+
+    [[nodiscard]] TaskCount operator+(const TaskCount& other) const {
+        return {all + other.all, of_skill + other.of_skill};
+    }
+
+    // I1
+    [[nodiscard]] bool leaves_room(std::size_t size, const TaskSpec& spec) const {
+        if (all < size) return true;
+        return all < 2 * size && (of_skill < size / 10 || parent_of(spec).has_value());
+    }
+};
+
 class OpenTasks {
 public:
     using Counts = std::map<std::string, std::size_t>;
     using Ticket = Counts::iterator;
-
-    static constexpr std::size_t few = limits::auctions_open / 10;
 
     [[nodiscard]] Ticket add(const std::string& skill) {
         ++size_;
@@ -36,11 +47,9 @@ public:
         if (--ticket->second == 0) counts_.erase(ticket);
     }
 
-    [[nodiscard]] bool has_room_for(const TaskSpec& spec) const {
-        if (size_ < limits::auctions_open) return true;
-        if (size_ >= 2 * limits::auctions_open) return false;
-        const auto own = counts_.find(spec.skill);
-        return own == counts_.end() || own->second < few || parent_of(spec).has_value();
+    [[nodiscard]] TaskCount count(const std::string& skill) const {
+        const auto own = counts_.find(skill);
+        return {size_, own == counts_.end() ? 0 : own->second};
     }
 
     [[nodiscard]] std::size_t size() const { return size_; }

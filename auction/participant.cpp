@@ -77,6 +77,7 @@ void Participant::worker_gone(WorkerId worker, Moment now, Effects& out) {
 void Participant::set_state(WorkerId worker, WorkerState state, BootTime now) {
     const auto known = workers_.find(worker);
     if (known == workers_.end()) return;
+    if (known->second.state != state) known->second.waits_since = now;
     known->second.state = state;
     show_workers(known->second.skills, now);
 }
@@ -94,15 +95,18 @@ Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, 
             return Verdict::done;
         }
     }
-    if (const auto reason = objection(message)) {
+    if (const auto reason = objection(message, now.boot_time)) {
         const bool none_free = reason == RefuseReason::busy || reason == RefuseReason::held;
         if (none_free) turned_away_.note(from, message);
-        out.send(from,
-                 Refuse{message.task, message.epoch, *reason, digests_.tell_own(message.skill)});
+        const bool is_withheld = reason == RefuseReason::held && withheld_.contains(message.skill);
+        const FreeWorkers free = is_withheld ? digests_.tell_none(from, message.skill)
+                                             : digests_.tell_own(message.skill);
+        out.send(from, Refuse{message.task, message.epoch, *reason, free});
         return Verdict::refused;
     }
     propose(from, message, Standing::able, out);  // with the count before the hold
-    hold(message, *pick(message.skill, message.task), now.boot_time);
+    hold(message, *pick(message.skill, message.task, message.priority, now.boot_time),
+         now.boot_time);
     return Verdict::done;
 }
 
@@ -110,16 +114,17 @@ Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, 
 void Participant::serve_turned_away(BootTime now, Effects& out) {
     if (!std::exchange(freed_, false) || refuses_new_) return;
     const auto can_be_met = [&](const Asked& asked) {
-        return !objection(asked.call) && !holds_.contains(asked.call.task);
+        return !objection(asked.call, now) && !holds_.contains(asked.call.task);
     };
     while (const auto asked = turned_away_.take(can_be_met)) {
         STARLING_PROBE(bid_unasked);
-        propose(asked->by, asked->call, Standing::able, out);
-        hold(asked->call, *pick(asked->call.skill, asked->call.task), now);
+        const Cfp& call = asked->call;
+        propose(asked->by, call, Standing::able, out);
+        hold(call, *pick(call.skill, call.task, call.priority, now), now);
     }
 }
 
-std::optional<RefuseReason> Participant::objection(const Cfp& message) const {
+std::optional<RefuseReason> Participant::objection(const Cfp& message, BootTime now) {
     if (jobs_.contains(message.task) || ended(message.task, message.epoch)) {
         return RefuseReason::known;
     }
@@ -136,18 +141,21 @@ std::optional<RefuseReason> Participant::objection(const Cfp& message) const {
     if (!capable) return RefuseReason::incapable;
     if (!waiting) return RefuseReason::busy;
     const bool room = holds_.size() < limits::holds || holds_.contains(message.task);
-    if (!room || !pick(message.skill, message.task)) return RefuseReason::held;
+    if (!room || !pick(message.skill, message.task, message.priority, now))
+        return RefuseReason::held;
     return std::nullopt;
 }
 
 // A waiting worker that nobody was promised: the one held for this task first, then the lowest id.
-std::optional<WorkerId> Participant::pick(const std::string& skill, const TaskId& task) const {
+std::optional<WorkerId> Participant::pick(const std::string& skill, const TaskId& task,
+                                          std::optional<std::uint8_t> priority, BootTime now) {
     std::optional<WorkerId> picked;
     for (const auto& [id, worker] : workers_) {
         const bool is_better = worker.held_for ? worker.held_for == task : !picked;
         if (worker.state != WorkerState::waiting || !is_better) continue;
         if (!takes_plain_award(worker, skill)) continue;
         if (worker.held_for) return id;
+        if (priority && withholds(worker, *priority, now)) continue;
         picked = id;
     }
     return picked;
@@ -221,10 +229,11 @@ std::optional<WorkerId> Participant::worker_for(const AcceptProposal& message, B
     const std::string& skill = message.record.spec.skill;
     const auto hold = holds_.find(message.bid);
     const bool is_his = hold != holds_.end() && hold->second.epoch.granter == message.epoch.granter;
-    if (!is_his) return pick(skill, message.record.id);
+    if (!is_his) return pick(skill, message.record.id, {}, now);
     const WorkerId worker = hold->second.worker;
     release(message.bid, now);
-    return takes_plain_award(workers_.at(worker), skill) ? worker : pick(skill, message.record.id);
+    return takes_plain_award(workers_.at(worker), skill) ? worker
+                                                         : pick(skill, message.record.id, {}, now);
 }
 
 void Participant::decline(const NodeId& to, const AcceptProposal& message, Effects& out) {
@@ -277,6 +286,10 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     slot.lineage.push_back(task);
     slot.told_at.reset();
     const AgentId owner = slot.owner;
+    if (claims_.on_start(message.record.spec.priority, owner, slot.skills, now.boot_time) &&
+        reoffer_at_) {
+        reoffer_at_ = now.boot_time;
+    }
     RosterEntry& entry = *roster_.find(message.record.spec.skill, owner);
     entry.record.on_started(task, now.boot_time);
     Job job;

@@ -25,6 +25,7 @@
 #pragma once
 
 #include "auction/counters.hpp"
+#include "auction/demand.hpp"
 #include "auction/digests.hpp"
 #include "auction/log_reads.hpp"
 #include "auction/log_writer.hpp"
@@ -138,6 +139,7 @@ public:
 
     Verdict on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
                             Effects& out);
+    void on_tasks_waiting(const NodeId& from, const TasksWaiting& message, BootTime now);
     Verdict on_cfp(const NodeId& from, const Cfp& message, Moment now, Effects& out);
     Verdict on_accept(const NodeId& from, const AcceptProposal& message, Moment now, Effects& out);
     Verdict on_reject(const NodeId& from, const RejectProposal& message, BootTime now);
@@ -183,6 +185,7 @@ private:
         std::optional<TaskId> held_for;
         std::optional<Award> winding_down;  // it was told to stop; its report frees it
         Duration grace{};
+        BootTime waits_since{};
         std::vector<TaskId> lineage;      // of its last task, including that task
         std::optional<BootTime> told_at;  // to stop that task
     };
@@ -242,8 +245,9 @@ private:
     };
 
     // participant.cpp
-    [[nodiscard]] std::optional<RefuseReason> objection(const Cfp& message) const;
-    [[nodiscard]] std::optional<WorkerId> pick(const std::string& skill, const TaskId& task) const;
+    [[nodiscard]] std::optional<RefuseReason> objection(const Cfp& message, BootTime now);
+    [[nodiscard]] std::optional<WorkerId> pick(const std::string& skill, const TaskId& task,
+                                               std::optional<std::uint8_t> priority, BootTime now);
     [[nodiscard]] std::uint64_t cost_of(const Cfp& message) const;
     void hold(const Cfp& message, WorkerId worker, BootTime now);
     void serve_turned_away(BootTime now, Effects& out);
@@ -264,6 +268,8 @@ private:
     [[nodiscard]] std::optional<WorkerId> chosen_slot(const AcceptProposal& message,
                                                       BootTime now) const;
     [[nodiscard]] bool takes_plain_award(const Worker& worker, const std::string& skill) const;
+    [[nodiscard]] bool withholds(const Worker& worker, std::uint8_t priority, BootTime now);
+    void offer_withheld(BootTime now);
     void end_trial(const Job& job);
     void record_end(const Job& job, bool accepted, BootTime now, Effects& out);
 
@@ -307,7 +313,10 @@ private:
     std::map<TaskId, Hold> holds_;
     Timers<TaskId> hold_timers_;
     TurnedAway turned_away_;
-    bool freed_ = false;  // a worker, since the turned away were looked at
+    Claims claims_{members_, timing_, roster_};
+    std::set<std::string> withheld_;      // skills whose slots a coordinator did not get
+    std::optional<BootTime> reoffer_at_;  // when it may get them
+    bool freed_ = false;                  // a worker, since the turned away were looked at
     std::map<TaskId, Job> jobs_;
     Timers<TaskId> job_timers_;
     Timers<TaskId> write_timers_;

@@ -384,13 +384,14 @@ void Participant::on_tick(Moment now, Effects& out) {
     while (const auto task = job_timers_.take_due(now.boot_time)) look_after(*task, now, out);
     while (const auto task = write_timers_.take_due(now.boot_time))
         write_on(jobs_.at(*task), now, out);
+    offer_withheld(now.boot_time);
     serve_turned_away(now.boot_time, out);
     quoter_.on_tick(now.boot_time, out);
 }
 
 std::optional<BootTime> Participant::next_deadline() const {
     return earlier(earlier(hold_timers_.next(), job_timers_.next()),
-                   earlier(write_timers_.next(), quoter_.next_deadline()));
+                   earlier(earlier(write_timers_.next(), reoffer_at_), quoter_.next_deadline()));
 }
 
 }  // namespace starling::auction

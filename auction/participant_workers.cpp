@@ -81,6 +81,34 @@ bool Participant::takes_plain_award(const Worker& worker, const std::string& ski
     return worker.skills.contains(skill) && roster_.find(skill, worker.owner)->takes_plain_awards();
 }
 
+void Participant::on_tasks_waiting(const NodeId& from, const TasksWaiting& message, BootTime now) {
+    claims_.on_waiting(from, message, now);
+    if (reoffer_at_) reoffer_at_ = now;
+}
+
+// A slot that has just become free waits for a more urgent task that it can run.
+bool Participant::withholds(const Worker& worker, std::uint8_t priority, BootTime now) {
+    const BootTime until = worker.waits_since + timing_.agree_within;
+    if (now >= until || !claims_.may_prefer_other(priority)) return false;
+    if (!claims_.prefers_other(priority, worker.owner, worker.skills, now)) return false;
+    withheld_.insert(worker.skills.begin(), worker.skills.end());
+    reoffer_at_ = earlier(reoffer_at_, until);
+    return true;
+}
+
+void Participant::offer_withheld(BootTime now) {
+    if (!reoffer_at_ || now < *reoffer_at_) return;
+    reoffer_at_.reset();
+    for (const std::string& skill : std::exchange(withheld_, {})) {
+        show_skill(skill, now);
+        const Roster::Workers* workers = roster_.workers_of(skill);
+        if (workers == nullptr) continue;
+        for (const auto& [id, worker] : *workers) {
+            if (!worker.askers.empty()) quoter_.on_slot_freed(skill, id, now);
+        }
+    }
+}
+
 Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& message, Moment now,
                                      Effects& out) {
     make_way(message.task, message.epoch, out);
@@ -88,8 +116,17 @@ Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& mess
     const bool has_task = known != jobs_.end() && message.epoch > known->second.epoch &&
                           (!known->second.report || known->second.report->result);
     if (!has_task) {
-        const bool has_room = !refuses_new_ && running_count() < limits::assignments;
-        quoter_.on_wanted(from, message, has_room, now.boot_time, out);
+        QuoteRoom room{!refuses_new_ && running_count() < limits::assignments};
+        const TaskSpec& spec = message.spec;
+        if (!message.task.is_zero() && claims_.may_prefer_other(spec.priority)) {
+            for (const auto& [id, worker] : workers_) {
+                const bool is_free = worker.state == WorkerState::waiting && !worker.held_for &&
+                                     worker.skills.contains(spec.skill);
+                if (is_free && withholds(worker, spec.priority, now.boot_time))
+                    ++room.withheld[worker.owner];
+            }
+        }
+        quoter_.on_wanted(from, message, room, now.boot_time, out);
         return Verdict::done;
     }
     const Job& job = known->second;

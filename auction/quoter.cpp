@@ -21,12 +21,18 @@ void note_asker(RosterEntry& worker, const NodeId& runner) {
 
 }  // namespace
 
+std::uint32_t QuoteRoom::of(AgentId id, std::uint32_t free) const {
+    const auto held = withheld.find(id);
+    if (held != withheld.end()) free -= std::min(free, held->second);
+    return takes_tasks ? free : 0;
+}
+
 Quoter::Quoter(const Members& members, Roster& roster, std::uint64_t seed)
     : members_(members), roster_(roster), last_number_(draw(seed, 5, 0) >> 16U) {}
 
 // The quote of a bid function starts as late, and stays so unless the function answers.
 Quote Quoter::quote_of(AgentId id, const RosterEntry& worker, const Requirement& requirement,
-                       bool has_room, BootTime now) {
+                       const QuoteRoom& room, BootTime now) {
     const Profile& profile = worker.profile;
     Quote quote{.worker = {id, profile.agent},
                 .price = profile.fixed_bid.value_or(Price{}),
@@ -34,7 +40,7 @@ Quote Quoter::quote_of(AgentId id, const RosterEntry& worker, const Requirement&
                 .is_candidate = true,
                 .breaker = worker.record.admission(now),
                 .reliability = worker.record.reliability(now),
-                .free = has_room ? worker.slots.free : 0,
+                .free = room.of(id, worker.slots.free),
                 .slots = worker.slots.total};
     if (auto term = requirement.unmet_before_bid(profile)) {
         quote.outcome = BidOutcome::unmatched;
@@ -51,8 +57,8 @@ Quote Quoter::quote_of(AgentId id, const RosterEntry& worker, const Requirement&
     return quote;
 }
 
-void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, bool has_room, BootTime now,
-                       Effects& out) {
+void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, const QuoteRoom& room,
+                       BootTime now, Effects& out) {
     const TaskSpec& spec = message.spec;
     Request request{
         from,
@@ -67,7 +73,7 @@ void Quoter::on_wanted(const NodeId& from, const QuoteWanted& message, bool has_
     for (auto& [id, worker] : *workers) {
         if (worker.is_draining) continue;
         std::vector<Quote>& quotes = request.answer.quotes;
-        quotes.push_back(quote_of(id, worker, request.requirement, has_room, now));
+        quotes.push_back(quote_of(id, worker, request.requirement, room, now));
         if (quotes.back().is_candidate && !message.task.is_zero()) note_asker(worker, from);
         if (quotes.back().outcome != BidOutcome::late || !may_ask) continue;
         // One request at a time is enough to see whether a slow worker has recovered.

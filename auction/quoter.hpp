@@ -39,13 +39,20 @@ struct BidWanted {
     std::shared_ptr<const QuoteWanted> request;
 };
 
+// Which of the free slots a request may get.
+struct QuoteRoom {
+    bool takes_tasks = true;                      // otherwise all workers of the node are busy
+    std::map<AgentId, std::uint32_t> withheld{};  // for more urgent tasks
+
+    [[nodiscard]] std::uint32_t of(AgentId id, std::uint32_t free) const;
+};
+
 class Quoter {
 public:
     Quoter(const Members& members, Roster& roster, std::uint64_t seed);
 
-    // `has_room` is false while the node takes no tasks: then all its workers are busy.
-    void on_wanted(const NodeId& from, const QuoteWanted& message, bool has_room, BootTime now,
-                   Effects& out);
+    void on_wanted(const NodeId& from, const QuoteWanted& message, const QuoteRoom& room,
+                   BootTime now, Effects& out);
 
     // `outcome` is lost for a valid bid, else declined or failed. Returns false if it is late.
     bool on_bid(const BidTicket& ticket, BidOutcome outcome, const Price& price, Effects& out);
@@ -75,7 +82,7 @@ private:
     using LocalWorker = std::pair<std::string, AgentId>;
 
     [[nodiscard]] static Quote quote_of(AgentId id, const RosterEntry& worker,
-                                        const Requirement& requirement, bool has_room,
+                                        const Requirement& requirement, const QuoteRoom& room,
                                         BootTime now);
     void send(const Request& request, Effects& out) const;
     void expire(std::uint64_t number, Effects& out);

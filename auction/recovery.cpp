@@ -66,7 +66,11 @@ bool Custodian::is_behind(const SalvagedTask& task) const {
     if (row == dormant_.rows().end()) return true;
     const Epoch own = dormant_.epoch_of(row->second);
     if (copy.record.home.life != own.life()) return copy.record.home.life > own.life();
-    return copy.accepted || (copy.head != nullptr && copy.head->epoch > own);
+    if (copy.accepted) return true;
+    if (row->second.is_suspended) return copy.head != nullptr && copy.head->epoch > own;
+    const std::pair log(row->second.log_round, row->second.version);
+    return copy.held ||
+           (copy.head != nullptr && std::pair(copy.head->epoch.round, copy.head->version) > log);
 }
 
 // A task whose steps are incomplete keeps those that this node has, and repeats the others.
@@ -105,6 +109,7 @@ void Custodian::skip_rounds(BootTime now, Effects& out) {
         skip_rounds_of(entry, now, out);
     }
     for (const auto& [task, row] : dormant_.rows()) {
+        if (dormant_.lists()[row.custodians].size() > 1) continue;
         unskipped_.insert(task);
         dormant_.await(task, std::nullopt, out);
     }

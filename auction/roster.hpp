@@ -89,6 +89,9 @@ public:
 
     [[nodiscard]] RosterEntry* find(const std::string& skill, AgentId id);
     [[nodiscard]] const RosterEntry* find(const std::string& skill, AgentId id) const;
+
+    [[nodiscard]] bool has(const std::string& skill) const { return skills_.contains(skill); }
+
     [[nodiscard]] Workers* workers_of(const std::string& skill);
     [[nodiscard]] WorkerMarks marks_of(const std::string& skill) const;
 

@@ -201,17 +201,20 @@ void scan_finished(TaskScan& scan, const Custodian& custodian,
 }
 
 // The names of a dormant task are decoded only for a filter that needs them.
-void scan_dormant(TaskScan& scan, const SearchRequest& request, const DormantTasks& dormant,
-                  const std::map<TaskId, TaskView>& run_here) {
+// `brief_of_row` gives nothing for a row that another table stands for.
+template <class BriefOf>
+void scan_dormant(TaskScan& scan, const SearchRequest& request, const TaskRows& dormant,
+                  const std::map<TaskId, TaskView>& run_here, const BriefOf& brief_of_row) {
     if (request.filter.is_stuck) return;
     const bool is_in_order = !request.newest && !request.counts;
     const bool needs_names = has_filter_by_names(request.filter);
     TaskView view;
     auto row = is_in_order ? dormant.rows().upper_bound(request.after.id) : dormant.rows().begin();
     for (; row != dormant.rows().end() && !(is_in_order && scan.is_past({0, row->first})); ++row) {
-        if (run_here.contains(row->first)) continue;
+        const std::optional<TaskBrief> brief = brief_of_row(row->first, row->second);
+        if (!brief || run_here.contains(row->first)) continue;
         if (needs_names) view = dormant.view(row->first, {});
-        scan.add(DormantTasks::brief_of(row->first, row->second), view);
+        scan.add(*brief, view);
     }
 }
 
@@ -250,7 +253,9 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
         scan.add(brief_at_runner(view, members_.self()), view);
     }
     const auto add_kept = [&](const Custody& entry) {
-        if (run_here.contains(entry.record.id) || custodian_.may_be_over(entry, now)) return;
+        const TaskId& task = entry.record.id;
+        if (run_here.contains(task) || custodian_.may_be_over(entry, now)) return;
+        if (!entry.accepted && announcer_.stored().contains(task)) return;
         scan.add(brief_at_custodian(entry, members_, now), entry);
     };
     const auto& entries = custodian_.entries();
@@ -263,11 +268,26 @@ SearchResult Auctions::search(const SearchRequest& request, BootTime now) const 
             add_kept(each->second);
         }
     }
-    scan_dormant(scan, request, custodian_.dormant(), run_here);
+    const TaskRows& dormant = custodian_.dormant();
+    const auto brief_of_kept = [&](const TaskId& task, const TaskRows::Row& row) {
+        std::optional brief = TaskRows::brief_of(task, row);
+        if (row.is_suspended) return brief;
+        const NodeId runner = dormant.epoch_of(row).granter;
+        brief->state = TaskState::open;
+        brief->is_known = members_.is_gone(runner, row.boot, now);  // I2
+        if (runner == members_.self() && !brief->is_known) brief.reset();
+        return brief;
+    };
+    scan_dormant(scan, request, dormant, run_here, brief_of_kept);
+    scan_dormant(scan, request, announcer_.stored(), run_here, TaskRows::brief_of);
     return scan.result([&](const TaskId& task) {
         const auto own = run_here.find(task);
         if (own != run_here.end()) return own->second;
-        return custodian_.view(task, now).value_or(TaskView{});
+        TaskView view = custodian_.view(task, now).value_or(TaskView{});
+        if (!announcer_.stored().contains(task)) return view;
+        TaskView stored = *announcer_.view(task, now);
+        if (!view.id.is_zero()) merge(stored, std::move(view));
+        return stored;
     });
 }
 

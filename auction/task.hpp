@@ -65,7 +65,7 @@ struct TaskSpec {
     Duration estimate{};                             // of one run; zero: unknown
     Duration deadline{};                             // counted from the offer; zero: none
     Duration run_limit = limits::task_duration_max;  // of each attempt; the longest stands for none
-    std::uint8_t priority = 4;                       // 0 to 9; ten seconds of waiting count as one
+    std::uint8_t priority = 4;                       // 0 to 9; the highest goes first
     std::uint8_t attempts_max = 5;                   // failures until it is a dead letter
     std::string key;                                 // same key, same task; empty: none
     std::string agent;                               // who offered it, for people

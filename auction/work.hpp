@@ -19,6 +19,7 @@
 #include "auction/open_tasks.hpp"
 #include "auction/round.hpp"
 #include "auction/task.hpp"
+#include "auction/waiting_lines.hpp"
 
 #include <map>
 #include <optional>
@@ -117,9 +118,11 @@ struct Work {
     bool is_stuck = false;
     std::vector<Wait> handler_waits;
 
-    BootTime since{};        // of the stage, or of the newest offer that waits for it
-    BootTime act_at{};       // when the stage wants to go on by itself
-    std::int64_t order = 0;  // waiting tasks: lower first
+    BootTime since{};   // of the stage, or of the newest offer that waits for it
+    BootTime act_at{};  // when the stage wants to go on by itself
+    Rank rank;
+    std::optional<WaitingLines::Line> line;  // in whose window it counts
+    bool is_coming = false;                  // from the backlog, and not yet present in `line`
 
     std::optional<Epoch> previous;              // the runner it was taken from
     std::uint32_t life_max = Epoch::last_life;  // that its offers may give to a dead letter

@@ -44,9 +44,11 @@ enum class BuggifySite : std::uint8_t {
     result_in_pieces,
     catching_up_waits_early,
     pages_short,
+    task_stored_early,
+    queued_task_made_dormant,
 };
 
-inline constexpr std::size_t buggify_sites = 24;
+inline constexpr std::size_t buggify_sites = 26;
 
 class Buggify {
 public:

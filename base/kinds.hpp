@@ -89,6 +89,7 @@ enum class Kind : std::uint8_t {
     // auction, again
     quote_wanted = 68,  // what do your workers bid for this task?
     quotes = 69,
+    tasks_waiting = 76,  // which priorities wait for your workers
 
     // the step logs of tasks
     log_write = 122,
@@ -120,6 +121,8 @@ enum class Kind : std::uint8_t {
     limit_report = 97,
     limit_ids = 98,           // the reservation ids that the sender has granted
     limit_slice_stored = 99,  // to the sender itself: the record of a slice is durable
+    limit_bequest = 102,      // take these reservations of a node that leaves for ever
+    limit_inherited = 103,
 
     // schedules
     voter_time = 121,  // what does your wall clock show? Or the response
@@ -197,7 +200,7 @@ enum class Kind : std::uint8_t {
         Kind::cfp, Kind::propose, Kind::refuse, Kind::accept_proposal, Kind::reject_proposal,
         Kind::agree, Kind::failure, Kind::renew, Kind::renewed, Kind::query, Kind::digest,
         Kind::tasks_sought, Kind::record, Kind::grant, Kind::store_result, Kind::quote_wanted,
-        Kind::quotes,
+        Kind::quotes, Kind::tasks_waiting,
         // pieces of results: their hashes tell whether they are right
         Kind::piece_wanted, Kind::piece,
         // steps: the holder of an epoch asks for a vote, and hashes verify what is read

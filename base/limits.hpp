@@ -230,7 +230,7 @@ inline constexpr std::size_t steps_shown = 256;
 inline constexpr std::size_t task_predecessors = 256;
 inline constexpr Duration task_wait_max = 366 * 24h;
 inline constexpr Duration stuck_after_default = 10min;
-inline constexpr std::size_t tasks_suspended = 1'000'000;  // then a voter refuses offers
+inline constexpr std::size_t tasks_waiting = 1'000'000;                   // on the disk of a node
 inline constexpr std::uint64_t steps_kept_bytes = 1024ULL * 1024 * 1024;  // of ended tasks
 
 // Bids

@@ -28,16 +28,23 @@ struct Numbers {
     std::optional<std::uint64_t> mixed_end{};  // of the end; without it all of the log may be mixed
     std::optional<std::uint64_t> indexed_from{};  // of the end; without it no event has a key
     TypeNumbers types{};                          // of a volume; it follows the two fields above
+    TypeNumbers mail{};
 
     void encode(Writer& out) const {
-        out.list(!types.empty() ? 7 : indexed_from ? 6 : mixed_end ? 5 : freed == 0 ? 3 : 4);
+        const bool has_types = !types.empty() || !mail.empty();
+        out.list(has_types      ? (mail.empty() ? 7 : 8)
+                 : indexed_from ? 6
+                 : mixed_end    ? 5
+                 : freed == 0   ? 3
+                                : 4);
         out.uint(event);
         out.uint(bytes);
         out.uint(ms);
         if (mixed_end || freed != 0) out.uint(freed);
         if (mixed_end) out.uint(*mixed_end);
         if (indexed_from) out.uint(*indexed_from);
-        if (!types.empty()) write_type_numbers(out, types);
+        if (has_types) write_type_numbers(out, types);
+        if (!mail.empty()) write_type_numbers(out, mail);
     }
 
     static bool decode(Reader& in, Numbers& out) {
@@ -48,6 +55,7 @@ struct Numbers {
         if (in.remaining() > 0) out.mixed_end = in.uint();
         if (in.remaining() > 0) out.indexed_from = in.uint();
         if (in.remaining() > 0) out.types = read_type_numbers(in);
+        if (in.remaining() > 0) out.mail = read_type_numbers(in);
         return in.ok();
     }
 };
@@ -102,16 +110,35 @@ std::deque<EventLog::Volume> EventLog::volumes_in(const RecordSource& records) {
         const auto numbers = loaded_record<Numbers>(decoder, Table::event_volumes, key, value);
         volumes.push_back({number, numbers.event, numbers.bytes, numbers.ms, numbers.freed});
         for (const auto& [type, bytes] : numbers.types) volumes.back().types.add(type, bytes);
+        for (const auto& [type, bytes] : numbers.mail) volumes.back().mail.add(type, bytes);
     });
     if (volumes.empty()) volumes.emplace_back();
     return volumes;
 }
 
-void EventLog::store(const Volume& volume, Effects& out) {
+// A volume names only its largest mailboxes.
+void EventLog::store(Volume& volume, Effects& out) {
+    std::vector<std::pair<std::uint64_t, std::string>> mailboxes;
+    for (const auto& [type, bytes] : volume.mail.all()) mailboxes.emplace_back(bytes, type);
+    std::ranges::sort(mailboxes, std::greater<>());
+    for (; mailboxes.size() > volume_types_max; mailboxes.pop_back()) {
+        const auto& [bytes, type] = mailboxes.back();
+        subtract_mail(volume, type, bytes);
+        volume.mail.add(mail_event_types, bytes);
+        mail_.add(mail_event_types, bytes);
+    }
     Numbers numbers{volume.first, volume.bytes, volume.began_ms, volume.freed};
     numbers.types = volume.types.all();
-    if (!numbers.types.empty()) numbers.mixed_end = numbers.indexed_from = 0;
+    numbers.mail = volume.mail.all();
+    if (!numbers.types.empty() || !numbers.mail.empty())
+        numbers.mixed_end = numbers.indexed_from = 0;
     out.persist(Table::event_volumes, key_of(volume.number), numbers);
+}
+
+void EventLog::subtract_mail(Volume& volume, std::string_view type, std::uint64_t bytes) {
+    for (const std::string_view name : {type, mail_event_types}) {
+        bytes -= mail_.subtract(name, volume.mail.subtract(name, bytes));
+    }
 }
 
 EventLog::EventLog(const RecordSource& records, const Budget& budget)
@@ -119,6 +146,7 @@ EventLog::EventLog(const RecordSource& records, const Budget& budget)
     for (const Volume& volume : volumes_) {
         freed_ += volume.freed;
         for (const auto& [type, bytes] : volume.types.all()) types_.add(type, bytes);
+        for (const auto& [type, bytes] : volume.mail.all()) mail_.add(type, bytes);
     }
     const Bytes key = key_of(end_record);
     if (const auto record = records.read(Table::event_volumes, key)) {
@@ -160,7 +188,14 @@ void EventLog::add(const StoredEvent& event, Effects& out) {
     const Bytes time = time_key(volumes_.back().number, event);
     out.persist(Table::event_times, time, EventNumber{end_});
     const std::uint64_t room = room_of(record, time);
-    bytes_ += room + add_key(end_, event, out);
+    const std::uint64_t all_room = room + add_key(end_, event, out);
+    bytes_ += all_room;
+    if (takes_mail_room(event.type)) {
+        const bool is_message = event.type.starts_with(mail_event_types);
+        const std::string_view name = is_message ? std::string_view(event.type) : mail_event_types;
+        volumes_.back().mail.add(name, all_room);
+        mail_.add(name, all_room);
+    }
     TypeBytes& types = volumes_.back().types;
     const bool has_entry =
         types.all().size() < volume_types_max || types.all().contains(event.type);
@@ -211,7 +246,13 @@ void EventLog::drop(std::span<const NumberedEvent> events, Effects& out) {
     for (const auto& [number, event] : events) {
         Volume& volume = volumes_[*places.insert(place_of(number)).first];
         const Bytes time = time_key(volume.number, event);
-        const std::uint64_t room = room_of(encoded(event), time);
+        std::uint64_t room = room_of(encoded(event), time);
+        if (const Bytes own = indexer_ == nullptr ? Bytes() : indexer_(event); !own.empty()) {
+            const Bytes key = event_index_key(volume.number, own);
+            out.erase(Table::event_times, key);
+            room += key.size() + number_record_bytes;
+        }
+        if (takes_mail_room(event.type)) subtract_mail(volume, event.type, room);
         volume.freed += room;
         freed_ += room;
         types_.subtract(event.type, volume.types.subtract(event.type, room));
@@ -225,7 +266,8 @@ void EventLog::drop(std::span<const NumberedEvent> events, Effects& out) {
 
 bool EventLog::has_untyped(std::size_t place) const {
     const Volume& volume = volumes_[place];
-    return volumes_[place + 1].bytes - volume.bytes > volume.freed + volume.types.sum();
+    return volumes_[place + 1].bytes - volume.bytes >
+           volume.freed + volume.types.sum() + volume.mail.sum();
 }
 
 std::optional<EventLog::Stretch> EventLog::oldest_with(const Types& types,
@@ -242,9 +284,18 @@ std::optional<EventLog::Stretch> EventLog::oldest_with(const Types& types,
     return std::nullopt;
 }
 
+std::optional<EventLog::Stretch> EventLog::oldest_with_mail(std::uint64_t from) const {
+    for (std::size_t place = 0; place + 1 < volumes_.size(); ++place) {
+        const Volume& volume = volumes_[place];
+        if (volume.first >= from && volume.mail.sum() > 0)
+            return Stretch{volume.first, volumes_[place + 1].first, volume.began_ms};
+    }
+    return std::nullopt;
+}
+
 bool EventLog::oldest_has_only(const Types& types) const {
     const auto is_named = [&](const auto& each) { return types.contains(each.first); };
-    return volumes_.size() > 1 && !has_untyped(0) &&
+    return volumes_.size() > 1 && !has_untyped(0) && volumes_.front().mail.sum() == 0 &&
            std::ranges::all_of(volumes_.front().types.all(), is_named);
 }
 
@@ -262,7 +313,7 @@ void EventLog::keep_end(Effects& out) {
 }
 
 void EventLog::keep_to_budget(WallTime now, Effects& out) {
-    const Volume& current = volumes_.back();
+    Volume& current = volumes_.back();
     const bool is_used = current.first != end_;
     const bool is_full = bytes_ - current.bytes - current.freed > volume_bytes();
     const bool is_old = is_past(current.began_ms, budget_.age / limits::event_volumes, now);
@@ -279,7 +330,7 @@ std::uint64_t EventLog::volume_bytes() const {
 }
 
 bool EventLog::is_full() const {
-    return volumes_.size() > 1 && STARLING_MUTANT(170, bytes() > budget_.bytes, false);
+    return volumes_.size() > 1 && STARLING_MUTANT(170, event_bytes() > budget_.bytes, false);
 }
 
 bool EventLog::is_expired(WallTime now) const {
@@ -290,7 +341,11 @@ bool EventLog::is_expired(WallTime now) const {
 bool EventLog::has_too_many_volumes() const {
     return volumes_.size() >
            std::max<std::uint64_t>(limits::event_volumes_max,
-                                   4 * (budget_.bytes / limits::event_volume_bytes));
+                                   8 * (budget_.bytes / limits::event_volume_bytes));
+}
+
+bool EventLog::is_oldest_empty() const {
+    return volumes_.size() > 1 && volumes_[1].bytes - volumes_[0].bytes <= volumes_[0].freed;
 }
 
 bool EventLog::is_due(WallTime now) const {
@@ -305,6 +360,7 @@ void EventLog::drop_oldest(const TypeNumbers& last, Effects& out) {
     volumes_.pop_front();
     freed_ -= oldest.freed;
     for (const auto& [type, bytes] : oldest.types.all()) types_.subtract(type, bytes);
+    for (const auto& [type, bytes] : oldest.mail.all()) mail_.subtract(type, bytes);
     for (const auto& [type, number] : last) deleted_.note(type, number);
     deleted_.store(first(), out);
     if (oldest.first < first()) out.trim(Table::events, key_of(oldest.first), key_of(first() - 1));

@@ -7,7 +7,7 @@
 //
 //   records   Table::event_volumes   volume -> its first number, how long the log was then, when,
 //                                              the bytes that were taken out of it, and
-//                                              those of each type
+//                                              those of each type and mailbox
 //                                    end    -> the next number, how long the log is, mixed_end(),
 //                                              indexed_from()
 //
@@ -59,7 +59,7 @@ public:
     // Returns a further key by which an event can be found, or no bytes.
     using Indexer = Bytes (*)(const StoredEvent& event);
 
-    // REQUIRES: nothing was added yet. Events with such a key are never given to drop().
+    // REQUIRES: nothing was added yet.
     void index_by(Indexer indexer) { indexer_ = indexer; }
 
     // An older version stored the events before this number, without such keys. index() adds the
@@ -127,18 +127,30 @@ public:
     [[nodiscard]] bool is_expired(WallTime now) const;
     [[nodiscard]] bool has_too_many_volumes() const;
 
-    [[nodiscard]] bool is_twice_full() const { return bytes() > 2 * budget_.bytes; }
+    // All events of the oldest volume have left it one by one.
+    [[nodiscard]] bool is_oldest_empty() const;
 
-    // `last` has the highest number of each type in it.  REQUIRES: the log is due.
+    [[nodiscard]] bool is_twice_full() const { return event_bytes() > 2 * budget_.bytes; }
+
+    // `last` has the highest number of each type in it.  REQUIRES: it has a second volume.
     void drop_oldest(const TypeNumbers& last, Effects& out);
 
     [[nodiscard]] const DeletedEvents& deleted() const { return deleted_; }
 
     [[nodiscard]] const TypeBytes& types() const { return types_; }
 
-    // Of the mesh's own events, of types that a volume had no entry left for, and of events that
+    // By mailbox. Receipts and small mailboxes count under mail_event_types.
+    [[nodiscard]] const TypeBytes& mail() const { return mail_; }
+
+    // Without mail, which the budget does not cover.
+    [[nodiscard]] std::uint64_t event_bytes() const { return bytes() - mail_.sum(); }
+
+    // The oldest closed volume with mail that begins at this number or later.
+    [[nodiscard]] std::optional<Stretch> oldest_with_mail(std::uint64_t from) const;
+
+    // Of the mesh's other events, of types that a volume had no entry left for, and of events that
     // were in the current volume at a restart.
-    [[nodiscard]] std::uint64_t untyped_bytes() const { return bytes() - types_.sum(); }
+    [[nodiscard]] std::uint64_t untyped_bytes() const { return event_bytes() - types_.sum(); }
 
     // The oldest closed volume that has one of the types, or that has untyped bytes and ends after
     // `untyped_from`.
@@ -183,10 +195,12 @@ private:
         std::uint64_t began_ms = 0;  // then the one before was closed
         std::uint64_t freed = 0;     // bytes of single events that went
         TypeBytes types{};
+        TypeBytes mail{};
     };
 
     [[nodiscard]] static std::deque<Volume> volumes_in(const RecordSource& records);
-    static void store(const Volume& volume, Effects& out);
+    void store(Volume& volume, Effects& out);
+    void subtract_mail(Volume& volume, std::string_view type, std::uint64_t bytes);
     [[nodiscard]] bool has_untyped(std::size_t place) const;
     [[nodiscard]] std::size_t place_of(std::uint64_t number) const;
     // Returns the room that the key takes.
@@ -195,7 +209,8 @@ private:
     Budget budget_;
     std::deque<Volume> volumes_;  // the last one is current
     DeletedEvents deleted_;
-    TypeBytes types_;  // the sum of the volumes'
+    TypeBytes types_;  // this and the next are the sums of the volumes'
+    TypeBytes mail_;
     std::uint64_t end_ = 0;
     std::uint64_t mixed_end_ = 0;
     Bytes skips_;  // as Table::meta has them: from which number to which, eight bytes each

@@ -1,5 +1,4 @@
-// What the event log knows about each type: how much room its events take, and how far they have
-// been deleted.
+// Tracks how much room the events of each type take in the log, and how far they have been deleted.
 //
 // Both tables are bounded. Types that do not fit are treated as one, and so are the mesh's own.
 //
@@ -18,6 +17,13 @@
 namespace starling::crdt {
 
 inline constexpr std::string_view own_event_types = "starling/";
+inline constexpr std::string_view mail_event_types = "starling/mail/";
+inline constexpr std::string_view receipt_event_types = "starling/receipt/";
+
+// Messages and their receipts have their own room in the log.
+[[nodiscard]] inline bool takes_mail_room(std::string_view type) {
+    return type.starts_with(mail_event_types) || type.starts_with(receipt_event_types);
+}
 
 using TypeNumbers = std::map<std::string, std::uint64_t, std::less<>>;
 

@@ -165,6 +165,7 @@ target_sources(starling_node PRIVATE
   services/groups/mail.cpp
   services/groups/mail_commits.cpp
   services/groups/mail_index.cpp
+  services/groups/mail_keeper.cpp
   services/groups/mail_listings.cpp
   services/groups/mail_service.cpp
   services/groups/seen_by_service.cpp
@@ -175,6 +176,7 @@ target_sources(starling_node PRIVATE
   services/ladder/ladder_service.cpp
   services/ladder/ladder_steps.cpp
   services/ladder/rung_runner.cpp
+  services/limits/bequests.cpp
   services/limits/bookings.cpp
   services/limits/id_exchange.cpp
   services/limits/ledger.cpp

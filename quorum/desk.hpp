@@ -16,6 +16,7 @@
 #include "quorum/ballot.hpp"
 #include "quorum/electorate.hpp"
 #include "quorum/operation.hpp"
+#include "quorum/state.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -89,6 +90,7 @@ struct Desk {
     std::map<std::string, std::set<std::uint64_t>, std::less<>> away{};
     // A closed decision is dropped only when a quorum has held it for this long.
     Duration decision_retention = limits::decision_kept;
+    IsRemoved is_removed{};
 
     void note_contended(const std::string& name, BootTime now) {
         using namespace std::chrono_literals;

@@ -36,6 +36,11 @@ std::string stream_of(const NodeId& node, Boot boot) {
     return stream;
 }
 
+std::optional<NodeId> node_of_stream(std::string_view stream) {
+    if (stream.size() != 1 + NodeId::size + 8 || stream.front() != own_mark) return std::nullopt;
+    return NodeId::from_bytes(view_of(stream.substr(1, NodeId::size)));
+}
+
 bool is_older_boot(std::string_view stream, std::string_view later) {
     constexpr std::size_t boot_at = 1 + NodeId::size;
     if (stream.size() != own_stream_bytes || later.size() != stream.size()) return false;

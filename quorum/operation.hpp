@@ -36,6 +36,9 @@ struct OpId {
 // The stream of a node's own operations in one boot: a zero byte, the node, the boot.
 [[nodiscard]] std::string stream_of(const NodeId& node, Boot boot);
 
+// The node whose stream this is; nothing for that of a client.
+[[nodiscard]] std::optional<NodeId> node_of_stream(std::string_view stream);
+
 // Whether both are such streams of one node, and `later` is of a later boot.
 [[nodiscard]] bool is_older_boot(std::string_view stream, std::string_view later);
 

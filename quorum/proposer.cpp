@@ -185,7 +185,7 @@ void Proposer::propose(Base how, Moment now, Effects& out) {
         return send_accept(base_, now, out);
     }
     State next = base_;
-    if (how != Base::unsettled) set_aside(next);
+    if (how != Base::unsettled) set_aside(next, desk_->is_removed);
     apply_batch(next, {ballot_.round, desk_->self, wall_ms(now.wall), now.boot_time - since_});
     if (batch_.empty()) return prepare(now, out);
     if (!needs_round(how)) {

@@ -146,6 +146,8 @@ public:
     // For answers that say why there is no quorum, and for status.
     void set_data_room(std::uint64_t bytes) { registers_.set_data_room(bytes); }
 
+    void know_removals(IsRemoved is_removed) { registers_.know_removals(std::move(is_removed)); }
+
     [[nodiscard]] const Registers& registers() const { return registers_; }
 
 private:

@@ -179,6 +179,8 @@ public:
     [[nodiscard]] Seats report() const { return seating_.report(); }
 
     // For the registers and strict keys of users, as long as this node has its seat.
+    void know_removals(IsRemoved is_removed) { desk_.is_removed = std::move(is_removed); }
+
     void set_data_room(std::uint64_t bytes) {
         if (acceptor_) acceptor_->set_data_room(bytes);
     }

@@ -354,11 +354,19 @@ bool has_room(const State& state, std::uint64_t round) {
     return next_version(state, round, false) <= round && next_version(state, round, true) <= round;
 }
 
-void set_aside(State& state) {
+void set_aside(State& state, const IsRemoved& is_removed) {
     state.leaving.clear();
-    if (state.window.size() <= window_crowded) return;
-    STARLING_PROBE(results_set_aside);
-    const auto first_kept = state.window.end() - window_kept;  // the oldest stand first
+    const auto has_left = [&](const Entry& entry) {
+        const auto node = is_removed ? node_of_stream(entry.id.stream) : std::nullopt;
+        return node && is_removed(*node);
+    };
+    auto first_kept = state.window.begin();
+    if (state.window.size() > window_crowded) {
+        STARLING_PROBE(results_set_aside);
+        first_kept = state.window.end() - window_kept;  // the oldest stand first
+    } else if (std::ranges::any_of(state.window, has_left)) {
+        first_kept = std::stable_partition(state.window.begin(), state.window.end(), has_left);
+    }
     state.leaving.assign(state.window.begin(), first_kept);
     state.window.erase(state.window.begin(), first_kept);
     for (const Entry& entry : state.leaving) state.aside = std::max(state.aside, entry.round);

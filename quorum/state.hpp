@@ -23,6 +23,7 @@
 #include "quorum/operation.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -100,8 +101,11 @@ struct Result {
 // Whether the round leaves room for one more version (I1).
 [[nodiscard]] bool has_room(const State& state, std::uint64_t round);
 
-// Makes room in the window.  REQUIRES: the state was chosen (I6).
-void set_aside(State& state);
+using IsRemoved = std::function<bool(const NodeId& node)>;
+
+// Makes room in the window. The results of removed nodes leave too, because no later result of
+// theirs will replace them.  REQUIRES: the state was chosen (I6).
+void set_aside(State& state, const IsRemoved& is_removed = {});
 
 // Whether it has more results than it should.  If it was not chosen, it is proposed as it is.
 [[nodiscard]] bool is_crowded(const State& state);

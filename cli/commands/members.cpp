@@ -124,22 +124,59 @@ Result<Exit> show_agents(const Invocation& call, Terminal& terminal) {
     return Exit::ok;
 }
 
-// After the handover, the node waits up to 10 s for another member to confirm its departure.
+// The active tokens that the node has signed.
+Result<Value::List> own_tokens(const HttpClient& client) {
+    const auto status = client.get("/v1/status");
+    if (!status) return tl::unexpected(status.error());
+    auto tokens = all_pages(client, [](const std::string& after) {
+        return "/v1/tokens" + query_of({{"after", after}});
+    });
+    if (!tokens) return tokens;
+    std::erase_if(*tokens, [&](const Value& token) {
+        return text_at(token, "issuer") != text_at(*status, "id") ||
+               text_at(token, "state") != "active";
+    });
+    return tokens;
+}
+
+std::string departure_text(const Value& left, const Value::List& tokens, bool are_kept) {
+    std::string text = text_at(left, "id").substr(0, 8) +
+                       " left its mesh for ever; you can delete its data directory\n";
+    if (tokens.empty()) return text;
+    text += are_kept ? "these tokens of the node stay valid:\n"
+                     : "these tokens ended with the node; --keep-tokens would have kept them:\n";
+    for (const Value& token : tokens) {
+        text += "  " + text_at(token, "id") + "  " + printable(text_at(token, "agent")) + '\n';
+    }
+    return text;
+}
+
+// After its work, the node has at least 10 s for its reservations, and 10 s for its farewell.
 Result<Exit> ask_to_leave_forever(Invocation call, Terminal& terminal) {
     if (!call.timeout_given) call.timeout = std::chrono::minutes{2};
-    const Value::Map request{{"timeout_ms", timeout_value(call)}};
-    call.timeout += std::chrono::seconds{11};
+    const bool keeps_tokens = call.has("keep-tokens");
+    Value::Map request{{"timeout_ms", timeout_value(call)}};
+    if (keeps_tokens) request["keep_tokens"] = true;
+    call.timeout += std::chrono::seconds{21};
     const auto client = client_for(call);
     if (!client) return tl::unexpected(client.error());
-    terminal.note("handing over the node's vote and work");
-    return print(client->post("/v1/leave/forever", request), terminal, [](const Value& left) {
-        return text_at(left, "id").substr(0, 8) +
-               " left its mesh for ever; you can delete its data directory\n";
-    });
+    const auto tokens = own_tokens(*client);
+    if (!tokens) return tl::unexpected(tokens.error());
+    terminal.note("handing over the node's vote, work and reservations");
+    const auto left = client->post("/v1/leave/forever", request);
+    if (!left) return tl::unexpected(left.error());
+    Value::Map document = map_of(*left);
+    document[keeps_tokens ? "tokens_kept" : "tokens_ended"] = *tokens;
+    terminal.result(document, [&] { return departure_text(*left, *tokens, keeps_tokens); });
+    return Exit::ok;
 }
 
 Result<Exit> ask_to_leave(const Invocation& call, Terminal& terminal) {
     if (call.has("forever")) return ask_to_leave_forever(call, terminal);
+    if (call.has("keep-tokens")) {
+        return failure(ErrorCode::invalid, "missing_argument", "--keep-tokens needs --forever",
+                       "a node that only stops keeps its tokens");
+    }
     const auto client = client_of(call);
     if (!client) return tl::unexpected(client.error());
     const auto answer = client->post("/v1/leave", Value(Value::Map{}));
@@ -154,12 +191,15 @@ const std::vector<Command> member_table{
      .group = "run",
      .summary = "make a node leave its mesh and exit",
      .options = {{"forever", "", "hand over the node's vote and work, and end its membership", "",
-                  0, false, true}},
+                  0, false, true},
+                 {"keep-tokens", "",
+                  "with --forever: the tokens that the node has signed stay valid", "", 0, false,
+                  true}},
      .examples = {"starling leave", "starling leave --node dev-2", "starling leave --forever"},
      .notes = "This is equivalent to Ctrl-C or SIGTERM on the node. Other nodes mark it as left "
               "rather than dead, and take over its work. It rejoins the mesh when it is restarted. "
               "With --forever, it can never rejoin. The handover needs a quorum if the node is a "
-              "voter, and may take as long as --timeout (default 2m).",
+              "voter or has reservations, and may take as long as --timeout (default 2m).",
      .run = ask_to_leave},
     {.name = "members",
      .group = "look",

@@ -34,6 +34,10 @@ struct RemovalOptions {
     std::chrono::nanoseconds timeout = std::chrono::seconds(30);
 };
 
+struct LeaveOptions {
+    bool keep_tokens = false;  // the active tokens that this node has signed stay valid
+};
+
 struct MemberRemoval {
     std::string id;
     std::string name;            // empty if the member had none, or this node never met it
@@ -69,9 +73,11 @@ namespace calls {
 [[nodiscard]] STARLING_EXPORT Request<MeshAuthority> rotate_authority(
     const std::string& signed_rotation, std::chrono::nanoseconds timeout = std::chrono::seconds(4));
 
-// Hands over this node's vote, finishes its work, and removes it for ever.  Close the node then.
-// Work that has not finished after `timeout` goes to other nodes.
-// Errors: voter_needed, not_ready, timed_out.
+// Hands over this node's vote and reservations, finishes its work, and removes it for ever.  Close
+// the node then.  Work that has not finished after `timeout` goes to other nodes.
+// Errors: voter_needed, not_ready, timed_out, upgrade_needed.
+[[nodiscard]] STARLING_EXPORT Request<Unit> leave_forever(std::chrono::nanoseconds timeout,
+                                                          const LeaveOptions& options);
 [[nodiscard]] STARLING_EXPORT Request<Unit> leave_forever(
     std::chrono::nanoseconds timeout = std::chrono::minutes(2));
 

@@ -49,8 +49,9 @@ struct LeaveForeverAsk {
     using Answer = Done;
 
     Duration timeout = std::chrono::minutes{2};
+    bool keep_tokens = false;
 
-    STARLING_FIELDS(timeout)
+    STARLING_FIELDS_LATER((timeout), keep_tokens)
 };
 
 }  // namespace starling::node

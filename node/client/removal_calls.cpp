@@ -23,7 +23,11 @@ Request<MeshAuthority> rotate_authority(const std::string& signed_rotation,
 }
 
 Request<Unit> leave_forever(std::chrono::nanoseconds timeout) {
-    return detail::request_of(node::LeaveForeverAsk{timeout}, detail::unit);
+    return leave_forever(timeout, {});
+}
+
+Request<Unit> leave_forever(std::chrono::nanoseconds timeout, const LeaveOptions& options) {
+    return detail::request_of(node::LeaveForeverAsk{timeout, options.keep_tokens}, detail::unit);
 }
 
 }  // namespace starling::calls

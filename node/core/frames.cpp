@@ -385,6 +385,7 @@ constexpr auto core_rows = std::to_array<FrameRow>({
     auction_row<auction::DigestNews, &Auctions::on_digest>("digest"),
     auction_row<auction::Renewed, &Auctions::on_renewed>("renewed"),
     auction_row<auction::Informed, &Auctions::on_informed>("informed"),
+    auction_row<auction::TasksWaiting, &Auctions::on_tasks_waiting>("tasks_waiting"),
     auction_row<auction::QuoteWanted, &Auctions::on_quote_wanted>("quote_wanted"),
     auction_row<auction::Quotes, &Auctions::on_quotes>("quotes"),
     auction_row<auction::TasksWanted, &Auctions::on_tasks_wanted>("tasks_wanted"),

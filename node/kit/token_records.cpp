@@ -18,6 +18,12 @@ Bytes revoked_element() {
     return value_bytes(Value("revoked"));
 }
 
+constexpr std::string_view kept_mark = "kept ";
+
+Bytes kept_element(const std::string& authority) {
+    return value_bytes(Value(std::string(kept_mark) + authority));
+}
+
 Bytes grant_element(const TokenChain& chain) {
     return value_bytes(Value(grant_text(chain)));
 }
@@ -45,6 +51,7 @@ TokenRecord TokenRecords::read(const std::string& id, const Turn& turn) const {
         const Value value = detail::unpacked(element);
         const auto* text = value.as<std::string>();
         if (text == nullptr) continue;
+        if (text->starts_with(kept_mark)) record.kept_under = text->substr(kept_mark.size());
         auto chain = parse_grant(*text);
         if (chain && chain->grants.back().id() == id) record.chain = std::move(*chain);
     }
@@ -75,6 +82,39 @@ Result<void> TokenRecords::remove_grant(const TokenChain& chain, const Turn& tur
     return write_token_record(store_, crdt::Operation::erase(key, grant_element(chain)), turn);
 }
 
+Result<void> TokenRecords::keep_own(bool keeps, const Turn& turn) {
+    const std::string authority = gossip_.authority().key().hex();
+    for (auto ids = ids_after({}, limits::page_items, turn); !ids.empty();
+         ids = ids_after(std::string(ids.back()), limits::page_items, turn)) {
+        for (const std::string& id : ids) {
+            const TokenRecord record = read(id, turn);
+            if (!record.chain || record.chain->grants.front().signer != gossip_.id()) continue;
+            const bool stays = keeps && state_of(*record.chain, turn) == TokenState::active;
+            if (record.kept_under == (stays ? authority : std::string())) continue;
+            Result<void> written;
+            if (!record.kept_under.empty()) {
+                written = write_token_record(
+                    store_, crdt::Operation::erase(token_key(id), kept_element(record.kept_under)),
+                    turn);
+            }
+            if (written && stays) {
+                written = write_token_record(
+                    store_, crdt::Operation::insert(token_key(id), kept_element(authority)), turn);
+            }
+            if (!written) return written;
+        }
+    }
+    return {};
+}
+
+bool TokenRecords::is_kept(const TokenChain& chain, const std::string& kept_under) const {
+    const TokenGrant& first = chain.grants.front();
+    const auto& removals = gossip_.revocations().removals();
+    const auto removal = removals.find(first.signer);
+    return !first.is_admin() && removal != removals.end() &&
+           removal->second.signer == first.signer && kept_under == gossip_.authority().key().hex();
+}
+
 bool TokenRecords::is_authority(const NodeId& key) const {
     return key == gossip_.authority().key();
 }
@@ -95,7 +135,11 @@ TokenState TokenRecords::state_of(const TokenChain& chain, const Turn& turn) con
         if (is_revoked(grant.id(), turn)) return TokenState::revoked;
     }
     if (wall_ms(turn.now.wall) >= chain.expires_ms()) return TokenState::expired;
-    return is_trusted(chain) ? TokenState::active : TokenState::untrusted;
+    if (is_trusted(chain)) return TokenState::active;
+    const TokenGrant& first = chain.grants.front();
+    const bool outlives =
+        is_kept(chain, read(first.id(), turn).kept_under) && !is_revoked(first.signer.hex(), turn);
+    return outlives ? TokenState::active : TokenState::untrusted;
 }
 
 TokenInfo TokenRecords::info_of(const TokenChain& chain, const Turn& turn) const {

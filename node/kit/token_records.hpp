@@ -1,12 +1,15 @@
 // The records of access tokens in the replicated state, and whether a token is still valid.
 //
-//   starling/token/ID    a set of up to two elements: the text of the grant, and "revoked"
+//   starling/token/ID      a set: the text of the grant, "revoked", and "kept AUTHORITY"
+//   starling/token/NODE    a set with "revoked", once an operator has removed that node
 //
 // A set needs no quorum, and concurrent insertions do not conflict.
 //
 // Invariants:
 //   I1  A token is valid without its record, which only lists and revokes it.
 //   I2  No node removes the element "revoked", and clients cannot write these keys.
+//   I3  A token outlives its issuer only if the issuer marked it as kept, and then left by itself.
+//       An operator's removal of the issuer, or a rotation of the authority, still ends it.
 //
 // Not thread safe.
 #pragma once
@@ -26,6 +29,7 @@ inline constexpr std::string_view token_key_prefix = "starling/token/";
 struct TokenRecord {
     std::optional<TokenChain> chain;  // nothing: there is none, or it expired long ago
     bool is_revoked = false;
+    std::string kept_under{};  // the authority in its mark; empty: it has no mark
 };
 
 class TokenRecords {
@@ -42,9 +46,13 @@ public:
     [[nodiscard]] Result<void> add(const TokenChain& chain, const Turn& turn);
     [[nodiscard]] Result<void> revoke(const std::string& id, const Turn& turn);
     [[nodiscard]] Result<void> remove_grant(const TokenChain& chain, const Turn& turn);
+    // I3. Marks exactly the active tokens of this node, or none of them.
+    [[nodiscard]] Result<void> keep_own(bool keeps, const Turn& turn);
 
     // These trust the signatures of the chain.
     [[nodiscard]] bool is_trusted(const TokenChain& chain) const;
+    // I3, without the check for an operator's removal.
+    [[nodiscard]] bool is_kept(const TokenChain& chain, const std::string& kept_under) const;
     [[nodiscard]] TokenState state_of(const TokenChain& chain, const Turn& turn) const;
     [[nodiscard]] TokenInfo info_of(const TokenChain& chain, const Turn& turn) const;
 

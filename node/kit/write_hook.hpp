@@ -78,6 +78,8 @@ struct WriteHooks {
     std::function<std::optional<Error>(std::string_view type)> no_room_for_event;
     // Adds the events that this node has deleted, and that the group has not been told of yet.
     std::function<void(GroupInfo& group)> add_losses;
+    // Gives the reservations of a node that leaves for ever to a voter. True: that is done.
+    std::function<bool(const Turn& turn)> hand_over;
     // The handlers of this node that set keys in the latest commits of their groups.
     std::map<CommittedSet, Cause> set_causes;
 };

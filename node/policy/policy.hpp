@@ -156,6 +156,12 @@ public:
 
     // Null: the skill has no limits.
     [[nodiscard]] const SkillLimits* limits_of(std::string_view skill) const {
+        const SkillLimits* found = lanes_of(skill);
+        return found != nullptr && found->limits_anything() ? found : nullptr;
+    }
+
+    // The same, also if the skill has only `per`.
+    [[nodiscard]] const SkillLimits* lanes_of(std::string_view skill) const {
         const auto found = skill_limits_.find(skill);
         return found == skill_limits_.end() ? nullptr : &found->second;
     }

@@ -193,6 +193,7 @@ private:
     void take_skill_limit(const std::string& skill, const std::string& field, const Value& rules) {
         const auto mistake = policy_.skill_limits_[skill].take(field, rules);
         if (mistake) fault(below(below("skills", skill), field), *mistake);
+        if (rules["max_running"].is_null() && rules["rate"].is_null()) policy_.level_ = level_14;
     }
 
     Duration time_at(const std::string& place, const Value& value) {

@@ -48,9 +48,6 @@ std::optional<std::string> SkillLimits::take(std::string_view field, const Value
     }
     const auto path = Condition::parse(text);
     if (!path || !path->is_path()) return R"(expected a field of the payload, such as ".customer")";
-    if (rules["max_running"].is_null() && rules["rate"].is_null()) {
-        return R"(has no effect without "max_running" or "rate")";
-    }
     per = *path;
     return std::nullopt;
 }

@@ -3,7 +3,7 @@
 //   {"max_running": 5, "rate": "100/1m", "per": ".customer"}
 //
 // The tasks that share the limits are a lane: all tasks of the skill, or those with one value of
-// the field `per`.
+// the field `per`. Lanes also take turns at the workers, so `per` needs no limit.
 //
 // Values, thread safe to read.
 #pragma once
@@ -24,6 +24,8 @@ struct SkillLimits {
     std::uint64_t rate = 0;         // starts in any `period`; 0: no limit
     Duration period{};
     std::optional<Condition> per{};
+
+    [[nodiscard]] bool limits_anything() const { return max_running > 0 || rate > 0; }
 
     [[nodiscard]] static bool has_field(std::string_view field);
 

@@ -20,6 +20,7 @@ struct StorageRules {
     std::uint64_t events = limits::events_bytes;
     std::uint64_t registers = limits::register_bytes;
     std::uint64_t dead_letters = limits::dead_letters_kept;  // tasks, not bytes
+    std::uint64_t tasks = limits::tasks_waiting;
 
     [[nodiscard]] static std::vector<std::string> fields();
 

@@ -557,6 +557,10 @@ class EventsFull(Overloaded):
     """The event log is full, and the policy refuses further events of this type."""
 
 
+class MailboxFull(Overloaded):
+    """Unread messages fill their space, and this recipient has its share of it."""
+
+
 class NotReady(Overloaded):
     """The node has not yet connected to its mesh or received its state. Nothing changed."""
 

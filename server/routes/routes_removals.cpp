@@ -55,9 +55,10 @@ void leave_mesh_forever(const Served& served, const HttpRequest& request,
                         const Exchange& exchange) {
     Fields in = Fields::of_body(request);
     const auto timeout = in.duration("timeout_ms", std::chrono::minutes{2});
+    const LeaveOptions options{in.flag("keep_tokens")};
     if (const auto error = in.error()) return exchange.fail(*error);
     Node& node = served;
-    node.ask(calls::leave_forever(timeout))
+    node.ask(calls::leave_forever(timeout, options))
         .then([id = node.id(), left = served.left, exchange](const Result<Unit>& result) {
             if (!result) return exchange.fail(result.error());
             exchange.reply(Value(Value::Map{{"id", id}}));
@@ -77,9 +78,10 @@ const std::vector<Route> removal_route_table{
      Answer::late},
     {"POST",
      "/v1/leave/forever",
-     "makes the node hand over its vote and work, remove itself and exit",
+     "makes the node hand over its vote, work and reservations, remove itself and exit",
      leave_mesh_forever,
-     {{"timeout_ms", "how long the handover may take", Field::duration}},
+     {{"timeout_ms", "how long the handover may take", Field::duration},
+      {"keep_tokens", "the active tokens that the node has signed stay valid", Field::flag}},
      Answer::late},
     {"GET", "/v1/mesh/authority", "describes the key that admits and removes members",
      get_mesh_authority},

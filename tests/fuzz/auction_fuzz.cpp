@@ -16,6 +16,6 @@ LogWrite starling::fuzz::seed_of<LogWrite>() {
 STARLING_FUZZ_MESSAGES(RecordTask, Recorded, Grant, Granted, StoreResult, StoredResult, Cfp,
                        Propose, Refuse, AcceptProposal, RejectProposal, Agree, Failure, Inform,
                        Informed, Cancel, Renew, Renewed, Progress, Query, QueryAnswer, DigestNews,
-                       PieceWanted, Piece, QuoteWanted, Quotes, LogWrite, LogWritten, LogWanted,
-                       LogGiven, TasksWanted, TasksGiven, TasksEnded, EndsConfirmed, LogHead,
-                       Segment, LoggedChoices)
+                       PieceWanted, Piece, QuoteWanted, Quotes, TasksWaiting, LogWrite, LogWritten,
+                       LogWanted, LogGiven, TasksWanted, TasksGiven, TasksEnded, EndsConfirmed,
+                       LogHead, Segment, LoggedChoices)

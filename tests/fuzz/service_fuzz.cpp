@@ -27,7 +27,7 @@ STARLING_FUZZ_MESSAGES(Reject, Mark, Recalled, BlobWanted, BlobPiece, BlobKeep, 
                        ConsultOpened, ConsultPolled, ConsultReplied, ConsultClosed, EventsWanted,
                        EventsGiven, FeatureWanted, FeatureTold, FeatureClock, PermitsWanted,
                        PermitsGiven, ConsumersCutOff, GroupLogWanted, GroupLogGiven, LimitInquiry,
-                       LimitReport, LimitIds, LimitSliceStored, TasksSought, TasksFound,
-                       AgentsAsked, AgentsTold, Checkup, LevelCheck, ActivityWanted, ActivityReport,
-                       FeedPulse, SalvageWanted, SalvageGiven, SignedDatagram, ClusterRequest,
-                       PeerReport, MeshPiece, AdmissionVerdict)
+                       LimitReport, LimitIds, LimitSliceStored, LimitBequest, LimitInherited,
+                       TasksSought, TasksFound, AgentsAsked, AgentsTold, Checkup, LevelCheck,
+                       ActivityWanted, ActivityReport, FeedPulse, SalvageWanted, SalvageGiven,
+                       SignedDatagram, ClusterRequest, PeerReport, MeshPiece, AdmissionVerdict)

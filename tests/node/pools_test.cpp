@@ -108,6 +108,8 @@ TEST_CASE("a policy with a wrong size is refused by name", "[node][pools]") {
                                                                     {"registers", "2T"},
                                                                     {"dead_letters", 0},
                                                                     {"dead_letters", "1M"},
+                                                                    {"tasks", 9},
+                                                                    {"tasks", 1'000'001},
                                                                     {"event", "1G"}}));
     const Value policy = Value::Map{{"storage", Value::Map{{field, value}}}};
     const auto applied =

@@ -76,13 +76,13 @@ constexpr auto messages() {
 }
 
 constexpr auto known = messages<
-    SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, StepsWanted, StepsGiven,
-    StepsCopied, LimitSliceStored, gossip::Hello, Reject, Mark, Recalled, gossip::Ping,
-    gossip::Pong, gossip::Cells, gossip::TableDigest, gossip::TableEntries, gossip::RevocationNews,
-    gossip::RemovalNotice, crdt::Batches, crdt::Want, crdt::Heads, crdt::Copies, quorum::Purge,
-    quorum::Prepare, quorum::Promise, quorum::Accept, quorum::Accepted, quorum::Conflict,
-    quorum::Read, quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed, quorum::Seats,
-    quorum::ElectorateNews, quorum::Compare, quorum::Compared, auction::TasksWanted,
+    SalvageWanted, SalvageGiven, LimitInquiry, LimitReport, LimitIds, LimitBequest, LimitInherited,
+    StepsWanted, StepsGiven, StepsCopied, LimitSliceStored, gossip::Hello, Reject, Mark, Recalled,
+    gossip::Ping, gossip::Pong, gossip::Cells, gossip::TableDigest, gossip::TableEntries,
+    gossip::RevocationNews, gossip::RemovalNotice, crdt::Batches, crdt::Want, crdt::Heads,
+    crdt::Copies, quorum::Purge, quorum::Prepare, quorum::Promise, quorum::Accept, quorum::Accepted,
+    quorum::Conflict, quorum::Read, quorum::ReadOk, quorum::DecisionOpened, quorum::LeaseFreed,
+    quorum::Seats, quorum::ElectorateNews, quorum::Compare, quorum::Compared, auction::TasksWanted,
     auction::TasksGiven, auction::TasksEnded, auction::EndsConfirmed, auction::Cfp,
     auction::Propose, auction::Refuse, auction::AcceptProposal, auction::RejectProposal,
     auction::Agree, auction::Inform, auction::Failure, auction::Cancel, auction::RecordTask,
@@ -91,9 +91,9 @@ constexpr auto known = messages<
     auction::DigestNews, auction::Renewed, auction::Informed, auction::Progress, AgentsAsked,
     AgentsTold, Checkup, ActivityWanted, ActivityReport, FeedPulse, HandlerSought, HandlerFound,
     ConsultOpened, ConsultPolled, ConsultReplied, ConsultClosed, auction::PieceWanted,
-    auction::Piece, auction::QuoteWanted, auction::Quotes, TasksSought, TasksFound,
-    quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold, crdt::LogGone,
-    crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff,
+    auction::Piece, auction::QuoteWanted, auction::Quotes, auction::TasksWaiting, TasksSought,
+    TasksFound, quorum::EditAsked, quorum::EditEnded, quorum::NamesAsked, quorum::NamesTold,
+    crdt::LogGone, crdt::SnapshotWanted, crdt::Snapshot, EventsWanted, EventsGiven, ConsumersCutOff,
     GroupLogWanted, GroupLogGiven, FeatureWanted, FeatureTold, FeatureClock, VoterTime, BlobWanted,
     BlobPiece, BlobKeep, BlobKept, PermitsWanted, PermitsGiven, auction::LogWrite,
     auction::LogWritten, auction::LogWanted, auction::LogGiven, LevelCheck>();

@@ -53,6 +53,7 @@ void GateService::follow_policy(const Turn& turn) {
     if (std::exchange(policy_version_, rules_.version()) == rules_.version()) return;
     const auto before = std::exchange(limited_, {});
     for (const auto& [skill, rules] : rules_.policy().skill_limits()) {
+        if (!rules.limits_anything()) continue;
         limited_[skill] = {};
         const auto keeper = keepers_.find(skill);
         if (keeper != keepers_.end()) keeper->second.set_rules(rules);

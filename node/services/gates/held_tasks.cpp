@@ -53,7 +53,9 @@ void HeldTasks::on_held(const TaskId& task, const Turn& turn) {
         return auctions_.set_permit(task, auction::Permit::waived, turn.now, turn.out);  // I1
     }
     const std::uint64_t lane = rules->lane_of(work->record.spec.payload);
-    tickets_[task] = {permits_.reserve({skill, task, lane, work->order}), skill};
+    tickets_[task] = {
+        permits_.reserve({skill, task, lane, work->rank.as_time().time_since_epoch().count()}),
+        skill};
     const WaitReason likely = rules->max_running > 0 ? WaitReason::max_running : WaitReason::rate;
     auctions_.set_held_reason(task, likely, turn.out);
 }

@@ -1,5 +1,6 @@
 #include "node/services/gates/skill_gate.hpp"
 
+#include "auction/rank.hpp"
 #include "base/mutant.hpp"
 
 #include <algorithm>
@@ -153,6 +154,7 @@ void SkillGate::leave_state(const Key& key, BootTime now) {
     if (entry.state == State::yielding) --lane.yielding;
     if (entry.state == State::reserved || entry.state == State::starting) --lane.pending;
     if (entry.state == State::queued) lane.queue.erase({entry.order, key});
+    if (entry.state == State::queued) lane.arrivals.erase(entry.arrival);
     // The worker has started the handler by now, or never will.
     if (entry.state == State::starting && rules_.rate > 0) lane.budget.on_started(now);
     lane.binding.erase(key);
@@ -172,6 +174,7 @@ void SkillGate::set_state(const Key& key, State state, BootTime now) {
     if (state == State::yielding) ++lane.yielding;
     if (state == State::reserved || state == State::starting) ++lane.pending;
     if (state == State::queued) lane.queue.emplace(entry.order, key);
+    if (state == State::queued) lane.arrivals.emplace(entry.arrival = ++arrivals_, key);
     if (state == State::reserved && entry.wish == PermitWish::start) lane.binding.insert(key);
     if (state == State::reserved && entry.wish == PermitWish::wait) reservations_[entry.task] = key;
     review(entry.lane);
@@ -224,13 +227,22 @@ PermitVerdict SkillGate::verdict_on(const Key& key, BootTime now) const {
     return is_unbooked ? PermitVerdict::rate : PermitVerdict::granted;
 }
 
+// I3
+SkillGate::Key SkillGate::next_in(const Lane& lane) {
+    const auto& [order, first] = *lane.queue.begin();
+    const bool is_handler = order <= front_of_queue + 1;
+    const bool shares = !is_handler && lane.passed >= auction::awards_per_share - 1;
+    return shares ? lane.arrivals.begin()->second : first;
+}
+
 void SkillGate::serve_lane(std::uint64_t id, BootTime now) {
     Lane& lane = lanes_.at(id);
     lane.budget.advance(rules_, now);
     while (!lane.queue.empty()) {
-        const Key key = lane.queue.begin()->second;
+        const Key key = next_in(lane);
         const Entry& entry = entries_.at(key);
         if (obstacle(entry, now) != PermitVerdict::granted) break;  // I1
+        lane.passed = key == lane.arrivals.begin()->second ? 0 : lane.passed + 1;
         set_state(key, entry.wish == PermitWish::rejoin ? State::running : State::reserved, now);
         owed_[key] = entry.reply;
     }

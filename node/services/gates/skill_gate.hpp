@@ -10,7 +10,7 @@
 //       max_running, and its reserved and starting ones and its recent starts fewer than the rate.
 //   I2  A handler that runs is always counted, also if this gate has not granted it.
 //   I3  Lanes do not wait for each other. Within a lane, returning handlers go first, and then
-//       tasks in their order.
+//       tasks in their order, except for the share of those that have waited longest (rank.hpp).
 //   I4  A yielding permit counts like a running one, except against a returning handler, which may
 //       hold the lock that the yielding one waits for.
 //
@@ -86,6 +86,7 @@ private:
         TaskId task{};
         std::uint64_t lane = 0;
         std::int64_t order = 0;
+        std::uint64_t arrival = 0;
         PermitWish wish{};  // the one that queued it
         State state = State::lent;
         BootTime heard{};
@@ -98,7 +99,9 @@ private:
         std::uint64_t yielding = 0;
         std::uint64_t pending = 0;  // reserved or starting
         std::set<std::pair<std::int64_t, Key>> queue{};
-        std::set<Key> binding{};  // reserved, and a worker waits for it
+        std::map<std::uint64_t, Key> arrivals{};  // the same entries
+        std::size_t passed = 0;                   // grants that were not for the first of them
+        std::set<Key> binding{};                  // reserved, and a worker waits for it
         StartBudget budget{};
     };
 
@@ -109,6 +112,7 @@ private:
     void set_state(const Key& key, State state, BootTime now);
     void remove(Key key, BootTime now);
     void review(std::uint64_t id);
+    [[nodiscard]] static Key next_in(const Lane& lane);
     void serve_lane(std::uint64_t id, BootTime now);
     [[nodiscard]] PermitVerdict obstacle(const Entry& entry, BootTime now) const;
     [[nodiscard]] PermitVerdict verdict_on(const Key& key, BootTime now) const;
@@ -126,6 +130,7 @@ private:
     std::map<Key, PermitReply> owed_;
     auction::Timers<std::uint64_t> lane_timers_;
     std::optional<BootTime> sweep_at_;
+    std::uint64_t arrivals_ = 0;
 };
 
 }  // namespace starling::node

@@ -55,7 +55,7 @@ std::uint64_t EventKeeper::fair_share() const {
 }
 
 bool EventKeeper::is_thrice_full() const {
-    return store_.events().bytes() > 3 * store_.events().budget();
+    return store_.events().event_bytes() > 3 * store_.events().budget();
 }
 
 void EventKeeper::on_tick(const Turn& turn) {
@@ -63,6 +63,7 @@ void EventKeeper::on_tick(const Turn& turn) {
     const crdt::EventLog& log = store_.events();
     // Old checkpoints are better than none, once the log must shrink.
     if (look_ || !(store_.has_caught_up() || log.is_twice_full())) return;
+    while (log.is_oldest_empty()) store_.drop_oldest_events({}, {}, turn.out);
     if (!log.is_due(turn.now.wall)) {
         round_.reset();
         return;
@@ -86,7 +87,6 @@ std::optional<EventKeeper::Look> EventKeeper::look_for_room(const Turn& turn) {
             large.insert(type);
         }
     }
-    // Messages leave the log only with their volume.
     const auto kept = log.oldest_with(refusing, log.end());
     const bool may_go_whole = !kept || kept->first != log.first();
     if (may_go_whole && (log.untyped_bytes() > share || log.oldest_has_only(large))) {
@@ -204,11 +204,6 @@ void EventKeeper::conclude(const Turn& turn) {
         const GroupSurvey survey(store_, gossip_, turn.out, GroupSurvey::Mailboxes::skipped);
         record_losses(look.claimed, survey, turn);
     }
-    if (!look.mail.empty() && look.reason == Reason::size && is_thrice_full()) {
-        mail_lost_ += look.mail.size();
-        turn.out.trace(Event::mail_lost, look.mail.size(), store_.events().bytes());
-        look.mail.clear();
-    }
     store_.drop_oldest_events(look.last, look.mail, turn.out);
     rests_.clear();
 }
@@ -260,7 +255,7 @@ std::optional<Error> EventKeeper::refusal(std::string_view type) const {
 
 PoolUse EventKeeper::use() const {
     const crdt::EventLog& log = store_.events();
-    PoolUse pool{"events", log.bytes(), log.budget(),
+    PoolUse pool{"events", log.event_bytes(), log.budget(),
                  follows_policy_ ? "add consumers, or raise storage.events in the policy"
                                  : "add consumers, or raise --history-size"};
     for (const auto& [type, bytes] : log.types().all()) {
@@ -273,13 +268,11 @@ PoolUse EventKeeper::use() const {
         pool.losses.push_back(std::to_string(count_of(own.losses)) + " events that the group " +
                               group + " had not handled");
     }
-    if (mail_lost_ > 0) pool.losses.push_back(std::to_string(mail_lost_) + " unread messages");
     return pool;
 }
 
 void EventKeeper::measure(Metrics& metrics) const {
     metrics.counters.push_back({"events_lost", losses_.recorded()});
-    metrics.counters.push_back({"messages_lost", mail_lost_});
 }
 
 }  // namespace starling::node

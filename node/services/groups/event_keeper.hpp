@@ -7,7 +7,7 @@
 // the log is twice full.
 //
 // Invariants:
-//   I1  A message that was not read goes only when its time is over, or the log three times full.
+//   I1  A message that was not read goes only when its time is over (but see mail_keeper.hpp).
 //   I2  The log never has more than twice its budget for long, messages and types that refuse
 //       publishers left out.
 //   I3  A log of messages that nobody read is gone through once, and again when it has grown.
@@ -110,7 +110,6 @@ private:
     std::map<std::string, LostEvents> missed_;  // not told yet
     std::optional<BootTime> told_;
     std::uint64_t evicted_ = 0;  // events that went for lack of room
-    std::uint64_t mail_lost_ = 0;
 };
 
 }  // namespace starling::node

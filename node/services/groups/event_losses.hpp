@@ -44,7 +44,7 @@ struct LostEvents {
     STARLING_FIELDS(count, from_ms, to_ms)
 };
 
-// What is left of an event for deciding which groups need it.
+// Holds the parts of an event that decide which groups need it.
 struct EventFacts {
     Floor place;
     std::string type;

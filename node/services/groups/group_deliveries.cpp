@@ -66,6 +66,12 @@ void GroupDeliveries::give(std::uint32_t slot, GroupConsumer& consumer, const Tu
             work.subjects.push_back(queue.find(key)->subject);
             const auto tries = queue.tries().find(key.place);
             if (tries == queue.tries().end()) continue;
+            // A reader has one message at a time, so each of its crashes is that message's failure.
+            if (partition.is_mailbox && tries->second.crashes > 0) {
+                tries->second.failures += std::exchange(tries->second.crashes, 0U);
+                queue.set_failure(key, "its reader died while it handled the message");
+                partition.has_news = true;
+            }
             work.attempt = std::max(work.attempt, tries->second.attempts + 1);
             work.failures = std::max(work.failures, tries->second.failures);
             work.is_suspect = options.max_attempts > 0 && is_suspect(tries->second);
@@ -187,13 +193,14 @@ void GroupDeliveries::reject_broken(Work& work, const Turn& turn) {
 }
 
 // I5. The message ends as if its reader had rejected it.
-void GroupDeliveries::reject_expired(Works::iterator found, const Turn& turn) {
+void GroupDeliveries::give_up_message(Works::iterator found, bool has_expired, const Turn& turn) {
     const Work& work = found->second;
     GroupPartition& partition = partitions_[work.slot];
     if (const QueuedEvent* queued = partition.queue.find(work.keys.front())) {
         WorkReport report;
         report.end = WorkEnd::reject;
-        report.reason = expiry_reason(queued->failure);
+        report.reason = has_expired ? expiry_reason(queued->failure) : queued->failure;
+        if (report.reason.empty()) report.reason = "it has used all of its attempts";
         partition.settle(settled_by(work, report, turn.now.wall), turn.now.boot_time);
     }
     erase(found);
@@ -217,9 +224,10 @@ void GroupDeliveries::deliver(Works::iterator found, const Turn& turn) {
     }
     if (is_mail(options.type)) {
         const CloudEvent& message = given.events.front();
-        if (is_undeliverable(message.attributes, message.published_ms, turn.now.wall)) {
-            return reject_expired(found, turn);
-        }
+        const bool has_expired =
+            is_undeliverable(message.attributes, message.published_ms, turn.now.wall);
+        if (has_expired || (options.max_attempts > 0 && work.failures >= options.max_attempts))
+            return give_up_message(found, has_expired, turn);
         WriteAsk receipt{{delivery_of(message, options.agent)}};
         receipt.options.agent = options.agent;
         context_.calls.ask(std::move(receipt));

@@ -142,7 +142,7 @@ private:
     void begin(std::uint64_t id, Work& work, const Turn& turn);
     void read(std::uint64_t id, Work& work, const Turn& turn);
     void deliver(Works::iterator work, const Turn& turn);
-    void reject_expired(Works::iterator found, const Turn& turn);
+    void give_up_message(Works::iterator found, bool has_expired, const Turn& turn);
     void skip_deleted(Work& work);
     void reject_broken(Work& work, const Turn& turn);
     // group_large_events.cpp. Returns false if the delivery must wait for the data of an event.

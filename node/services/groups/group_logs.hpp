@@ -1,4 +1,4 @@
-// What nodes tell each other about their event logs, for consumer groups. It needs level 14.
+// Lets consumer groups read the event logs of other nodes. It needs level 14.
 //
 //   group_log_wanted(group, offsets) ──> group_log_given(its losses there, its events there)
 //

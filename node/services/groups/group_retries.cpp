@@ -1,6 +1,7 @@
 #include "node/services/groups/group_retries.hpp"
 
 #include "base/mutant.hpp"
+#include "node/services/groups/mail.hpp"
 
 #include <algorithm>
 
@@ -21,7 +22,9 @@ std::optional<Duration> count_failure(EventTries& tries, std::size_t batch,
     tries.batch = 1;
     ++tries.failures;
     const std::uint32_t spent = STARLING_MUTANT(262, tries.failures, tries.attempts);
-    if (options.max_attempts > 0 && spent >= options.max_attempts) return std::nullopt;
+    // A message has no dead letter. Its receipt is made when it is to be delivered again.
+    if (options.max_attempts > 0 && spent >= options.max_attempts && !is_mail(options.type))
+        return std::nullopt;
     Duration delay = options.backoff;
     for (std::uint32_t i = 1; i < tries.failures && delay < group_backoff_max; ++i) {
         if (delay == Duration{}) break;

@@ -117,10 +117,14 @@ GroupService::GroupService(const Cores& cores)
       sets_(cores.store, cores.quorum),
       changes_(context_, liveness_),
       keeper_(cores, losses_),
+      mail_keeper_(cores),
       sweeper_(cores, keeper_),
       shares_(context_, liveness_) {
-    cores.hooks.no_room_for_event = [this](std::string_view type) { return keeper_.refusal(type); };
+    cores.hooks.no_room_for_event = [this](std::string_view type) {
+        return is_mail(type) ? mail_keeper_.refusal(type) : keeper_.refusal(type);
+    };
     cores.hooks.pools.emplace_back([this] { return keeper_.use(); });
+    cores.hooks.pools.emplace_back([this] { return mail_keeper_.use(); });
     cores.hooks.add_losses = [this](GroupInfo& group) {
         const auto found = losses_.all().find(group.group);
         if (found != losses_.all().end()) group.lost += count_of(found->second.losses);
@@ -347,6 +351,7 @@ void GroupService::on_tick(const Turn& turn) {
     shares_.on_tick(turn);
     sweeper_.on_tick(turn);
     keeper_.on_tick(turn);
+    mail_keeper_.on_tick(turn);
     for (WriteAsk& gap : keeper_.take_gaps(turn.now.boot_time)) context_.calls.ask(std::move(gap));
 }
 
@@ -386,6 +391,7 @@ void GroupService::take_work(std::uint64_t tag, std::span<const FetchedRecord> r
 bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records,
                               const Turn& turn) {
     if (keeper_.on_fetched(tag, records, turn)) return true;
+    if (mail_keeper_.on_fetched(tag, records, turn)) return true;
     if (sweeper_.on_fetched(tag, records, turn)) return true;
     if (changes_.on_fetched(tag, records, turn)) return true;
     if (shares_.on_fetched(tag, records, turn)) return true;
@@ -402,6 +408,7 @@ bool GroupService::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 
 void GroupService::measure(Metrics& metrics) const {
     keeper_.measure(metrics);
+    mail_keeper_.measure(metrics);
     for (const auto& [name, share] : shares_.all()) {
         const auto& counts = share.deliveries().ack_counts();
         if (!counts.empty())

@@ -21,6 +21,7 @@
 #include "node/services/groups/group_outputs.hpp"
 #include "node/services/groups/group_sets.hpp"
 #include "node/services/groups/group_shares.hpp"
+#include "node/services/groups/mail_keeper.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -117,6 +118,7 @@ private:
     GroupSets sets_;
     GroupChanges changes_;
     EventKeeper keeper_;
+    MailKeeper mail_keeper_;
     EventSweeper sweeper_;
     GroupShares shares_;
     std::uint64_t last_find_ = 0;

@@ -27,8 +27,9 @@ bool is_vacant(const SlotRecord& record) {
 void GroupShare::join(CallId call, const GroupOptions& options) {
     GroupConsumer& consumer = deliveries_.consumers()[call];
     consumer = {options, {context_.self, context_.boot, call.value, options.agent}};
-    // A message waits for its agent, whatever becomes of the consumers that read it.
-    if (is_mail(options.type)) consumer.options.max_attempts = 0;
+    // Only a reader of the mail service can give a message up.
+    if (is_mail(options.type) && (call.value & internal_calls) == 0)
+        consumer.options.max_attempts = 0;
 }
 
 void GroupShare::drain(CallId call) {

@@ -178,6 +178,7 @@ void MailService::on(CallId call, const MailReceiveAsk& ask, const Turn& turn) {
     };
     GroupServeAsk serve{mailbox(ask.agent)};
     serve.options.backoff = ask.options.backoff;
+    serve.options.max_attempts = ask.options.max_attempts;
     readers_[call] = {ask.agent, ask.options.max_attempts, calls_.ask(std::move(serve), take)};
 }
 

@@ -9,7 +9,7 @@
 //       dropped if its message has been acknowledged in the meantime.
 //   I2  An acknowledgement waits for a quorum, but never for another reader.
 //   I3  Ids come from the node, its boot, its clock and a counter, so simulated runs repeat.
-//   I4  The group counts failures and backs off. A failure becomes a rejection here when it is the
+//   I4  The group counts failures and crashes, and backs off. A failure becomes a rejection here when it is the
 //       reader's last attempt, and any failure or retry does when the message has expired.
 //
 // Errors: mail_malformed, message_missing, and those of a write. Not thread safe.

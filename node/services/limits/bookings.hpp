@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace starling::node {
@@ -65,6 +66,21 @@ struct Booking {
 
     STARLING_FIELDS(key, generation, share, period, amount, spent, returned, since_ms, state,
                     is_named, is_merged, is_conflicted)
+};
+
+struct ListedHold {
+    std::string id;
+    std::string agent;
+    std::int64_t until_ms = 0;  // by the wall clock, for a restart
+
+    STARLING_FIELDS(id, agent, until_ms)
+};
+
+struct StoredBooking {
+    Booking booking;
+    ListedHold hold;  // empty unless it is listed
+
+    STARLING_FIELDS(booking, hold)
 };
 
 class Bookings {

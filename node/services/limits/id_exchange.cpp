@@ -38,7 +38,8 @@ void IdExchange::send(const NodeId& node, Peer& peer, const Turn& turn) {
     const std::uint64_t end = std::min(bookings.end(), serial + bookings_scanned_per_batch);
     for (; serial < end && ids.ids.size() < limits::page_items; ++serial) {
         const Booking& booking = bookings.at(serial).booking;
-        if (booking.is_named && !booking.is_merged) ids.ids.push_back(booking.granted_id());
+        if (booking.is_named && ledger_.answers_for(booking))
+            ids.ids.push_back(booking.granted_id());
     }
     peer.batch = ids.batch;
     peer.batch_end = serial;

@@ -17,12 +17,12 @@ constexpr int bookings_swept_per_turn = 4096;
 constexpr std::size_t unsettled_holds_listed = 1000;
 constexpr std::size_t holders_reported = 20;  // open ones, and as many unsettled ones
 
-struct StoredBooking {
-    Booking booking;
-    ListedHold hold;  // empty unless it is listed
-
-    STARLING_FIELDS(booking, hold)
-};
+BootTime end_of_hold(const ListedHold& hold, Moment now) {
+    const auto now_ms = static_cast<std::int64_t>(wall_ms(now.wall));
+    const std::int64_t until_ms =
+        std::clamp(hold.until_ms, now_ms, now_ms + count_ms(hold_term_max));
+    return now.boot_time + std::chrono::milliseconds{until_ms - now_ms};
+}
 
 std::array<std::uint8_t, 8> booking_serial_key(std::uint64_t serial) {
     std::array<std::uint8_t, 8> key{};
@@ -81,9 +81,7 @@ LimitLedger::LimitLedger(const Setup& setup, const RecordSource& records, Moment
 void LimitLedger::load_booking(ByteView key, ByteView value, Moment now) {
     auto [booking, hold] = loaded_record<StoredBooking>(decoder_, Table::reservations, key, value);
     if (bookings_.size() == 0) bookings_.start_at(load_u64(key));
-    const std::int64_t left_ms = hold.until_ms - static_cast<std::int64_t>(wall_ms(now.wall));
-    const BootTime until = now.boot_time + std::chrono::milliseconds{std::clamp<std::int64_t>(
-                                               left_ms, 0, count_ms(hold_term_max))};
+    const BootTime until = end_of_hold(hold, now);
     const std::uint64_t serial = bookings_.append({booking, until + booking_retention});
     if (booking.is_named) named_end_ = serial + 1;
     LimitAccount* account = account_of(booking);
@@ -125,16 +123,22 @@ LocalShare LimitLedger::fresh_share(std::uint64_t generation) {
     return {setup_.key.id(), setup_.boot, {generation, fresh_number(), setup_.journal}};
 }
 
+LimitAccount& LimitLedger::create(const std::string& limit, std::uint64_t generation,
+                                  Effects& out) {
+    drop(limit, out);
+    LimitAccount fresh{limit, fresh_share(generation)};
+    return *(by_generation_[generation] =
+                 &accounts_.emplace(limit, std::move(fresh)).first->second);
+}
+
 LimitAccount& LimitLedger::adopt(const std::string& limit, const LimitRecord& record,
                                  Effects& out) {
     LimitAccount* account = find(limit);
     const bool is_unchanged = account != nullptr && account->share.is_current_in(record);
     if (account == nullptr || account->share.stored().generation != record.generation) {
-        drop(limit, out);
-        LimitAccount fresh{limit, fresh_share(record.generation)};
-        account = &accounts_.emplace(limit, std::move(fresh)).first->second;
-        by_generation_[record.generation] = account;
+        account = &create(limit, record.generation, out);
     }
+    if (account->share.is_frozen()) return *account;
     if (!account->share.belongs_to(record)) account->share = fresh_share(record.generation);
     account->share.adopt(record);
     account->unit = record.unit;
@@ -319,6 +323,7 @@ Result<Reservation> LimitLedger::settle(const std::string& limit, const Settleme
     if (!serial || bookings_.at(*serial).booking.is_merged) {
         return tl::unexpected(reservation_missing(settlement.id));
     }
+    if (account->share.is_frozen()) return tl::unexpected(reservation_moving(settlement.id));
     const Booking booking = bookings_.at(*serial).booking;
     Result<Booking> next = ended_booking(booking);
     if (sets_spent(settlement.kind)) next = settled_booking(booking, settlement);
@@ -355,7 +360,7 @@ std::optional<GrantedId> LimitLedger::meet(const NodeId& node, const GrantedId& 
     if (!serial) return std::nullopt;
     Booking booking = bookings_.at(*serial).booking;
     LimitAccount* account = account_of(booking);
-    if (account == nullptr || booking.is_merged) return std::nullopt;
+    if (!answers_for(booking)) return std::nullopt;
     const GrantedId own = booking.granted_id();
     if (own.spent == 0 || other.spent == 0) return std::nullopt;  // a cancelled one replaces none
     if (grants_conflict(own, other)) {
@@ -370,6 +375,81 @@ std::optional<GrantedId> LimitLedger::meet(const NodeId& node, const GrantedId& 
     update(*account, *serial, booking, turn);
     merged_.insert(account->name);
     return std::nullopt;
+}
+
+// ---- the handover
+
+bool LimitLedger::answers_for(const Booking& booking) const {
+    const auto account = by_generation_.find(booking.generation);
+    return !booking.is_merged && account != by_generation_.end() &&
+           !account->second->share.is_frozen();
+}
+
+std::optional<StoredBooking> LimitLedger::bequeathed(const BookingKey& key) const {
+    const auto serial = bookings_.find(key);
+    if (!serial) return std::nullopt;
+    StoredBooking stored{bookings_.at(*serial).booking, {}};
+    const auto found = by_generation_.find(stored.booking.generation);
+    if (found == by_generation_.end()) return stored;
+    if (stored.booking.is_merged) return std::nullopt;
+    const LimitAccount& account = *found->second;
+    if (const auto open = account.open.find(*serial); open != account.open.end())
+        stored.hold = open->second.hold;
+    if (const auto ended = account.unsettled.find(*serial); ended != account.unsettled.end())
+        stored.hold = ended->second;
+    return stored;
+}
+
+void LimitLedger::pass_on(const BookingKey& key, const Turn& turn) {
+    const auto serial = bookings_.find(key);
+    if (!serial) return;
+    Booking booking = bookings_.at(*serial).booking;
+    booking.is_merged = true;
+    if (LimitAccount* account = account_of(booking)) update(*account, *serial, booking, turn);
+}
+
+void LimitLedger::end_bequest(LimitAccount& account, Effects& out) {
+    account.share = fresh_share(account.share.stored().generation);
+    store(account, out);
+}
+
+LimitAccount& LimitLedger::heir_account(const std::string& limit, std::uint64_t generation,
+                                        std::uint64_t period, Effects& out) {
+    LimitAccount* account = find(limit);
+    if (account == nullptr || account->share.stored().generation != generation)
+        account = &create(limit, generation, out);
+    if (account->share.stored().period < period) account->share.begin_period(period);
+    return *account;
+}
+
+bool LimitLedger::inherit(const NodeId& from, std::uint64_t share, StoredBooking given,
+                          const Turn& turn) {
+    Booking& booking = given.booking;
+    const GrantedId theirs = booking.granted_id();
+    --booking.since_ms;  // so that it never gives way to an old announcement of itself
+    auto serial = bookings_.find(booking.key);
+    if (serial) {
+        const Booking& own = bookings_.at(*serial).booking;
+        const bool is_repeated = own.since_ms == booking.since_ms && own.amount == booking.amount;
+        if (is_repeated || booking.is_merged) return true;
+        if (!own.is_merged) {
+            return own.spent != 0 &&
+                   grant_gives_way(theirs, from, own.granted_id(), setup_.key.id());
+        }
+    }
+    LimitAccount* account = account_of(booking);
+    if (account != nullptr && booking.share == share &&
+        booking.period == account->share.stored().period) {
+        booking.share = account->share.stored().id;
+        account->share.adjust(booking.counted(), booking.held());
+    }
+    const BootTime until = end_of_hold(given.hold, turn.now);
+    if (serial) bookings_.at(*serial) = {booking, until + booking_retention};
+    if (!serial) serial = bookings_.append({booking, until + booking_retention});
+    if (booking.is_named) named_end_ = std::max(named_end_, *serial + 1);
+    store_booking(*serial, given.hold, turn.out);
+    if (account != nullptr) list_hold(*account, *serial, {std::move(given.hold), until});
+    return true;
 }
 
 // ---- time

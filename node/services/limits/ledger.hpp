@@ -25,14 +25,6 @@
 
 namespace starling::node {
 
-struct ListedHold {
-    std::string id;
-    std::string agent;
-    std::int64_t until_ms = 0;  // by the wall clock, for a restart
-
-    STARLING_FIELDS(id, agent, until_ms)
-};
-
 struct LimitAccount {
     struct OpenHold {
         ListedHold hold;
@@ -96,6 +88,25 @@ public:
     [[nodiscard]] std::optional<GrantedId> meet(const NodeId& node, const GrantedId& other,
                                                 const Turn& turn);
 
+    // ---- the handover of a node that leaves for ever (bequests.hpp)
+    // Nothing: the booking is gone, or counts at another node.
+    [[nodiscard]] std::optional<StoredBooking> bequeathed(const BookingKey& key) const;
+    // The heir has the booking.
+    void pass_on(const BookingKey& key, const Turn& turn);
+    // The node goes on with a fresh share.
+    void end_bequest(LimitAccount& account, Effects& out);
+
+    // The account for bookings of this generation and period, which it may have to begin.
+    LimitAccount& heir_account(const std::string& limit, std::uint64_t generation,
+                               std::uint64_t period, Effects& out);
+    // Takes a booking of the node `from`, whose share was `share`. Returns false if a different
+    // booking has its key.
+    [[nodiscard]] bool inherit(const NodeId& from, std::uint64_t share, StoredBooking given,
+                               const Turn& turn);
+
+    // Whether this node has the booking in an account that is not frozen.
+    [[nodiscard]] bool answers_for(const Booking& booking) const;
+
     // The limits whose shares a merge has changed since the last call.
     [[nodiscard]] std::set<std::string> take_merged() { return std::exchange(merged_, {}); }
 
@@ -112,6 +123,7 @@ public:
 
 private:
     void load_booking(ByteView key, ByteView value, Moment now);
+    LimitAccount& create(const std::string& limit, std::uint64_t generation, Effects& out);
     [[nodiscard]] LimitAccount* account_of(const Booking& booking);
     [[nodiscard]] LocalShare fresh_share(std::uint64_t generation);
     [[nodiscard]] Reservation shown(const LimitAccount& account, std::uint64_t serial,

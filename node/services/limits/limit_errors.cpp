@@ -141,6 +141,12 @@ Error share_used(const LimitState& limit, LimitAmount asked, LimitAmount left,
             Changed::no};
 }
 
+Error reservation_moving(const std::string& id) {
+    return {ErrorCode::no_quorum, "reservation_unreachable",
+            "the reservation '" + id + "' is being handed over, because its node leaves the mesh",
+            "try again shortly", Changed::no};
+}
+
 Error reservation_missing(const std::string& id) {
     return {ErrorCode::not_found, "reservation_missing", "no node has a reservation '" + id + "'",
             "check the id; a node keeps a reservation for a day after its hold ends", Changed::no};

@@ -32,6 +32,7 @@ inline constexpr Duration hold_term_max = std::chrono::hours{30 * 24};
 // Whether it is settled and counts nothing.
 [[nodiscard]] bool is_cancelled(const Reservation& reservation);
 [[nodiscard]] Error reservation_cancelled(const std::string& id);
+[[nodiscard]] Error reservation_moving(const std::string& id);
 [[nodiscard]] Error reservation_missing(const std::string& id);
 // `done` is what happened under the id: "reserved", "settled" or "returned".
 [[nodiscard]] Error reservation_differs(const std::string& id, std::string_view done,

@@ -59,6 +59,34 @@ struct LimitIds {
     STARLING_FIELDS(batch, acknowledged, ids)
 };
 
+// A part of the account of a node that leaves for ever. It is repeated until it is confirmed.
+struct LimitBequest {
+    static constexpr Kind kind = Kind::limit_bequest;
+    static constexpr std::string_view name = "limit_bequest";
+    static constexpr std::size_t body_bytes = 192 * 1024;
+
+    std::uint64_t serial = 0;
+    std::string limit{};  // empty: the bookings only remember returns
+    std::uint64_t generation = 0;
+    std::uint64_t share = 0;
+    std::uint64_t period = 0;
+    std::vector<StoredBooking> bookings{};
+    std::optional<Millionths> rest{};  // in the last part: what is used beyond the bookings
+
+    STARLING_FIELDS(serial, limit, generation, share, period, bookings, rest)
+};
+
+struct LimitInherited {
+    static constexpr Kind kind = Kind::limit_inherited;
+    static constexpr std::string_view name = "limit_inherited";
+    static constexpr std::size_t body_bytes = 32 * 1024;
+
+    std::uint64_t serial = 0;
+    std::vector<BookingKey> refused{};
+
+    STARLING_FIELDS(serial, refused)
+};
+
 struct LimitSliceStored {
     static constexpr Kind kind = Kind::limit_slice_stored;
     static constexpr std::string_view name = "limit_slice_stored";

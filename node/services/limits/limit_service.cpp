@@ -2,6 +2,7 @@
 
 #include "base/characters.hpp"
 #include "node/kit/far_members.hpp"
+#include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
 #include "node/services/limits/limit_errors.hpp"
 
@@ -74,7 +75,10 @@ LimitService::LimitService(const Cores& cores)
       inquiries_(cores),
       exchange_(cores.gossip, ledger_),
       keeper_(cores, records_, ledger_, inquiries_),
-      admin_(cores.gossip, records_, ledger_, inquiries_) {}
+      admin_(cores.gossip, records_, ledger_, inquiries_),
+      bequests_(cores, records_, ledger_, keeper_) {
+    cores.hooks.hand_over = [this](const Turn& turn) { return bequests_.hand_over(turn); };
+}
 
 void LimitService::follow(const StrictRecord& replica) {
     const auto record = unpacked_record<LimitRecord>(replica.value);
@@ -260,6 +264,11 @@ void LimitService::on(const NodeId& from, const LimitSliceStored& stored, const 
     if (from == gossip_.id()) keeper_.on_slice_stored(stored);
 }
 
+void LimitService::on(const NodeId& from, const LimitBequest& bequest, const Turn& turn) {
+    ledger_.check_journal(turn.out);
+    bequests_.on_bequest(from, bequest, turn);
+}
+
 // ---- time
 
 void LimitService::on_tick(const Turn& turn) {
@@ -269,12 +278,14 @@ void LimitService::on_tick(const Turn& turn) {
     inquiries_.on_tick(turn);
     keeper_.on_tick(turn);
     exchange_.on_tick(turn);
+    bequests_.on_tick(turn);
 }
 
 std::optional<BootTime> LimitService::next_deadline() const {
     const auto own = earlier(ledger_.next_deadline(), keeper_.next_deadline());
     const auto others = earlier(inquiries_.next_deadline(), exchange_.next_deadline());
-    return earlier(earlier(own, others), records_.next_deadline());
+    return earlier(earlier(own, others),
+                   earlier(records_.next_deadline(), bequests_.next_deadline()));
 }
 
 void LimitService::find_ahead(std::vector<Finding>& found, const Turn& turn) {

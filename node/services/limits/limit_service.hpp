@@ -8,14 +8,16 @@
 //   limit_admin      set, show, list, remove, reconcile
 //   limit_inquiries  requests to the other holders
 //   id_exchange      ids that two nodes have granted
+//   bequests         the reservations of a node that leaves for ever
 //
 // Invariants:
-//   I1  Only the node that granted a reservation changes it. Other nodes forward settlements.
+//   I1  Only the node that has a reservation changes it. Other nodes forward settlements.
 //
 // Not thread safe.
 #pragma once
 
 #include "node/calls/diagnosis.hpp"
+#include "node/services/limits/bequests.hpp"
 #include "node/services/limits/id_exchange.hpp"
 #include "node/services/limits/limit_admin.hpp"
 #include "node/services/limits/share_keeper.hpp"
@@ -34,9 +36,12 @@ class LimitService : public Service {
 public:
     using Asks = std::tuple<LimitSetAsk, LimitShowAsk, LimitListAsk, LimitRemoveAsk,
                             LimitReconcileAsk, ReserveAsk, SettleAsk>;
-    using Frames = std::tuple<LimitInquiry, LimitReport, LimitIds, LimitSliceStored>;
+    using Frames = std::tuple<LimitInquiry, LimitReport, LimitIds, LimitSliceStored, LimitBequest,
+                              LimitInherited>;
 
     explicit LimitService(const Cores& cores);
+    LimitService(const LimitService&) = delete;  // its hook refers to it
+    LimitService& operator=(const LimitService&) = delete;
 
     void on(CallId call, const LimitSetAsk& ask, const Turn& turn) { admin_.set(call, ask, turn); }
 
@@ -65,6 +70,11 @@ public:
     void on(const NodeId& from, const LimitReport& report, const Turn& turn);
     void on(const NodeId& from, const LimitIds& ids, const Turn& turn);
     void on(const NodeId& from, const LimitSliceStored& stored, const Turn& turn);
+    void on(const NodeId& from, const LimitBequest& bequest, const Turn& turn);
+
+    void on(const NodeId& from, const LimitInherited& inherited, const Turn& turn) {
+        bequests_.on_inherited(from, inherited, turn);
+    }
 
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
@@ -99,6 +109,7 @@ private:
     IdExchange exchange_;
     ShareKeeper keeper_;
     LimitAdmin admin_;
+    Bequests bequests_;
     std::map<std::string, std::set<NodeId>> holders_;  // by limit, as the replicas list them
     std::string id_prefix_;
     std::uint64_t ids_ = 0;

@@ -35,14 +35,24 @@ bool LocalShare::belongs_to(const LimitRecord& record) const {
     return listed == nullptr ? !stored_.is_listed : listed->boot <= boot_;
 }
 
+void LocalShare::freeze(const NodeId& heir) {
+    stored_.heir = heir;
+    size_ = low_mark_ = 0;
+    close_slice();
+}
+
+void LocalShare::begin_period(std::uint64_t period) {
+    stored_.period = period;
+    size_ = stored_.used = held_ = low_mark_ = 0;
+    ends_ = {};
+    close_slice();
+}
+
 void LocalShare::adopt(const LimitRecord& record) {
     const bool is_new_period = record.period != stored_.period;
     if (STARLING_MUTANT(322, is_new_period,
                         is_new_period || (record.period_ms != 0 && is_outdated_))) {
-        stored_.period = record.period;
-        size_ = stored_.used = held_ = low_mark_ = 0;
-        ends_ = {};
-        close_slice();
+        begin_period(record.period);
     }
     if (record.period_ms == 0) ends_ = BootTime::max();
     is_outdated_ = false;
@@ -92,6 +102,7 @@ void LocalShare::confirm(const ShareStatement& statement, BootTime now) {
 }
 
 ShareStatement LocalShare::release() {
+    if (is_frozen()) return report();
     size_ = STARLING_MUTANT(325, std::min(size_, used()), size_);  // I1
     low_mark_ = 0;
     close_slice();
@@ -103,7 +114,8 @@ ShareStatement LocalShare::report() const {
 }
 
 bool LocalShare::can_take(Millionths amount, BootTime now) const {
-    return !is_outdated_ && is_in_period(now) && amount <= size_ - used() - overdraft_;
+    return !is_outdated_ && !is_frozen() && is_in_period(now) &&
+           amount <= size_ - used() - overdraft_;
 }
 
 void LocalShare::take(Millionths amount) {

@@ -29,8 +29,9 @@ struct StoredShare {
     bool is_listed = false;  // the record has had it
     Millionths used = 0;
     Millionths slice = 0;  // what is left of the open slice
+    NodeId heir{};         // not zero: the share is frozen, and goes to this node (bequests.hpp)
 
-    STARLING_FIELDS(generation, id, journal, period, is_listed, used, slice)
+    STARLING_FIELDS_LATER((generation, id, journal, period, is_listed, used, slice), heir)
 };
 
 class LocalShare {
@@ -38,6 +39,14 @@ public:
     LocalShare(const NodeId& node, Boot boot, const StoredShare& stored);
 
     [[nodiscard]] const StoredShare& stored() const { return stored_; }
+
+    [[nodiscard]] bool is_frozen() const { return !stored_.heir.is_zero(); }
+
+    // From now on it grants nothing, and makes no statement.
+    void freeze(const NodeId& heir);
+
+    // Takes a period that a quorum has confirmed to another node.
+    void begin_period(std::uint64_t period);
 
     // ---- the record
     // Whether the record continues this share. If not, the node has to start a new one.

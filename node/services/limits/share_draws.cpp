@@ -29,7 +29,8 @@ bool ShareKeeper::needs_lookup(const Waiter& waiter, const LimitRecord& record) 
 }
 
 void ShareKeeper::start(const std::string& limit, Job& job, const Turn& turn) {
-    const bool has_work = !job.waiters.empty() || !job.covered.empty() || job.wants_change;
+    const bool has_work =
+        !job.waiters.empty() || !job.covered.empty() || job.wants_change || !job.legacies.empty();
     if (!job.undated.empty()) {
         job.is_working = true;
         for (Covered& each : std::exchange(job.undated, {})) job.covered.push_back(std::move(each));
@@ -52,6 +53,7 @@ void ShareKeeper::change(const std::string& limit, const Round& round, const Tur
     const auto attempt = std::make_shared<Attempt>(Attempt{round, std::exchange(job.covered, {}),
                                                            std::exchange(job.wants_spare, false),
                                                            turn.now.boot_time});
+    attempt->legacies = std::exchange(job.legacies, {});
     const auto next = [this, limit, attempt](const Value& current,
                                              const Turn& at) -> Result<Value> {
         attempt->drawn.reset();
@@ -62,6 +64,7 @@ void ShareKeeper::change(const std::string& limit, const Round& round, const Tur
         std::erase_if(record->shares, [this](const ShareStatement& share) {
             return share.size == 0 && gossip_.is_removed(share.node);
         });
+        attempt->is_current = remove_legacies(limit, *record, *attempt);
         plan(limit, *record, *attempt, at.now.boot_time);
         return packed_record(*record);
     };
@@ -69,6 +72,22 @@ void ShareKeeper::change(const std::string& limit, const Round& round, const Tur
         on_changed(limit, value, *attempt, at);
     };
     records_.change(limit, next, then, turn, draw_timeout + 4 * gossip_.farthest());
+}
+
+// plan() covers the inherited bookings in the same change, which needs a current account.
+bool ShareKeeper::remove_legacies(const std::string& limit, LimitRecord& record,
+                                  const Attempt& attempt) {
+    const LimitAccount* account = ledger_.find(limit);
+    if (account != nullptr && (!account->share.is_current_in(record) || account->share.is_frozen()))
+        return false;
+    for (const Legacy& legacy : attempt.legacies) {
+        const auto is_given = [&](const ShareStatement& each) {
+            return each.share == legacy.share && each.node == legacy.node;
+        };
+        if (std::erase_if(record.shares, is_given) > 0 && legacy.period == record.period)
+            record.closed = amount_sum(record.closed, legacy.rest);
+    }
+    return true;
 }
 
 // Draws for the waiters that fit. The record may be stale, so the share only numbers a statement.
@@ -79,6 +98,7 @@ void ShareKeeper::plan(const std::string& limit, LimitRecord& record, Attempt& a
     LimitAccount* account = ledger_.find(limit);
     if (account == nullptr || !account->share.is_current_in(record)) return;
     LocalShare& share = account->share;
+    if (share.is_frozen()) return;
     const bool has_clocks = attempt.round && attempt.round->agreed_ms;
     const bool may_grant = record.period_ms == 0 || has_clocks || share.is_in_period(now);
     const Millionths available = share.available_in(record);
@@ -97,7 +117,9 @@ void ShareKeeper::plan(const std::string& limit, LimitRecord& record, Attempt& a
         largest == 0 || is_tight ? 0 : share.spare_for(largest, available - needed, now);
     const ShareStatement* listed = record.find(share.stored().id);
     const bool is_covered = share.used() <= (listed == nullptr ? 0 : listed->size);
-    if (needed == 0 && spare <= share.unused() && is_covered) return;
+    // Other nodes look for the ids that an heir has received only if the record lists it.
+    const bool is_missed = listed == nullptr && !attempt.legacies.empty();
+    if (needed == 0 && spare <= share.unused() && is_covered && !is_missed) return;
     const ShareStatement drawn = share.draw(record, needed + spare);
     record.put(drawn);
     attempt.drawn = drawn;
@@ -120,6 +142,11 @@ void ShareKeeper::on_changed(const std::string& limit, const Result<Value>& valu
         on_failed(limit, value ? limit_missing(limit) : value.error(), turn);
     }
     for (const Covered& covered : attempt.covered) covered(turn);
+    for (const Legacy& legacy : attempt.legacies) {
+        const bool is_void = value && (!record || record->generation != legacy.generation);
+        if (is_void || (attempt.is_current && record && record->find(legacy.share) == nullptr))
+            legacy.then(turn);
+    }
     for (const auto& [from, inquiry] : std::exchange(job.deferred, {})) report(from, inquiry, turn);
     if (!value) job.wants_change = false;  // the next replica or inquiry tries again
     const bool is_fruitless = waiting > 0 && job.waiters.size() == waiting;

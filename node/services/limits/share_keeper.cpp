@@ -170,6 +170,12 @@ void ShareKeeper::after_settlement(const std::string& limit, Covered then, const
     jobs_[limit].covered.push_back(std::move(then));
 }
 
+void ShareKeeper::succeed(const std::string& limit, Legacy legacy) {
+    std::vector<Legacy>& legacies = jobs_[limit].legacies;
+    std::erase_if(legacies, [&](const Legacy& each) { return each.node == legacy.node; });
+    legacies.push_back(std::move(legacy));
+}
+
 void ShareKeeper::on_call_ended(CallId call) {
     for (auto& [limit, job] : jobs_) {
         std::erase_if(job.waiters, [&](const Waiter& waiter) { return waiter.call == call; });
@@ -221,6 +227,7 @@ void ShareKeeper::on_replica(const std::string& limit, const std::optional<Limit
     if (account == nullptr) return;
     account->seems_removed = !record || record->generation != account->share.stored().generation;
     account->share.observe(record ? &*record : nullptr);
+    if (account->share.is_frozen() && !account->seems_removed) return;
     if (!record || !account->share.is_current_in(*record)) jobs_[limit].wants_change = true;
 }
 
@@ -234,7 +241,7 @@ void ShareKeeper::touch(LimitAccount& account, BootTime now) {
 // Closes the slice of an idle share, and later releases the share itself.
 void ShareKeeper::look_after(const std::string& limit, const Turn& turn) {
     LimitAccount* account = ledger_.find(limit);
-    if (account == nullptr) return;
+    if (account == nullptr || account->share.is_frozen()) return;
     const BootTime now = turn.now.boot_time;
     LocalShare& share = account->share;
     if (share.stored().slice > 0) {
@@ -277,7 +284,8 @@ void ShareKeeper::on_tick(const Turn& turn) {
     if (!marks_.is_vouched_for()) return;
     std::erase_if(jobs_, [now](const auto& each) {
         const Job& job = each.second;
-        return !job.is_working && now >= job.paused_until && job.covered.empty();
+        return !job.is_working && now >= job.paused_until && job.covered.empty() &&
+               job.legacies.empty();
     });
 }
 

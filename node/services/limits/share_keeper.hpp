@@ -36,6 +36,16 @@ class ShareKeeper {
 public:
     using Covered = std::function<void(const Turn& turn)>;
 
+    // The share of a node that has handed its bookings to this one (bequests.hpp).
+    struct Legacy {
+        NodeId node;
+        std::uint64_t generation = 0;
+        std::uint64_t share = 0;
+        std::uint64_t period = 0;
+        Millionths rest = 0;
+        Covered then;
+    };
+
     // All arguments outlive it.
     ShareKeeper(const Cores& cores, StrictRecords& records, LimitLedger& ledger,
                 LimitInquiries& inquiries);
@@ -46,6 +56,11 @@ public:
     void in_current_period(const std::string& limit, Covered then, const Turn& turn);
     // Runs `then` once the record covers what this node has used, or cannot be changed.
     void after_settlement(const std::string& limit, Covered then, const Turn& turn);
+
+    // Replaces that share in the record. `then` runs only if that succeeds.
+    void succeed(const std::string& limit, Legacy legacy);
+
+    [[nodiscard]] bool has_job(const std::string& limit) const { return jobs_.contains(limit); }
 
     void on_inquiry(const NodeId& from, const LimitInquiry& inquiry, const Turn& turn);
     void on_slice_stored(const LimitSliceStored& stored);
@@ -82,6 +97,7 @@ private:
         std::vector<Covered> covered;
         std::vector<Covered> undated;  // they wait for the clocks of the voters
         std::vector<std::pair<NodeId, LimitInquiry>> deferred;  // until the change has ended
+        std::vector<Legacy> legacies;
         bool is_working = false;
         bool is_changing = false;
         bool wants_change = false;
@@ -98,6 +114,8 @@ private:
         bool wants_spare = false;
         BootTime began{};
         std::optional<ShareStatement> drawn{};
+        std::vector<Legacy> legacies{};
+        bool is_current = false;  // the account was, so that the change could take the legacies
     };
 
     // Whether the request has been answered.
@@ -117,6 +135,8 @@ private:
     // share_draws.cpp
     void start(const std::string& limit, Job& job, const Turn& turn);
     void change(const std::string& limit, const Round& round, const Turn& turn);
+    [[nodiscard]] bool remove_legacies(const std::string& limit, LimitRecord& record,
+                                       const Attempt& attempt);
     void plan(const std::string& limit, LimitRecord& record, Attempt& attempt, BootTime now);
     void on_changed(const std::string& limit, const Result<Value>& value, const Attempt& attempt,
                     const Turn& turn);

@@ -3,7 +3,9 @@
 #include "auction/auctions.hpp"
 #include "node/calls/members.hpp"
 #include "node/kit/departures.hpp"
+#include "node/kit/mesh_level.hpp"
 #include "node/kit/position.hpp"
+#include "node/kit/write_hook.hpp"
 #include "quorum/quorum.hpp"
 
 #include <algorithm>
@@ -13,6 +15,8 @@ namespace starling::node {
 namespace {
 
 constexpr Duration farewell_confirmed_within = std::chrono::seconds{10};
+constexpr Duration reservations_handed_within = std::chrono::seconds{10};  // at least
+constexpr Duration reservations_look_period = std::chrono::milliseconds{50};
 constexpr Duration farewell_period = std::chrono::milliseconds{500};
 constexpr Duration departure_grace = std::chrono::seconds{5};
 
@@ -30,7 +34,10 @@ DepartureService::DepartureService(const Cores& cores)
       store_(cores.store),
       quorum_(cores.quorum),
       auctions_(cores.auctions),
-      calls_(cores.calls) {}
+      calls_(cores.calls),
+      level_(cores.level),
+      hooks_(cores.hooks),
+      tokens_(cores) {}
 
 std::optional<Error> DepartureService::obstacle() const {
     const quorum::Electorate& electorate = quorum_.registers().electorate();
@@ -48,6 +55,9 @@ std::optional<Error> DepartureService::obstacle() const {
 }
 
 void DepartureService::on(CallId call, const LeaveForeverAsk& ask, const Turn& turn) {
+    if (auto refusal = ask.keep_tokens ? level_.refusal(level_14, gossip_) : std::nullopt)
+        return turn.out.answer(call, Failed{std::move(*refusal)});
+    keeps_tokens_ = ask.keep_tokens || (keeps_tokens_ && stage_ != Stage::staying);
     if (stage_ == Stage::staying) {
         if (auto fault = obstacle()) return turn.out.answer(call, Failed{std::move(*fault)});
         stage_ = Stage::vote;
@@ -67,7 +77,8 @@ void DepartureService::on_tick(const Turn& turn) {
         until_ = now + departure_grace;
     }
     if (stage_ == Stage::vote) hand_over_vote(turn);
-    if (stage_ == Stage::work && now >= until_) begin_farewell(turn);
+    if (stage_ == Stage::work && now >= until_) end_work(turn);
+    if (stage_ == Stage::reservations) hand_over_reservations(turn);
     if (stage_ == Stage::farewell) say_farewell(turn);
     if (stage_ == Stage::gone && now >= until_) stage_ = Stage::staying;
 }
@@ -76,7 +87,7 @@ void DepartureService::hand_over_vote(const Turn& turn) {
     if (quorum_.registers().electorate().seat_of(gossip_.id()) == nullptr) {
         stage_ = Stage::work;
         draining_ = calls_.ask(DrainAsk{}, [this](const Result<Done>&, const Turn& at) {
-            if (stage_ == Stage::work) begin_farewell(at);
+            if (stage_ == Stage::work) end_work(at);
         });
     } else if (callers_.empty() || turn.now.boot_time >= until_) {
         give_up(
@@ -87,10 +98,32 @@ void DepartureService::hand_over_vote(const Turn& turn) {
     }
 }
 
-void DepartureService::begin_farewell(const Turn& turn) {
-    stage_ = Stage::farewell;
+void DepartureService::end_work(const Turn& turn) {
+    stage_ = Stage::reservations;
     calls_.end(draining_);
     auctions_.drain(turn.now, turn.out);
+    repeat_ = turn.now.boot_time;
+    until_ = std::max(until_, repeat_ + reservations_handed_within);
+}
+
+void DepartureService::hand_over_reservations(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
+    if (now < repeat_) return;
+    repeat_ = now + reservations_look_period;
+    if (level_.current() < level_14 || hooks_.hand_over(turn)) return begin_farewell(turn);
+    if (now < until_) return;
+    give_up(
+        {ErrorCode::unknown, "timed_out",
+         "this node could not hand over its reservations in time, so it remains a member; it "
+         "takes no new work until it restarts",
+         "starling status must show a quorum; try again with a longer --timeout", Changed::unknown},
+        turn);
+}
+
+void DepartureService::begin_farewell(const Turn& turn) {
+    if (const auto marked = tokens_.keep_own(keeps_tokens_, turn); !marked)
+        return give_up(marked.error(), turn);
+    stage_ = Stage::farewell;
     farewell_ = gossip::make_removal(key_.id(), key_, Position(store_).here(turn));  // I2
     repeat_ = turn.now.boot_time;
     until_ = repeat_ + farewell_confirmed_within;
@@ -118,6 +151,7 @@ void DepartureService::give_up(const Error& error, const Turn& turn) {
 
 std::optional<BootTime> DepartureService::next_deadline() const {
     if (stage_ == Stage::staying) return std::nullopt;
+    if (stage_ == Stage::reservations) return repeat_;
     return stage_ == Stage::farewell ? std::min(until_, repeat_) : until_;
 }
 

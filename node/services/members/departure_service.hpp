@@ -1,13 +1,13 @@
 // Takes this node out of its mesh for ever, without losing what it holds.
 //
-//   staying ──call──> vote ──no seat──> work ──drained──> farewell ──notice──> gone
-//      ^               │ timeout                            │ timeout
-//      └───────────────┴────────────────────────────────────┘
+//   staying ──call──> vote ──no seat──> work ──> reservations ──> farewell ──notice──> gone
+//      ^               │ timeout                   │ timeout         │ timeout
+//      └───────────────┴───────────────────────────┴─────────────────┘
 //
 // Invariants:
 //   I1  Until its seat is handed over, the node can stay as if nothing had happened.
 //   I2  Its removal names its position, and a member accepts it only when it has all those writes.
-//       From `farewell` on, the node accepts no requests.
+//       From `reservations` on, the node accepts no requests.
 //   I3  The call succeeds only when another member has stored the removal.
 //
 // Not thread safe.
@@ -15,6 +15,7 @@
 
 #include "node/calls/removals.hpp"
 #include "node/kit/service.hpp"
+#include "node/kit/token_records.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -37,13 +38,15 @@ public:
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 
     // I2.  The node also keeps running meanwhile, so that its owner can get the response.
-    [[nodiscard]] bool is_closed() const { return stage_ >= Stage::farewell; }
+    [[nodiscard]] bool is_closed() const { return stage_ >= Stage::reservations; }
 
 private:
-    enum class Stage : std::uint8_t { staying, vote, work, farewell, gone };
+    enum class Stage : std::uint8_t { staying, vote, work, reservations, farewell, gone };
 
     [[nodiscard]] std::optional<Error> obstacle() const;
     void hand_over_vote(const Turn& turn);
+    void end_work(const Turn& turn);
+    void hand_over_reservations(const Turn& turn);
     void begin_farewell(const Turn& turn);
     void say_farewell(const Turn& turn);
     void give_up(const Error& error, const Turn& turn);
@@ -54,13 +57,17 @@ private:
     const quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     ServiceCalls& calls_;
+    const MeshLevel& level_;
+    const WriteHooks& hooks_;
+    TokenRecords tokens_;
+    bool keeps_tokens_ = false;
     Stage stage_ = Stage::staying;
     std::set<CallId> callers_;
     Bytes attributes_;  // of the claim before
     gossip::Removal farewell_;
     CallId draining_{};
     BootTime until_{};   // the end of this stage
-    BootTime repeat_{};  // of the farewell
+    BootTime repeat_{};  // of the farewell, or of the look at the reservations
 };
 
 }  // namespace starling::node

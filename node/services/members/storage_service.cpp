@@ -21,6 +21,12 @@ StorageService::StorageService(const Cores& cores)
       rules_(cores.rules),
       hooks_(cores.hooks) {
     auctions_.keep_dead_letters(SIZE_MAX);  // I1
+    quorum_.know_removals(
+        [&gossip = cores.gossip](const NodeId& node) { return gossip.is_removed(node); });
+    auctions_.set_tenants([this](const auction::TaskSpec& spec) -> std::uint64_t {
+        const SkillLimits* lanes = rules_.policy().lanes_of(spec.skill);
+        return lanes == nullptr ? 0 : lanes->lane_of(spec.payload);
+    });
     cores.hooks.pools.emplace_back([this] { return registers(); });
     cores.hooks.pools.emplace_back([this] { return coordination(); });
     cores.hooks.pools.emplace_back([this] { return open_tasks(); });
@@ -30,6 +36,7 @@ StorageService::StorageService(const Cores& cores)
 void StorageService::on_tick(const Turn& /*turn*/) {
     const StorageRules& sizes = rules_.policy().storage();
     quorum_.set_data_room(sizes.registers);
+    auctions_.set_room(sizes.tasks);
     if (store_.has_caught_up() && !rules_.undecodable_policy())
         auctions_.keep_dead_letters(sizes.dead_letters);
 }
@@ -54,10 +61,12 @@ PoolUse StorageService::coordination() const {
 }
 
 PoolUse StorageService::open_tasks() const {
-    const auction::OpenTasks& open = auctions_.open_tasks();
-    PoolUse pool{"tasks", open.size(), limits::auctions_open,
-                 "add workers, or offer on other nodes", true};
-    for (const auto& [skill, count] : open.counts()) pool.add_user(skill, count);
+    PoolUse pool{"tasks", 0, rules_.policy().storage().tasks,
+                 "add workers, or cancel tasks that you do not need", true};
+    for (const auto& [skill, count] : auctions_.open_tasks()) {
+        pool.used += count;
+        pool.add_user(skill, count);
+    }
     pool.is_refusing = pool.used >= pool.size;
     return pool;
 }

@@ -210,9 +210,14 @@ void TokenService::index(const std::string& id, const Turn& turn) {
         const auto known = chains_.extract(id);
         if (known && wall_ms(turn.now.wall) < known.mapped().expires_ms())
             removed_early_.push_back(known.mapped());
-        revoked_.erase(id);
+        kept_.erase(id);
+        const bool is_of_node = record.is_revoked && NodeId::from_hex(id);
+        if (is_of_node) revoked_.insert(id);
+        if (!is_of_node) revoked_.erase(id);
         return;
     }
+    if (record.kept_under.empty()) kept_.erase(id);
+    if (!record.kept_under.empty()) kept_[id] = record.kept_under;
     chains_[id] = std::move(*record.chain);
     if (record.is_revoked) revoked_.insert(id);
 }
@@ -258,7 +263,11 @@ void TokenService::measure(Metrics& metrics) const {
     for (const auto& [id, chain] : chains_) {
         const bool is_revoked = std::ranges::any_of(
             chain.grants, [&](const TokenGrant& grant) { return revoked_.contains(grant.id()); });
-        if (is_revoked || chain.expires_ms() <= now_ms_ || !records_.is_trusted(chain)) continue;
+        const auto kept = kept_.find(id);
+        const bool is_trusted = records_.is_trusted(chain) ||
+                                (kept != kept_.end() && records_.is_kept(chain, kept->second) &&
+                                 !revoked_.contains(chain.grants.front().signer.hex()));
+        if (is_revoked || chain.expires_ms() <= now_ms_ || !is_trusted) continue;
         ++active;
         if (chain.expires_ms() - now_ms_ < token_expires_soon_ms) ++expiring;
     }

@@ -85,8 +85,9 @@ private:
     std::map<CallId, std::string> streams_;  // the id of each stream's token
     std::map<CallId, CallId> lookups_;
     std::map<std::string, TokenChain> chains_;  // of all records, for metrics and cleaning up
-    std::set<std::string> revoked_;
-    std::vector<TokenChain> removed_early_;  // I5
+    std::set<std::string> revoked_;             // tokens, and nodes
+    std::map<std::string, std::string> kept_;   // TokenRecord::kept_under, by id
+    std::vector<TokenChain> removed_early_;     // I5
     // I5: two readings of the voters' clocks. The earlier one is at least an hour old.
     std::uint64_t earlier_reading_ms_ = 0;
     std::uint64_t reading_ms_ = 0;
