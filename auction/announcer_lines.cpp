@@ -172,7 +172,7 @@ void Announcer::send_demand(BootTime now, Effects& out) {
     if (!due || now < *due) return;
     NeedsBySkill needs;
     for (const auto& [skill, queue] : queues_) {
-        needs[skill].push_back({{}, queue.begin()->first.priority()});
+        needs[skill].push_back({{}, {queue.begin()->first.priority()}});
     }
     market_.add_needs(needs);
     demand_.send(std::move(needs), now, out);

@@ -6,9 +6,11 @@
 // start, so a lost or outdated frame delays a task a little, and never leaves a worker idle.
 //
 // Invariants:
-//   I1  A coordinator sends changes after a short pause, and repeats what holds. A claim that is
-//       not repeated ends.
+//   I1  A coordinator withdraws a need almost at once, adds one after a short pause, and repeats
+//       what holds. A claim that is not repeated ends.
 //   I2  After `awards_per_share` - 1 starts that passed a claim, a lower priority gets the next one.
+//   I3  Tasks of one priority with and without quotes take turns at each slot. Otherwise those
+//       without would always win, because they need a round trip less.
 //
 // Not thread safe.
 #pragma once
@@ -30,14 +32,23 @@
 
 namespace starling::auction {
 
+struct Urgency {
+    std::uint8_t priority = 0;
+    bool is_quoted = false;  // the task goes through the market
+
+    friend bool operator==(const Urgency&, const Urgency&) = default;
+
+    STARLING_FIELDS(priority, is_quoted)
+};
+
 // The most urgent of a coordinator's tasks with this `require` that wait for a free worker.
 struct WorkerNeed {
     std::string require;
-    std::uint8_t priority = 0;
+    Urgency urgency;
 
     friend bool operator==(const WorkerNeed&, const WorkerNeed&) = default;
 
-    STARLING_FIELDS(require, priority)
+    STARLING_FIELDS(require, urgency)
 };
 
 struct TasksWaiting {
@@ -72,11 +83,18 @@ private:
     const Digests& digests_;
     NeedsBySkill sent_;
     std::optional<BootTime> send_at_;
+    std::optional<BootTime> add_at_;
     BootTime repeat_at_{};
 };
 
 class Claims {
 public:
+    struct Slot {
+        AgentId agent;
+        const std::set<std::string>& skills;
+        bool was_quoted = false;  // its last task
+    };
+
     using Priorities = std::bitset<priority_max + 1>;
 
     // All arguments outlive it.
@@ -85,35 +103,41 @@ public:
 
     void on_waiting(const NodeId& from, const TasksWaiting& message, BootTime now);
 
-    // Whether some claim could make a slot prefer another task to one of this priority.
-    [[nodiscard]] bool may_prefer_other(std::uint8_t priority) const {
-        return is_share_due() || (any_ >> (priority + 1U)).any();
-    }
+    // Whether some claim could make a slot prefer another task to this one.
+    [[nodiscard]] bool may_prefer_other(Urgency task) const;
 
-    // The same for a slot of this agent with these skills.
-    [[nodiscard]] bool prefers_other(std::uint8_t priority, AgentId agent,
-                                     const std::set<std::string>& skills, BootTime now) const;
+    [[nodiscard]] bool prefers_other(Urgency task, const Slot& slot, BootTime now) const;
 
-    // I2. Returns whether the preferences have changed.
-    bool on_start(std::uint8_t priority, AgentId agent, const std::set<std::string>& skills,
-                  BootTime now);
+    void on_start(std::uint8_t priority, const Slot& slot, BootTime now);
 
 private:
     struct Claim {
         BootTime until{};
-        std::vector<std::pair<Requirement, std::uint8_t>> needs;
+        std::vector<std::pair<Requirement, Urgency>> needs;
+    };
+
+    struct Claimed {
+        Priorities plain;
+        Priorities quoted;
+
+        [[nodiscard]] Priorities all() const { return plain | quoted; }
+
+        [[nodiscard]] bool has(Urgency each) const {
+            return (each.is_quoted ? quoted : plain).test(each.priority);
+        }
+
+        void add(Urgency each) { (each.is_quoted ? quoted : plain).set(each.priority); }
     };
 
     [[nodiscard]] bool is_share_due() const { return passed_ >= awards_per_share - 1; }
 
-    [[nodiscard]] Priorities claimed(AgentId agent, const std::set<std::string>& skills,
-                                     BootTime now) const;
+    [[nodiscard]] Claimed claimed(const Slot& slot, BootTime now) const;
 
     const Members& members_;
     const Timing& timing_;
     const Roster& roster_;
     std::map<std::string, std::map<NodeId, Claim>> claims_;  // by skill
-    Priorities any_;                                         // at least those of `claims_`
+    Claimed any_;                                            // at least those of `claims_`
     BootTime sweep_at_{};
     std::size_t passed_ = 0;
     std::size_t shared_with_ = 0;  // the priority that got the last share

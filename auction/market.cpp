@@ -193,7 +193,7 @@ void Market::add_needs(NeedsBySkill& needs) const {
     }
     for (const auto& [id, priority] : highest) {
         const Lane& lane = lanes_.at(id);
-        needs[lane.skill].push_back({lane.require, priority});
+        needs[lane.skill].push_back({lane.require, {priority, true}});
     }
 }
 

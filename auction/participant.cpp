@@ -155,7 +155,7 @@ std::optional<WorkerId> Participant::pick(const std::string& skill, const TaskId
         if (worker.state != WorkerState::waiting || !is_better) continue;
         if (!takes_plain_award(worker, skill)) continue;
         if (worker.held_for) return id;
-        if (priority && withholds(worker, *priority, now)) continue;
+        if (priority && withholds(worker, {*priority}, now)) continue;
         picked = id;
     }
     return picked;
@@ -286,10 +286,9 @@ void Participant::assign(const AcceptProposal& message, WorkerId worker, Moment 
     slot.lineage.push_back(task);
     slot.told_at.reset();
     const AgentId owner = slot.owner;
-    if (claims_.on_start(message.record.spec.priority, owner, slot.skills, now.boot_time) &&
-        reoffer_at_) {
-        reoffer_at_ = now.boot_time;
-    }
+    slot.was_quoted = message.chosen.has_value();
+    claims_.on_start(message.record.spec.priority, {owner, slot.skills}, now.boot_time);
+    if (reoffer_at_) reoffer_at_ = now.boot_time;
     RosterEntry& entry = *roster_.find(message.record.spec.skill, owner);
     entry.record.on_started(task, now.boot_time);
     Job job;

@@ -186,6 +186,7 @@ private:
         std::optional<Award> winding_down;  // it was told to stop; its report frees it
         Duration grace{};
         BootTime waits_since{};
+        bool was_quoted = false;          // its last task
         std::vector<TaskId> lineage;      // of its last task, including that task
         std::optional<BootTime> told_at;  // to stop that task
     };
@@ -268,7 +269,7 @@ private:
     [[nodiscard]] std::optional<WorkerId> chosen_slot(const AcceptProposal& message,
                                                       BootTime now) const;
     [[nodiscard]] bool takes_plain_award(const Worker& worker, const std::string& skill) const;
-    [[nodiscard]] bool withholds(const Worker& worker, std::uint8_t priority, BootTime now);
+    [[nodiscard]] bool withholds(const Worker& worker, Urgency task, BootTime now);
     void offer_withheld(BootTime now);
     void end_trial(const Job& job);
     void record_end(const Job& job, bool accepted, BootTime now, Effects& out);

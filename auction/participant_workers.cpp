@@ -87,10 +87,11 @@ void Participant::on_tasks_waiting(const NodeId& from, const TasksWaiting& messa
 }
 
 // A slot that has just become free waits for a more urgent task that it can run.
-bool Participant::withholds(const Worker& worker, std::uint8_t priority, BootTime now) {
+bool Participant::withholds(const Worker& worker, Urgency task, BootTime now) {
     const BootTime until = worker.waits_since + timing_.agree_within;
-    if (now >= until || !claims_.may_prefer_other(priority)) return false;
-    if (!claims_.prefers_other(priority, worker.owner, worker.skills, now)) return false;
+    if (now >= until || !claims_.may_prefer_other(task)) return false;
+    if (!claims_.prefers_other(task, {worker.owner, worker.skills, worker.was_quoted}, now))
+        return false;
     withheld_.insert(worker.skills.begin(), worker.skills.end());
     reoffer_at_ = earlier(reoffer_at_, until);
     return true;
@@ -118,11 +119,11 @@ Verdict Participant::on_quote_wanted(const NodeId& from, const QuoteWanted& mess
     if (!has_task) {
         QuoteRoom room{!refuses_new_ && running_count() < limits::assignments};
         const TaskSpec& spec = message.spec;
-        if (!message.task.is_zero() && claims_.may_prefer_other(spec.priority)) {
+        if (!message.task.is_zero() && claims_.may_prefer_other({spec.priority, true})) {
             for (const auto& [id, worker] : workers_) {
                 const bool is_free = worker.state == WorkerState::waiting && !worker.held_for &&
                                      worker.skills.contains(spec.skill);
-                if (is_free && withholds(worker, spec.priority, now.boot_time))
+                if (is_free && withholds(worker, {spec.priority, true}, now.boot_time))
                     ++room.withheld[worker.owner];
             }
         }

@@ -99,6 +99,11 @@ struct MailOptions {
 
     // The delay after the first failed attempt. It doubles with each further one, up to a minute.
     std::chrono::nanoseconds backoff = std::chrono::seconds(5);
+
+    // A unique name of at most 200 bytes. If a reader with a name disconnects during a delivery,
+    // that uses an attempt, unless it has first reported WorkEnd::released with its name as the
+    // work. Node::on_mail does both by itself.
+    std::string reader{};
 };
 
 // The outcome of a delivery. WorkEnd::reject makes the message undeliverable at once.

@@ -20,7 +20,7 @@ STARLING_DESCRIBE(MailName, id, to, sender)
 STARLING_DESCRIBE(MailQuery, agent, unread, after, max, wait)
 STARLING_DESCRIBE(MailPage, messages, last, more)
 STARLING_DESCRIBE(MailDelivery, work, message, attempt, failures, traceparent)
-STARLING_DESCRIBE(MailOptions, max_attempts, backoff)
+STARLING_DESCRIBE_LATER(MailOptions, (max_attempts, backoff), reader)
 STARLING_DESCRIBE(MailReport, end, reply, reason, after)
 
 }  // namespace starling

@@ -17,6 +17,26 @@ std::string PoolUse::amount_text(std::uint64_t amount) const {
     return is_count ? std::to_string(amount) : size_text(amount);
 }
 
+void PoolTrends::sample(const std::vector<PoolUse>& pools, BootTime now) {
+    sample_at_ = now + std::chrono::minutes{10};
+    for (const PoolUse& pool : pools) {
+        auto& samples = samples_[pool.name];
+        samples.emplace_back(now, pool.used);
+        while (now - samples.front().first > std::chrono::hours{24}) samples.pop_front();
+    }
+}
+
+std::optional<Duration> PoolTrends::full_in(const PoolUse& pool, BootTime now) const {
+    const auto found = samples_.find(pool.name);
+    if (found == samples_.end() || pool.evicts || pool.used >= pool.size) return std::nullopt;
+    const auto [then, used] = found->second.front();
+    if (now - then < std::chrono::minutes{10} || pool.used <= used) return std::nullopt;
+    const auto left = static_cast<double>(pool.size - pool.used) /
+                      static_cast<double>(pool.used - used) * (now - then);
+    if (left > std::chrono::years{1}) return std::nullopt;
+    return std::chrono::duration_cast<Duration>(left);
+}
+
 std::string size_text(std::uint64_t bytes) {
     constexpr std::array units{" B", " KiB", " MiB", " GiB", " TiB"};
     std::size_t place = 0;

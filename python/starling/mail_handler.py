@@ -5,8 +5,9 @@ This module only reports how each run ended. The node counts attempts, backs off
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Callable, Generator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from typing import Any, Unpack, overload
 
 from .errors import Error, Invalid, error_of
@@ -14,6 +15,7 @@ from .handlers import Handler, check_handler, name_of
 from .inputs import decoding, message_shape
 from .local_node import log
 from .mail import Message
+from .named_errors import QueryMalformed
 from .records import Document
 from .runs import CLOSED, Outcome, Run, reason_of
 from .serving import PASSING, Serving
@@ -83,9 +85,21 @@ class _Reader(Serving):
         super().__init__(session, f"mail of {session.agent}", handler, slots=1)
         self._path = "/v1/inbox" + query_of({"agent": session.agent, **options})
         self._terms = self._path
+        self._reader_name = secrets.token_hex(16) if options["max_attempts"] else ""
 
     async def _read(self) -> None:
-        async with aclosing(self._node.events(self._path)) as stream:
+        if self._reader_name:
+            with suppress(QueryMalformed):  # an older node counts no crashes
+                return await self._read_from(f"{self._path}&reader={self._reader_name}")
+        return await self._read_from(self._path)
+
+    async def _announce_stop(self) -> None:
+        if self._reader_name:
+            report = {"work": self._reader_name, "end": "released"}
+            await self._node.call("POST", "/v1/inbox/done", report, safe=True)
+
+    async def _read_from(self, path: str) -> None:
+        async with aclosing(self._node.events(path)) as stream:
             async for name, document in stream:
                 if name == "mail" and not self._is_draining:  # else the stream's end releases it
                     self._take(_HandledMessage(document))
@@ -162,8 +176,8 @@ class MailHandlers(Supervisor):
 
         Args:
             handler: The function, if the decorator is used without options.
-            attempts: The message is undeliverable after this many failures. The default 0 is no
-                limit.
+            attempts: The message is undeliverable after this many failures or crashes. The default
+                0 is no limit.
             backoff: The seconds before the first redelivery, 5 by default. They double up to a
                 minute.
             validate: Also check annotations such as `int`, `dict` and TypedDicts. Dataclasses,

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
@@ -195,6 +196,52 @@ async def test_a_sender_sees_why_a_failing_handler_gave_up(dev: PrivateMesh) -> 
         assert bad.failure.startswith("ValueError: invalid literal")
         assert (await quin.message(bad.id))["failure"] == bad.failure
     assert attempts == ["seven"] * 3 + ["7"]
+
+
+CRASHING_READER = """
+import asyncio, os, starling
+
+async def main():
+    async with starling.connect("fragile", node=2) as mesh:
+        mesh.on_mail(lambda m: os._exit(7) if m.text == "poison" else "fine", attempts=2)
+        await asyncio.Event().wait()
+
+asyncio.run(main())
+"""
+
+
+async def test_a_message_that_crashes_its_reader_uses_attempts(dev: PrivateMesh) -> None:
+    def start_reader() -> Any:
+        package = str(Path(starling.__file__).parents[1])
+        return asyncio.create_subprocess_exec(sys.executable, "-c", CRASHING_READER, cwd=package)
+
+    async with starling.connect("sam", node=1) as sam:
+        poison, after = await sam.send("fragile", "poison"), await sam.send("fragile", "next")
+        for _ in range(2):
+            assert await (await start_reader()).wait() == 7
+        reader = await start_reader()
+        try:
+            await until(lambda: (poison.state, after.state) == ("undeliverable", "answered"), after)
+        finally:
+            reader.kill()
+            await reader.wait()
+        assert "died" in poison.failure
+
+
+async def test_closing_a_reader_uses_no_attempt(dev: PrivateMesh) -> None:
+    async with starling.connect("tom", node=1) as tom:
+        note = await tom.send("restless", "slow")
+        for _ in range(3):
+            has_begun = asyncio.Event()
+
+            async def hang(_: starling.Message, has_begun: asyncio.Event = has_begun) -> None:
+                has_begun.set()
+                await asyncio.Event().wait()
+
+            async with starling.connect("restless", node=2) as reader:
+                reader.on_mail(hang, attempts=1)
+                await until(has_begun.is_set, note)
+        assert note.state != "undeliverable"
 
 
 async def test_a_handler_may_call_reply(dev: PrivateMesh) -> None:

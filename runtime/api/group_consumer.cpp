@@ -1,6 +1,7 @@
 // Node::on: runs the handler of a consumer group, and reports every way in which it ends.
 //
 // The handler blocks poll(), so the node's stop notices are read on the backend's thread.
+#include "runtime/api/ending_watch.hpp"
 #include "runtime/api/node_inside.hpp"
 
 #include <cstdio>
@@ -140,23 +141,6 @@ void GroupConsumer::send(WorkReport report) {
         }
         if (self->refused_) self->refused_(error);
     });
-}
-
-// A Watch that calls `before_end`, and then ends `watch`.
-Watch ending_with(Watch watch, const std::shared_ptr<detail::Inbox>& inbox,
-                  std::function<void()> before_end) {
-    const std::uint64_t number = watch.id();
-    const auto inner = std::make_shared<std::optional<Watch>>(std::move(watch));
-    detail::Line line{.open = [](const detail::Line::Sink&) { return CallId{1}; },
-                      .end =
-                          [inner, before_end = std::move(before_end)](CallId) {
-                              before_end();
-                              inner->reset();
-                          }};
-    auto outer =
-        std::make_shared<detail::Subscription>(number, inbox, std::move(line), nullptr, nullptr);
-    static_cast<void>(outer->open());
-    return Watch(std::move(outer));
 }
 
 }  // namespace

@@ -1,10 +1,13 @@
 // Messages for the program that embeds a node.
+#include "runtime/api/ending_watch.hpp"
 #include "runtime/api/node_inside.hpp"
 #include <starling/mail.hpp>
 
 #include <exception>
 #include <memory>
 #include <optional>
+#include <random>
+#include <string>
 #include <utility>
 
 namespace starling {
@@ -73,8 +76,18 @@ Result<Watch> Node::on_mail(const std::string& agent, MailHandler handler,
             if (!inside) return std::nullopt;
             return inside->ask(std::move(request));
         });
-    return follow(calls::receive_messages(agent, options),
-                  [reader](const Result<MailDelivery>& delivery) { reader->take(delivery); });
+    MailOptions named = options;
+    if (named.reader.empty()) {
+        std::random_device entropy;
+        named.reader = std::to_string(entropy()) + '.' + std::to_string(entropy());
+    }
+    auto watch = follow(calls::receive_messages(agent, named),
+                        [reader](const Result<MailDelivery>& delivery) { reader->take(delivery); });
+    if (!watch) return watch;
+    return ending_with(std::move(*watch), inside_->shared_inbox(), [weak, name = named.reader] {
+        if (const auto inside = weak.lock())
+            static_cast<void>(inside->ask(calls::report_delivery(name, {WorkEnd::released})));
+    });
 }
 
 Pending<Published> Node::send(const Letter& letter, const WriteOptions& options) {

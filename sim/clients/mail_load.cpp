@@ -82,6 +82,7 @@ void MailLoad::look_for_members(Clients& clients) {
     for (const Member& member : std::exchange(leaving_, {})) {
         std::optional<CallId>& call = members_[member];
         if (call) clients.end_call(member.second, *call);
+        if (call) lose_reader(member);
         call.reset();
     }
     for (std::uint32_t agent = 0; agent < agents; ++agent) {
@@ -93,8 +94,14 @@ void MailLoad::look_for_members(Clients& clients) {
 void MailLoad::join(const Member& member, Clients& clients) {
     std::optional<CallId>& call = members_[member];
     if (call) return;
-    const node::MailReceiveAsk ask{agent_name(member.first), {mail_attempts, 20ms}};
+    const node::MailReceiveAsk ask{agent_name(member.first),
+                                   {mail_attempts, 20ms, agent_name(member.first)}};
     call = clients.call(member.second, node::request_bytes(ask));
+}
+
+void MailLoad::lose_reader(const Member& member) {
+    if (const auto held = holding_.extract(member)) ++sent_[held.mapped()].failures;
+    ++unseen_failures_;
 }
 
 void MailLoad::send(std::uint64_t number, Duration now, Clients& clients) {
@@ -145,6 +152,7 @@ void MailLoad::on_message(const Member& member, const MailDelivery& delivery, Du
     Rng choice(setup_.seed, reader_stream + works_++);
     const std::uint64_t kind = choice.below(20);
     const Mail& message = delivery.message;
+    holding_[member] = message.id;
     const auto reply = choice.below(3) == 0 ? std::make_optional(message.data) : std::nullopt;
     const auto after = [&](Duration most, const auto& ask) {
         handled_.emplace(now + choice.between(Duration{0}, most),
@@ -191,7 +199,7 @@ void MailLoad::on_page(std::uint32_t host, const EventPage& page) {
 
 void MailLoad::on_crash(std::uint32_t host) {
     for (auto& [member, call] : members_) {
-        if (member.second == host) call.reset();
+        if (member.second == host && std::exchange(call, std::nullopt)) lose_reader(member);
     }
     counts_.lost += drop_calls(waiting_, host);
     drop_calls(reading_, host);
@@ -253,9 +261,12 @@ void MailLoad::check_receipts(std::uint32_t host, const Replica& replica, Durati
 void MailLoad::check_read(std::uint32_t host, const Replica& replica,
                           const std::set<std::string>& read, Duration now) {
     if (setup_.retention != nullptr && setup_.retention->may_expire_mail()) return;
+    std::uint64_t unexplained = 0;
     for (const auto& [id, state] : replica.receipts) {
         if (state != name_of(MailState::undeliverable) || sent_[id].failures >= mail_attempts)
             continue;
+        unexplained += mail_attempts - sent_[id].failures;
+        if (unexplained <= unseen_failures_) continue;
         findings_.violated(mail_read, {now, host, id + " was given up before its last attempt"});
     }
     for (const auto& [id, sent] : sent_) {

@@ -8,7 +8,8 @@
 //   mail_is_read_once       no message has two receipts of its end, at any node
 //   mail_is_read_in_order   an agent reads what one host sent in the order of sending
 //   mail_is_read            each stored message was read, if there was time for it after the last
-//                           fault, unless a reader rejected it or it failed its last attempt
+//                           fault, unless a reader rejected it or it failed its last attempt,
+//                           which a reader that disconnects or crashes also uses
 //   mail_is_answered        a receipt says `answered` exactly when there is one reply
 //
 // Not thread safe.
@@ -69,6 +70,7 @@ private:
 
     void join(const Member& member, Clients& clients);
     void look_for_members(Clients& clients);
+    void lose_reader(const Member& member);
     void send(std::uint64_t number, Duration now, Clients& clients);
     void read(std::uint32_t host, const std::string& after);
     void on_message(const Member& member, const MailDelivery& delivery, Duration now);
@@ -82,6 +84,9 @@ private:
     std::map<CallKey, std::string> waiting_;  // for the answer to this message
     std::map<Member, std::optional<CallId>> members_;
     std::set<Member> leaving_;
+    std::map<Member, std::string> holding_;  // the last message that each one has received
+    // Attempts that readers may have used on deliveries that they never saw.
+    std::uint64_t unseen_failures_ = 0;
     std::optional<Duration> looks_;  // for members that are missing
     std::multimap<Duration, Handled> handled_;
     std::uint64_t works_ = 0;

@@ -72,6 +72,15 @@ class Life(unittest.TestCase):
             mesh.wait_alive()
         self.assertEqual(after["gossip.member_dead"], 0)
 
+    def test_a_node_that_leaves_for_ever_lists_the_tokens_that_it_keeps(self):
+        with Mesh(2) as mesh:
+            there, gone = (("--node", f"unix:{node.socket}") for node in mesh.nodes)
+            must("token", "create", "--agent", "pricing", "--allow", "read", *gone)
+            left = json.loads(must("leave", "--forever", "--keep-tokens", "--json", *gone))
+            (token,) = json.loads(must("token", "ls", "--json", *there))["items"]
+        self.assertEqual([each["id"] for each in left["tokens_kept"]], [token["id"]])
+        self.assertEqual(token["state"], "active")
+
     def test_who_left_and_starts_again_is_alive_with_a_higher_boot(self):
         with Mesh(3) as mesh:
             node, other = mesh.nodes[2], mesh.nodes[0]

@@ -151,6 +151,7 @@ TEST_CASE("tokens end with their node unless it keeps them", "[node][departure]"
     const CreatedToken unlisted = mesh.value(leaver, TokenCreateAsk{{"thief", {"read"}}});
     mesh.kill(leaver);
     mesh.put_shelf_back(leaver);
+    mesh.run(10ms);
     mesh.deaf = {};
     mesh.start(leaver);
     mesh.await_ready(leaver);

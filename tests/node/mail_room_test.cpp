@@ -100,19 +100,23 @@ TEST_CASE("the crashes of a reader use the attempts of its message", "[node][mai
     REQUIRE(post.send("bob", "poison"));
     REQUIRE(post.send("bob", "next"));
     const std::uint32_t attempts = GENERATE(0U, 2U);
+    const std::string name = GENERATE("", "pod-1");
+    const bool stops_cleanly = GENERATE(false, true);
+    const bool gives_up = attempts > 0 && !name.empty() && !stops_cleanly;
     const auto next_delivery = [&] {
-        const CallId bob = post.call(0, MailReceiveAsk{"bob", {.max_attempts = attempts}});
+        const CallId bob = post.call(0, MailReceiveAsk{"bob", {attempts, 5s, name}});
         const auto delivery = post.answer<MailDelivery>(bob, 1);
         REQUIRE(delivery);
+        if (stops_cleanly) post.value(0, MailReportAsk{name, {WorkEnd::released}});
         post.end_call(0, bob);
         post.run(1s);
         return delivery->message.id;
     };
     CHECK(next_delivery() == "poison");
     CHECK(next_delivery() == "poison");
-    CHECK(next_delivery() == (attempts == 0 ? "poison" : "next"));
+    CHECK(next_delivery() == (gives_up ? "next" : "poison"));
     const Mail poison = post.value(0, MailFindAsk{{"poison"}});
-    CHECK(poison.failure == (attempts == 0 ? "" : "its reader died while it handled the message"));
+    CHECK(poison.failure == (gives_up ? "its reader died while it handled the message" : ""));
 }
 
 }  // namespace

@@ -53,6 +53,18 @@ TEST_CASE("full registers stop no lease, group or policy, and a larger size help
     CHECK(store(4));
 }
 
+TEST_CASE("doctor says when a growing pool will be full", "[node][pools]") {
+    Mesh mesh(1);
+    mesh.apply({{"storage", Value::Map{{"tasks", 100}}}});
+    mesh.skip(1h);
+    for (int number = 0; number < 9; ++number)
+        REQUIRE(mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = "batch"}}));
+    std::string text;
+    const Diagnosis diagnosis = mesh.ask<Diagnosis>(0, DiagnoseAsk{}).value();
+    for (const Finding& each : diagnosis.findings) text += each.message + '\n';
+    CHECK_THAT(text, Catch::Contains("batch 9; at its recent growth it is full within 11 h"));
+}
+
 TEST_CASE("questions that fill the pool of coordination leave room for leases", "[node][pools]") {
     quorum::Room room(1000);
     room.count(quorum::plain_name("starling/question/1"), 0, 1000);

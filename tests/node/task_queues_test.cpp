@@ -154,12 +154,15 @@ TEST_CASE("stored tasks move when most of their custodians are gone", "[node][qu
 }
 
 TEST_CASE("a full queue leaves room for other skills and for subtasks", "[node][queues]") {
-    Queues mesh(1, {}, 30);
-    const std::string parent = mesh.queue(30, {.key = "key"}).front();
+    Queues mesh(2, {}, 30);
+    mesh.queue(30, {.key = "key"});
     CHECK(error_of(mesh.reply(0, TaskOfferAsk{{.skill = "work"}})) == "overloaded");
     mesh.offer({.skill = "work", .payload = "29", .key = "29"});
     mesh.offer({.skill = "other"});
-    mesh.offer({.skill = "work", .key = auction::subtask_key({*TaskId::from_hex(parent)}, "part")});
+    Worker worker = mesh.serve(0);
+    mesh.open(mesh.next(worker), TaskWait::subtask("part", {.skill = "work"}));
+    mesh.run(1s);
+    CHECK(mesh.counts().total == 32);
     const auto findings = must(mesh.reply(0, DiagnoseAsk{})).findings;
     CHECK(std::ranges::count(findings, "tasks_full", &Finding::name) == 1);
 }
@@ -203,6 +206,18 @@ TEST_CASE("urgent tasks go first from any node and queue, and starve no others",
     CHECK(shares >= 1);
     CHECK(shares <= 5);
     mesh.work(worker, 10);
+}
+
+TEST_CASE("a task with a requirement does not wait behind a batch of its priority",
+          "[node][queues]") {
+    Queues mesh;
+    Worker worker = mesh.serve(GENERATE(0U, 2U));
+    const Run first = mesh.begin(worker);
+    mesh.queue(30, {}, 0, "batch");
+    mesh.queue(3, {.require = ".agent == \"ann\""}, GENERATE(0U, 1U), "required");
+    mesh.run(100ms);
+    mesh.finish(first);
+    CHECK(count_of(mesh.work(worker, 7), 'r') == 3);
 }
 
 TEST_CASE("a lost withdrawal delays tasks but does not stop them", "[node][queues]") {

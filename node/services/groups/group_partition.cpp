@@ -194,7 +194,8 @@ SlotRecord GroupPartition::taken(const GroupMember& owner, std::uint32_t batch,
         if (!tries.in_flight) continue;
         ++tries.attempts;
         if (after_crash) {
-            tries.crashes = std::max(tries.crashes, 1U);  // only a takeover makes an owner store it
+            // Only a takeover makes an owner store it. A message pays only for its own crashes.
+            if (!is_mailbox) tries.crashes = std::max(tries.crashes, 1U);
             count_crash(tries, tries.is_alone);
         }
         tries.in_flight = tries.is_alone = false;

@@ -173,13 +173,27 @@ void MailService::on(CallId call, const MailReceiveAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in_agent(ask.agent, "recipient")) {
         return turn.out.answer(call, Failed{*fault});
     }
+    if (ask.options.reader.size() > mail_agent_bytes) {
+        return turn.out.answer(call, Failed{*fault_in_agent(ask.options.reader, "reader")});
+    }
     const auto take = [this, call](const Result<GroupWork>& work, const Turn& later) {
         on_work(call, work, later);
     };
     GroupServeAsk serve{mailbox(ask.agent)};
     serve.options.backoff = ask.options.backoff;
-    serve.options.max_attempts = ask.options.max_attempts;
-    readers_[call] = {ask.agent, ask.options.max_attempts, calls_.ask(std::move(serve), take)};
+    serve.options.max_attempts = ask.options.reader.empty() ? 0 : ask.options.max_attempts;
+    readers_[call] = {ask.agent, ask.options.max_attempts, calls_.ask(std::move(serve), take),
+                      ask.options.reader};
+}
+
+bool MailService::stop_reader(CallId call, const MailReportAsk& ask, const Turn& turn) {
+    if (ask.report.end != WorkEnd::released || ask.work.empty()) return false;
+    const auto reader = std::ranges::find_if(
+        readers_, [&](const auto& each) { return each.second.name == ask.work; });
+    if (reader == readers_.end()) return false;
+    calls_.ask(GroupDrainAsk{reader->second.consumer});
+    turn.out.answer(call, Ok{WorkReported{true}});
+    return true;
 }
 
 void MailService::Reader::begin(const MailDelivery& delivery) {
@@ -205,6 +219,7 @@ void MailService::on_work(CallId call, const Result<GroupWork>& work, const Turn
         calls_.end(readers_.extract(call).mapped().group);
         return turn.out.answer(call, Failed{work.error()});
     }
+    if (!work->consumer.empty()) readers_.at(call).consumer = work->consumer;
     if (work->id.empty()) return turn.out.stream(call, Ok{MailDelivery{}});
     if (work->events.empty()) return;
     MailDelivery delivery{
@@ -280,6 +295,7 @@ void MailService::on(CallId call, const MailReportAsk& ask, const Turn& turn) {
     if (const auto fault = fault_in_mail_report(ask.report)) {
         return turn.out.answer(call, Failed{*fault});
     }
+    if (stop_reader(call, ask, turn)) return;
     const auto reader = std::ranges::find_if(
         readers_, [&](const auto& each) { return each.second.work == ask.work; });
     if (reader == readers_.end() || ask.work.empty()) {

@@ -9,7 +9,8 @@
 //       dropped if its message has been acknowledged in the meantime.
 //   I2  An acknowledgement waits for a quorum, but never for another reader.
 //   I3  Ids come from the node, its boot, its clock and a counter, so simulated runs repeat.
-//   I4  The group counts failures and crashes, and backs off. A failure becomes a rejection here when it is the
+//   I4  The group counts failures, and the crashes of readers with a name, and backs off.
+//       A failure becomes a rejection here when it is the
 //       reader's last attempt, and any failure or retry does when the message has expired.
 //
 // Errors: mail_malformed, message_missing, and those of a write. Not thread safe.
@@ -73,6 +74,8 @@ private:
         std::string agent;
         std::uint32_t max_attempts = 0;
         CallId group;                        // its call of the mailbox's group
+        std::string name{};                  // MailOptions::reader
+        std::string consumer{};              // its id in the group
         std::string work{};                  // of the delivery in flight; empty if there is none
         std::optional<MailDelivery> held{};  // I1
         std::uint32_t failures = 0;          // of the message in flight
@@ -85,6 +88,8 @@ private:
     [[nodiscard]] std::string new_id(WallTime now);
     [[nodiscard]] std::optional<Error> fault_in_reply(const std::optional<Value>& reply,
                                                       const std::string& agent) const;
+    // Returns false unless the report announces the clean stop of a reader.
+    bool stop_reader(CallId call, const MailReportAsk& ask, const Turn& turn);
     void on_work(CallId reader, const Result<GroupWork>& work, const Turn& turn);
     // Commits an acknowledgement or a rejection that the group did not accept.
     void commit_report(CallId call, const MailReportAsk& ask, const Turn& turn);

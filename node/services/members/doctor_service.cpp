@@ -113,8 +113,18 @@ void DoctorService::on_call_ended(CallId call) {
     std::erase_if(rounds_, [&](const auto& each) { return each.second.call == call; });
 }
 
+std::vector<PoolUse> DoctorService::pools(BootTime now) const {
+    std::vector<PoolUse> all;
+    for (const auto& use : hooks_.pools) {
+        PoolUse& pool = all.emplace_back(use());
+        pool.full_in = trends_.full_in(pool, now);
+    }
+    return all;
+}
+
 void DoctorService::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
+    if (trends_.wants_sample(now) && store_.has_caught_up()) trends_.sample(pools(now), now);
     const auto has_responded = [](const auto& each) { return each.second.vitals.has_value(); };
     for (auto& entry : rounds_) {
         const std::uint64_t number = entry.first;
@@ -148,7 +158,7 @@ void DoctorService::conclude(std::uint64_t number, const Status& status, const T
         peer.is_dialled = std::ranges::binary_search(turn.links, id);
         examination.peers.push_back(std::move(peer));
     }
-    for (const auto& use : hooks_.pools) examination.pools.push_back(use());
+    examination.pools = pools(turn.now.boot_time);
     examination.ahead = std::move(round.ahead);
     examination.certificate = certificate_;
     examination.is_journal_deleted = health_.is_journal_deleted;

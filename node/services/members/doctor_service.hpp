@@ -58,7 +58,8 @@ public:
           calls_(cores.calls),
           level_(cores.level),
           health_(cores.health),
-          hooks_(cores.hooks) {}
+          hooks_(cores.hooks),
+          store_(cores.store) {}
 
     void diagnose(CallId call, const ProtocolRefusals& refusals, std::vector<Finding> ahead,
                   const Turn& turn);
@@ -81,6 +82,7 @@ private:
     };
 
     [[nodiscard]] std::vector<gossip::MemberView> members_by_priority() const;
+    [[nodiscard]] std::vector<PoolUse> pools(BootTime now) const;
     void conclude(std::uint64_t number, const Status& status, const Turn& turn);
 
     gossip::Gossip& gossip_;
@@ -89,8 +91,10 @@ private:
     const MeshLevel& level_;
     const DriverHealth& health_;
     const WriteHooks& hooks_;
+    const crdt::Store& store_;
     std::optional<ApiCertificateAsk> certificate_;
     ClusterOptionsAsk cluster_;
+    PoolTrends trends_;
     std::map<std::uint64_t, Round> rounds_;
     std::uint64_t last_round_ = 0;
 };

@@ -269,6 +269,12 @@ std::string use_text(const PoolUse& pool) {
         text += &user == &pool.largest.front().first ? "; largest: " : ", ";
         text += quoted_or(user, "(a long name)") + " " + pool.amount_text(amount);
     }
+    if (pool.full_in) {
+        const auto hours = std::chrono::ceil<std::chrono::hours>(*pool.full_in).count();
+        text += "; at its recent growth it is full within " +
+                (hours > 48 ? std::to_string((hours + 23) / 24) + " days"
+                            : std::to_string(hours) + " h");
+    }
     return pool.evicted == 0 ? text : text + "; " + std::to_string(pool.evicted) + " evicted early";
 }
 
