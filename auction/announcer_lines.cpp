@@ -54,7 +54,7 @@ LineKey Announcer::line_key_of(const Work& work) const {
     return {spec.skill, spec.priority, spec.require, tenant_of_ ? tenant_of_(spec) : 0};
 }
 
-// Returns false if the task has to be stored. That waits for the tick, because callers still use it.
+// Returns false if the task has to be stored. That waits for the tick, as callers still use it.
 bool Announcer::join_line(Work& work, BootTime now) {
     const TaskId& task = work.record.id;
     if (work.line && !work.is_coming) return true;

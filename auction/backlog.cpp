@@ -41,8 +41,8 @@ void Backlog::read(const TaskId& task) {
 std::vector<NodeId> Backlog::custodians_of(const TaskId& task) const {
     const TaskRows::Row& row = *rows_.find(task);
     auto nodes = row.has_key() ? members_.custodians_of_key(task) : rows_.lists()[row.custodians];
-    std::ranges::stable_partition(nodes,
-                                  [&](const NodeId& node) { return node == members_.self(); });
+    std::stable_partition(nodes.begin(), nodes.end(),
+                          [&](const NodeId& node) { return node == members_.self(); });
     return nodes;
 }
 

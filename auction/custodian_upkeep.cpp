@@ -300,9 +300,8 @@ void Custodian::watch(const Custody& entry, BootTime now) {
     if (entry.accepted) return;
     orphans_.erase(entry.record.id);
     if (entry.is_suspended()) return timers_.set(entry.record.id, now + suspended_in_memory_for);
-    if (unfinished_.size() > in_memory_max_ && is_only_queued(entry)) {
+    if (unfinished_.size() > in_memory_max_ && is_only_queued(entry))
         return timers_.set(entry.record.id, now + queued_in_memory_for);
-    }
     const Duration look = timing_.duty + rng_.between(Duration{0}, timing_.duty / 4);
     const bool early = STARLING_BUGGIFY(duty_looked_at_early);
     timers_.set(entry.record.id, now + (early ? timing_.duty / 8 : look));

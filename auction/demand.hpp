@@ -8,7 +8,7 @@
 // Invariants:
 //   I1  A coordinator withdraws a need almost at once, adds one after a short pause, and repeats
 //       what holds. A claim that is not repeated ends.
-//   I2  After `awards_per_share` - 1 starts that passed a claim, a lower priority gets the next one.
+//   I2  After `awards_per_share` - 1 starts that passed a claim, a lower priority gets the next.
 //   I3  Tasks of one priority with and without quotes take turns at each slot. Otherwise those
 //       without would always win, because they need a round trip less.
 //

@@ -31,10 +31,10 @@ std::optional<Duration> PoolTrends::full_in(const PoolUse& pool, BootTime now) c
     if (found == samples_.end() || pool.evicts || pool.used >= pool.size) return std::nullopt;
     const auto [then, used] = found->second.front();
     if (now - then < std::chrono::minutes{10} || pool.used <= used) return std::nullopt;
-    const auto left = static_cast<double>(pool.size - pool.used) /
-                      static_cast<double>(pool.used - used) * (now - then);
-    if (left > std::chrono::years{1}) return std::nullopt;
-    return std::chrono::duration_cast<Duration>(left);
+    const auto watched = static_cast<std::uint64_t>((now - then) / std::chrono::minutes{1});
+    const std::chrono::minutes left((pool.size - pool.used) * watched / (pool.used - used) + 1);
+    if (left > std::chrono::days{366}) return std::nullopt;
+    return left;
 }
 
 std::string size_text(std::uint64_t bytes) {

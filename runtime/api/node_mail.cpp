@@ -3,10 +3,12 @@
 #include "runtime/api/node_inside.hpp"
 #include <starling/mail.hpp>
 
+#include <sodium.h>
+
+#include <array>
 #include <exception>
 #include <memory>
 #include <optional>
-#include <random>
 #include <string>
 #include <utility>
 
@@ -78,8 +80,9 @@ Result<Watch> Node::on_mail(const std::string& agent, MailHandler handler,
         });
     MailOptions named = options;
     if (named.reader.empty()) {
-        std::random_device entropy;
-        named.reader = std::to_string(entropy()) + '.' + std::to_string(entropy());
+        std::array<std::uint8_t, 16> name{};
+        randombytes_buf(name.data(), name.size());
+        named.reader = to_hex(name);
     }
     auto watch = follow(calls::receive_messages(agent, named),
                         [reader](const Result<MailDelivery>& delivery) { reader->take(delivery); });

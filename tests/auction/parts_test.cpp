@@ -267,7 +267,7 @@ TEST_CASE("a node runs as many auctions as the limit", "[auction][announcer]") {
         ++taken;
         parts.out.clear();
     }
-    CHECK(taken == OpenTasks::few);
+    CHECK(taken == limits::auctions_open / 10);
     TaskSpec subtask = quote();
     subtask.key = subtask_key({task(1), 0}, "page");
     CHECK(parts.announcer.offer(subtask, CallId{1}, at(0s), parts.out).verdict ==

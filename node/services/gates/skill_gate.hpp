@@ -10,7 +10,7 @@
 //       max_running, and its reserved and starting ones and its recent starts fewer than the rate.
 //   I2  A handler that runs is always counted, also if this gate has not granted it.
 //   I3  Lanes do not wait for each other. Within a lane, returning handlers go first, and then
-//       tasks in their order, except for the share of those that have waited longest (rank.hpp).
+//       tasks in their order, except for a share for those that have waited longest.
 //   I4  A yielding permit counts like a running one, except against a returning handler, which may
 //       hold the lock that the yielding one waits for.
 //
