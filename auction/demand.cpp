@@ -98,6 +98,18 @@ void Claims::on_waiting(const NodeId& from, const TasksWaiting& message, BootTim
     }
 }
 
+std::vector<std::pair<std::string, std::uint8_t>> Claims::own(BootTime now) const {
+    std::vector<std::pair<std::string, std::uint8_t>> found;
+    for (const auto& [skill, claims] : claims_) {
+        const auto claim = claims.find(members_.self());
+        if (claim == claims.end() || claim->second.until <= now) continue;
+        for (const auto& [requirement, urgency] : claim->second.needs) {
+            if (!urgency.is_quoted) found.emplace_back(skill, urgency.priority);
+        }
+    }
+    return found;
+}
+
 Claims::Claimed Claims::claimed(const Slot& slot, BootTime now) const {
     Claimed found;
     for (const std::string& skill : slot.skills) {

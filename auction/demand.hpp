@@ -103,6 +103,9 @@ public:
 
     void on_waiting(const NodeId& from, const TasksWaiting& message, BootTime now);
 
+    // The skills and priorities of this node's own tasks that wait for a plain award.
+    [[nodiscard]] std::vector<std::pair<std::string, std::uint8_t>> own(BootTime now) const;
+
     // Whether some claim could make a slot prefer another task to this one.
     [[nodiscard]] bool may_prefer_other(Urgency task) const;
 

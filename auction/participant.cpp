@@ -110,13 +110,19 @@ Verdict Participant::on_cfp(const NodeId& from, const Cfp& message, Moment now, 
     return Verdict::done;
 }
 
-// Whoever was turned away longest first.
+// Whoever was turned away longest first. This node's own coordinator never asks while it sees no
+// free worker, so it takes its turns by its claims, and finds the worker itself.
 void Participant::serve_turned_away(BootTime now, Effects& out) {
-    if (!std::exchange(freed_, false) || refuses_new_) return;
+    if (!std::exchange(freed_, false) || refuses_new_ || turned_away_.empty()) return;
+    for (const auto& [skill, priority] : claims_.own(now)) {
+        turned_away_.note(members_.self(),
+                          {.task = {}, .epoch = {}, .skill = skill, .priority = priority});
+    }
     const auto can_be_met = [&](const Asked& asked) {
         return !objection(asked.call, now) && !holds_.contains(asked.call.task);
     };
     while (const auto asked = turned_away_.take(can_be_met)) {
+        if (asked->call.task.is_zero()) return;
         STARLING_PROBE(bid_unasked);
         const Cfp& call = asked->call;
         propose(asked->by, call, Standing::able, out);

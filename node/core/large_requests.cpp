@@ -161,7 +161,7 @@ std::optional<Error> LargeRequest::cut_payload(const std::string& skill, Value& 
     auto bytes = encode(payload);
     if (!bytes) return bytes.error();
     if (detail::is_within(payload, *bytes, inline_max)) return std::nullopt;
-    const SkillLimits* skill_limits = parts_.rules.policy().lanes_of(skill);
+    const SkillLimits* skill_limits = parts_.rules.policy().limits_of(skill);
     if (skill_limits != nullptr && skill_limits->per) {
         payload = detail::unpacked(*bytes);
         return fault_in_small_value(skill, payload, "for a skill whose limits have \"per\"");

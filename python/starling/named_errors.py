@@ -558,7 +558,7 @@ class EventsFull(Overloaded):
 
 
 class MailboxFull(Overloaded):
-    """Unread messages fill their space, and this recipient has its share of it."""
+    """Unread messages fill their space, or this recipient's share of it."""
 
 
 class NotReady(Overloaded):

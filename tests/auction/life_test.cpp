@@ -319,7 +319,7 @@ TEST_CASE("cancelling a finished or an unknown task says so", "[auction]") {
     }
 }
 
-TEST_CASE("waiting tasks start in order of priority, and age lifts them", "[auction]") {
+TEST_CASE("waiting tasks start in order of priority, and then of age", "[auction]") {
     World world({});
     const auto offer = [&](std::uint8_t priority) {
         TaskSpec spec = quote();
@@ -336,8 +336,8 @@ TEST_CASE("waiting tasks start in order of priority, and age lifts them", "[auct
     world.run(5s);
     REQUIRE(world.executed.size() == 4);
     CHECK(world.executed[0].task == high);
-    CHECK(world.executed[1].task == old_low);
-    CHECK(world.executed[2].task == middle);
+    CHECK(world.executed[1].task == middle);
+    CHECK(world.executed[2].task == old_low);
     CHECK(world.executed[3].task == low);
 }
 

@@ -208,7 +208,9 @@ class Stage:
             assert runs == 1 or way not in SHARING, f"{runs} runs"
             return
         found = {"dead": "dead", "ok": "done" if runs == 1 else "again"}
-        expected = EXPECTED[way]
+        # A crash uses a message's only attempt. In `starling run`, the program is the handler.
+        is_spent = way == "killed" and self.kind == "mail" and self.client != "run"
+        expected = "dead" if is_spent else EXPECTED[way]
         assert found.get(results[0]) == expected, f"{results[0]} after {runs} runs, not {expected}"
 
     async def play(self, places):

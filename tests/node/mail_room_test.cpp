@@ -21,6 +21,8 @@ struct SmallPost : CallingVillage {
         restart();
     }
 
+    Duration keep = 24h;
+
     void restart() {
         kill(0);
         start(0);
@@ -28,7 +30,7 @@ struct SmallPost : CallingVillage {
     }
 
     Result<Published> send(const std::string& to, const std::string& id) {
-        return result(0, MailSendAsk{{to, std::string(2000, 'x'), id}, {.agent = "ann"}});
+        return result(0, MailSendAsk{{to, std::string(2000, 'x'), id, "", keep}, {.agent = "ann"}});
     }
 
     // Returns how many messages it sent before one was refused.
@@ -61,6 +63,7 @@ TEST_CASE("a full mailbox refuses messages, and costs others nothing", "[node][m
     const std::size_t sent = post.fill("bob");
     CHECK(sent > 300);
     CHECK(post.finds("mail_full"));
+    CHECK(post.send("bob", "0"));  // a repetition needs no room
     post.restart();
     post.run(10s);
     REQUIRE(post.send("cid", "second"));
@@ -81,6 +84,16 @@ TEST_CASE("a full mailbox refuses messages, and costs others nothing", "[node][m
     CHECK(post.send("bob", "again"));
     CHECK_FALSE(post.finds("mail_full"));
     CHECK_FALSE(post.finds("mail_lost"));
+}
+
+TEST_CASE("a full mailbox has room again when its messages have expired", "[node][mail]") {
+    SmallPost post;
+    post.keep = 30s;
+    post.fill("bob");
+    post.run(20s);
+    CHECK_FALSE(post.send("bob", "early"));
+    post.run(20s);
+    CHECK(post.send("bob", "late"));
 }
 
 TEST_CASE("a mailbox that is read takes any amount of mail", "[node][mail]") {

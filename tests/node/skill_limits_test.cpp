@@ -108,7 +108,7 @@ TEST_CASE("a malformed limit of a skill is refused by its field", "[node][gates]
     for (const Value& bad : Value::List{"customer", "", ".a == 1", ".a and .b", ".a.", 1}) {
         CHECK(fault({{"max_running", 1}, {"per", bad}}) == "skills.work.per");
     }
-    CHECK(fault({{"per", ".customer"}}) == "skills.work.per");
+    CHECK(fault({{"per", ".customer"}}).empty());
     const auto policy = Policy::parse(policy_with({{"rate", "100/m"}, {"per", ".a.b"}})).value();
     const SkillLimits& rules = *policy.limits_of(skill);
     CHECK(rules.period == 1min);

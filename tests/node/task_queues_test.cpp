@@ -220,6 +220,19 @@ TEST_CASE("a task with a requirement does not wait behind a batch of its priorit
     CHECK(count_of(mesh.work(worker, 7), 'r') == 3);
 }
 
+TEST_CASE("nodes take turns, also the worker's own", "[node][queues]") {
+    Queues mesh;
+    Worker worker = mesh.serve(2);
+    const Run first = mesh.begin(worker);
+    mesh.queue(20, {}, 0, "a");
+    mesh.queue(20, {}, 1, "b");
+    mesh.queue(20, {}, 2, "c");
+    mesh.run(100ms);
+    mesh.finish(first);
+    const auto payloads = mesh.work(worker, 24);
+    for (const char node : {'a', 'b', 'c'}) CHECK(count_of(payloads, node) >= 6);
+}
+
 TEST_CASE("a lost withdrawal delays tasks but does not stop them", "[node][queues]") {
     Queues mesh;
     Worker worker = mesh.serve(2);

@@ -2,6 +2,7 @@
 
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
+#include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
 #include "node/services/groups/mail.hpp"
 
@@ -86,6 +87,10 @@ bool MailKeeper::goes(const crdt::StoredEvent& event, const Turn& turn) {
         ++lost_;
         return true;
     }
+    const Mail mail = mail_of(event_of(event, 0, turn.now.wall));
+    const Duration left = std::clamp(mail.keep - mail.age, Duration{}, unread_volume_rest);
+    pass_->unread.until =
+        std::min(pass_->unread.until, turn.now.boot_time + left + mail_round_rest);
     if (pass_->unread.first.size() < unread_mailboxes_noted)
         pass_->unread.first.try_emplace(event.type, std::move(facts));
     return false;
@@ -117,11 +122,13 @@ std::optional<Error> MailKeeper::refusal(std::string_view type) const {
     const std::uint64_t used = store_.events().mail().sum();
     if (used <= room() || (used <= room() + room() / 6 && !is_above_share(type)))
         return std::nullopt;
+    const std::string subject = is_above_share(type)
+                                    ? "the mailbox " + std::string(type.substr(mail_types.size()))
+                                    : "the space for all mailboxes";
     return Error{
         ErrorCode::overloaded, "mailbox_full",
-        "the mailbox " + std::string(type.substr(mail_types.size())) +
-            " is full: unread messages take " + size_text(used) + " of their " + size_text(room()),
-        "start the agent that reads it; starling doctor shows the largest mailboxes", Changed::no};
+        subject + " is full: unread messages take " + size_text(used) + " of " + size_text(room()),
+        "start the readers of the largest mailboxes, which starling doctor shows", Changed::no};
 }
 
 PoolUse MailKeeper::use() const {

@@ -7,7 +7,7 @@
 //   I1  An unread message goes only when peers with more room have overfilled this node by a third,
 //       and only from a mailbox above its fair share.
 //   I2  A volume of unread messages is read again only when a mailbox has got past its first
-//       message in it, or after an hour.
+//       message in it, when a message expires, or after an hour.
 //
 // Not thread safe.
 #pragma once

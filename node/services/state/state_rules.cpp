@@ -31,7 +31,7 @@ std::optional<Error> fault_in_event(const WriteHooks& hooks, const WriteStep& st
         if (!step.key.starts_with(hook.prefix)) continue;
         if (const auto fine = hook.check(step.key, step.value, agent); !fine) return fine.error();
     }
-    return hooks.no_room_for_event(step.key);
+    return std::nullopt;
 }
 
 // An option of a write that this step would ignore.

@@ -145,6 +145,8 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
     }
     std::vector<crdt::Operation> operations;
     for (const WriteStep& step : ask.steps) {
+        if (auto full = publishes(step) ? hooks_.no_room_for_event(step.key) : std::nullopt)
+            return turn.out.answer(call, Failed{std::move(*full)});
         auto operation = reads_its_key(step) ? operation_on(step, read(step.key, turn), operations,
                                                             store_.next_dot(), turn.now.wall)
                                              : operation_of(step);
