@@ -28,11 +28,12 @@ nav:
       - guides/tasks.md
       - guides/events.md
       - guides/durable-work.md
+      - guides/votes.md
+      - guides/testing.md
+  - Durable tasks in depth:
       - guides/task-resources.md
       - guides/calls-in-steps.md
       - guides/refund-pipeline.md
-      - guides/votes.md
-      - guides/testing.md
       - guides/python-simulation.md
   - Routing and running work:
       - guides/bids.md
@@ -103,7 +104,6 @@ nav:
       - reference/metrics.md
       - reference/scenario-files.md
       - benchmarks.md
-      - comparisons.md
   - Internals:
       - internals/architecture.md
       - internals/protocol.md

@@ -18,6 +18,7 @@ from comparisons import figures, measuring, page  # noqa: E402 - the path above
 from comparisons.catalogue import COMPARISONS, Comparison  # noqa: E402
 
 SVG = "{http://www.w3.org/2000/svg}"
+EMPTY = f"Before.\n{page.BEGIN}{page.END}After.\n"
 
 
 def invented(comparison: Comparison, peer: float = 500) -> figures.Result:
@@ -46,15 +47,23 @@ def all_invented(peer: float = 500) -> dict[str, figures.Result]:
 class Page(unittest.TestCase):
     def test_the_published_page_matches_the_stored_figures(self) -> None:
         docs = ROOT / "docs"
-        for name, text in page.render(figures.load(docs / page.FIGURES)).items():
+        present = (docs / page.PAGE).read_text(encoding="utf-8")
+        for name, text in page.render(figures.load(docs / page.FIGURES), present).items():
             self.assertEqual((docs / name).read_text(encoding="utf-8"), text, name)
 
     def test_a_ratio_is_above_one_for_a_higher_rate_and_below_for_a_longer_time(self) -> None:
-        text = page.render(all_invented())[page.PAGE]
+        text = page.render(all_invented(), EMPTY)[page.PAGE]
         self.assertIn("| Tasks, 64 in flight | 2,000/s | 500/s | **4.00** |", text)
         self.assertIn("| Detecting a kill, 100 nodes | 2.00 s | 500 ms | **0.25** |", text)
         self.assertIn("Redis 1.2.3", text)
         self.assertEqual(text.count("Measured at 0123abcd on 2026-01-02"), len(COMPARISONS))
+
+    def test_the_handwritten_text_stays_and_a_page_without_marks_is_refused(self) -> None:
+        text = page.render(all_invented(), EMPTY)[page.PAGE]
+        self.assertRegex(text, r"(?s)\ABefore\.\n.*\nAfter\.\n\Z")
+        for mark in page.BEGIN, page.END:
+            with self.assertRaisesRegex(figures.ComparisonError, "lacks the two lines"):
+                page.render(all_invented(), EMPTY.replace(mark, ""))
 
     def test_rounds_of_another_size_do_not_enter_a_figure(self) -> None:
         result = invented(COMPARISONS["redis"])
@@ -70,14 +79,14 @@ class Page(unittest.TestCase):
         results = all_invented()
         results["etcd"]["lines"] = [x for x in results["etcd"]["lines"] if "p99_ms" not in x]
         with self.assertRaisesRegex(figures.ComparisonError, "Starling .* of an update, p99"):
-            page.render(results)
+            page.render(results, EMPTY)
         del results["etcd"]
         with self.assertRaisesRegex(figures.ComparisonError, "--only etcd"):
-            page.render(results)
+            page.render(results, EMPTY)
 
     def test_the_page_links_every_chart_and_extreme_bars_stay_inside(self) -> None:
         for peer in 0.3, 2000, 5e6:
-            charts = page.render(all_invented(peer))
+            charts = page.render(all_invented(peer), EMPTY)
             linked = re.findall(r"\((\S+\.svg)\)", charts.pop(page.PAGE))
             self.assertCountEqual(linked, charts)
             for chart in map(ET.fromstring, charts.values()):
@@ -90,6 +99,9 @@ class Page(unittest.TestCase):
 class Command(unittest.TestCase):
     def setUp(self) -> None:
         self.docs = Path(self.enterContext(tempfile.TemporaryDirectory()), "docs")
+        self.docs.mkdir()
+        self.page = self.docs / page.PAGE
+        self.page.write_text(EMPTY)
         self.enterContext(mock.patch.object(measuring, "ROOT", self.docs.parent))
         self.enterContext(mock.patch.object(measuring, "prepare"))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
@@ -109,26 +121,27 @@ class Command(unittest.TestCase):
 
     def test_a_quick_run_writes_nothing(self) -> None:
         self.compare("--quick")
-        self.assertFalse(self.docs.exists())
+        self.assertEqual([*self.docs.iterdir()], [self.page])
+        self.assertEqual(self.page.read_text(), EMPTY)
 
     def test_only_replaces_one_comparison_and_keeps_the_others(self) -> None:
         self.compare()
         self.compare("--only", "nats", peer=100)
         expected = all_invented() | {"nats": invented(COMPARISONS["nats"], 100)}
         self.assertEqual(figures.load(self.docs / page.FIGURES), expected)
-        self.assertEqual((self.docs / page.PAGE).read_text(), page.render(expected)[page.PAGE])
+        self.assertEqual(self.page.read_text(), page.render(expected, EMPTY)[page.PAGE])
 
     def test_rewrite_restores_the_page_without_measuring(self) -> None:
         self.compare()
-        text = (self.docs / page.PAGE).read_text()
-        (self.docs / page.PAGE).unlink()
+        text = self.page.read_text()
+        self.page.write_text(EMPTY)
         self.compare("--rewrite", peer=100)
-        self.assertEqual((self.docs / page.PAGE).read_text(), text)
+        self.assertEqual(self.page.read_text(), text)
 
     def test_a_failed_comparison_loses_no_other_figures(self) -> None:
         with self.assertRaisesRegex(SystemExit, "--only nats"):
             self.compare(failing="nats")
-        self.assertFalse((self.docs / page.PAGE).exists())
+        self.assertEqual(self.page.read_text(), EMPTY)
         self.compare("--only", "nats")
         self.assertEqual(figures.load(self.docs / page.FIGURES), all_invented())
 

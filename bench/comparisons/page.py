@@ -1,4 +1,7 @@
-"""Fills page.md.in with the results. The same results always give the same files."""
+"""Fills page.md.in with the results, and puts it between two marks of the handwritten page.
+
+The same results always give the same files.
+"""
 
 import textwrap
 from pathlib import Path
@@ -8,7 +11,9 @@ from .catalogue import COMPARISONS, Comparison
 from .charts import comparison_chart, overview_chart
 from .figures import ComparisonError, Result, Row, ratio_text, rows_of
 
-PAGE = "comparisons.md"
+PAGE = "benchmarks.md"
+BEGIN = "<!-- bench/compare writes this section from bench/comparisons/page.md.in. -->\n"
+END = "<!-- The section of bench/compare ends here. -->\n"
 FOLDER = "comparisons"  # beside the page, for its charts and figures
 FIGURES = f"{FOLDER}/figures.json"
 
@@ -36,8 +41,12 @@ def conditions(result: Result) -> str:
     return "\n".join([textwrap.fill(sentences, 100), "", "```text", *result["commands"], "```"])
 
 
-def render(results: dict[str, Result]) -> dict[str, str]:
-    """Returns the page and its charts by file name."""
+def render(results: dict[str, Result], present: str) -> dict[str, str]:
+    """Returns the page and its charts by file name. `present` is the text of the page."""
+    before, _, rest = present.partition(BEGIN)
+    _, end, after = rest.partition(END)
+    if not end:
+        raise ComparisonError(f"docs/{PAGE} lacks the two lines around the section:\n{BEGIN}{END}")
     if missing := [name for name in COMPARISONS if name not in results]:
         options = " ".join(f"--only {name}" for name in missing)
         raise ComparisonError(f"the page needs more figures; run bench/compare {options}")
@@ -53,4 +62,4 @@ def render(results: dict[str, Result]) -> dict[str, str]:
         fields[f"{name}_version"] = results[name]["peer_version"]
         fields[f"{name}_conditions"] = conditions(results[name])
     template = Template(Path(__file__).with_name("page.md.in").read_text(encoding="utf-8"))
-    return files | {PAGE: template.substitute(fields)}
+    return files | {PAGE: f"{before}{BEGIN}\n{template.substitute(fields)}\n{END}{after}"}
