@@ -1,5 +1,7 @@
-# How many compilers fit into the free memory. The scripts and `pip install .` configure before
-# every build, so the number is current.
+# How many compilers fit the cores and the free memory. The scripts and `pip install .` configure
+# before every build, so the number is current.
+
+include(ProcessorCount)
 
 # starling_number_in(out file prefix): the number after this prefix of a line, or an empty string.
 function(starling_number_in out file prefix)
@@ -11,24 +13,29 @@ function(starling_number_in out file prefix)
   set(${out} "${number}" PARENT_SCOPE)
 endfunction()
 
-# starling_group_room(out folder): the MiB that this control group may still use, or an empty
-# string if it has no limit. Its page cache counts as free. Versions 2 and 1 name the files
-# differently.
-function(starling_group_room out folder)
-  starling_number_in(limit "${folder}/memory.max" "")
-  if(NOT limit)
-    starling_number_in(limit "${folder}/memory.limit_in_bytes" "")
+# starling_groups(out root controller): the folders of this process's control group and of its
+# ancestors, in version 2 or in this controller of version 1. Tests pass a root directory.
+function(starling_groups out root controller)
+  set(groups "")
+  if(EXISTS "${root}/proc/self/cgroup")
+    file(STRINGS "${root}/proc/self/cgroup" groups
+      REGEX "^[0-9]+:(([a-z_]+,)*${controller}(,[a-z_]+)*)?:")
   endif()
-  starling_number_in(used "${folder}/memory.stat" "(anon|total_rss) ")
-  set(room "")
-  if(limit)
-    math(EXPR room "(${limit} - (${used} + 0)) / 1048576")
-  endif()
-  set(${out} "${room}" PARENT_SCOPE)
+  set(folders "")
+  foreach(group IN LISTS groups)
+    string(REGEX MATCH "^[0-9]+:([a-z_,]*):(.*)" group "${group}")
+    string(REGEX MATCHALL "[^/]+" names "cgroup/${CMAKE_MATCH_1}/${CMAKE_MATCH_2}")
+    set(folder "${root}/sys/fs")
+    foreach(name IN LISTS names)
+      string(APPEND folder "/${name}")
+      list(APPEND folders "${folder}")
+    endforeach()
+  endforeach()
+  set(${out} "${folders}" PARENT_SCOPE)
 endfunction()
 
-# starling_free_memory(out root): the free MiB of the machine, or of the tightest control group
-# around this process, because a container sees its host's memory. Tests pass a root directory.
+# starling_free_memory(out root): the free MiB of the machine, or of the tightest control group,
+# because a container sees its host's memory. A group's page cache counts as free.
 function(starling_free_memory out root)
   starling_number_in(available "${root}/proc/meminfo" MemAvailable:)
   if(available)
@@ -36,32 +43,63 @@ function(starling_free_memory out root)
   else()
     cmake_host_system_information(RESULT free QUERY AVAILABLE_PHYSICAL_MEMORY)
   endif()
-  set(groups "")
-  if(EXISTS "${root}/proc/self/cgroup")
-    file(STRINGS "${root}/proc/self/cgroup" groups REGEX "^[0-9]+:(memory)?:")
-  endif()
-  foreach(group IN LISTS groups)
-    string(REGEX REPLACE "^[0-9]+:([a-z]*):" "cgroup/\\1" path "${group}")
-    string(REGEX MATCHALL "[^/]+" names "${path}")
-    set(folder "${root}/sys/fs")
-    foreach(name IN LISTS names)
-      string(APPEND folder "/${name}")
-      starling_group_room(room "${folder}")
-      if(room LESS free)
-        set(free ${room})
+  starling_groups(folders "${root}" memory)
+  foreach(folder IN LISTS folders)
+    starling_number_in(used "${folder}/memory.stat" "(anon|total_rss) ")
+    foreach(file memory.max memory.high memory.limit_in_bytes)
+      starling_number_in(limit "${folder}/${file}" "")
+      if(limit)
+        math(EXPR room "(${limit} - (${used} + 0)) / 1048576")
+        if(room LESS free)
+          set(free ${room})
+        endif()
       endif()
     endforeach()
   endforeach()
   set(${out} ${free} PARENT_SCOPE)
 endfunction()
 
+# starling_cpu_quotas(out root): the quotas of the control groups, rounded up to whole cores.
+function(starling_cpu_quotas out root)
+  set(quotas "")
+  starling_groups(folders "${root}" cpu)
+  foreach(folder IN LISTS folders)
+    starling_number_in(quota "${folder}/cpu.cfs_quota_us" "")
+    starling_number_in(period "${folder}/cpu.cfs_period_us" "")
+    if(EXISTS "${folder}/cpu.max")
+      file(READ "${folder}/cpu.max" line)
+      if(line MATCHES "^([0-9]+) ([0-9]+)")
+        set(quota ${CMAKE_MATCH_1})
+        set(period ${CMAKE_MATCH_2})
+      endif()
+    endif()
+    if(quota AND period)
+      math(EXPR cores "(${quota} + ${period} - 1) / ${period}")
+      list(APPEND quotas ${cores})
+    endif()
+  endforeach()
+  set(${out} "${quotas}" PARENT_SCOPE)
+endfunction()
+
+# starling_core_count(out): the cores that this process may use.
+function(starling_core_count out)
+  # nproc would print these settings of OpenMP instead. The build itself does not read them.
+  unset(ENV{OMP_NUM_THREADS})
+  unset(ENV{OMP_THREAD_LIMIT})
+  ProcessorCount(cores)
+  set(${out} ${cores} PARENT_SCOPE)
+endfunction()
+
 # starling_jobs(out root cores): one job for each core and for each 2 GiB, and at least one.
 function(starling_jobs out root cores)
   starling_free_memory(free "${root}")
+  starling_cpu_quotas(quotas "${root}")
   math(EXPR jobs "${free} / 2048")
-  if(jobs GREATER cores)
-    set(jobs ${cores})
-  endif()
+  foreach(most ${cores} ${quotas})
+    if(jobs GREATER most)
+      set(jobs ${most})
+    endif()
+  endforeach()
   if(jobs LESS 1)
     set(jobs 1)
   endif()

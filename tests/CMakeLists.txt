@@ -27,6 +27,8 @@ starling_script_test(comparisons LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/comparisons_test.py)
 starling_script_test(build_jobs LABELS tree COMMAND ${CMAKE_COMMAND}
   -DSCRATCH=${CMAKE_CURRENT_BINARY_DIR}/jobs -P ${CMAKE_CURRENT_SOURCE_DIR}/jobs_test.cmake)
+starling_script_test(scripts LABELS tree
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/scripts_test.py)
 starling_script_test(launcher LABELS tree
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/support/launch_test.py)
 starling_script_test(vocabulary LABELS cluster

@@ -30,5 +30,20 @@ expect(2 "A container in use" 64 0::/
 expect(1 "A service in a limited slice" 64 0::/a/b a/memory.max ${two} a/b/memory.max ${seven})
 expect(3 "A container of version 1" 64 "5:cpu:/x\n4:memory:/docker/1"
   memory/memory.limit_in_bytes ${seven})
+expect(3 "A throttled service" 64 0::/ memory.max max memory.high ${seven})
+expect(2 "A container with 1.5 CPUs" 64 0::/ cpu.max "150000 100000")
+expect(8 "A container without a quota" 64 0::/ cpu.max "max 100000")
+expect(1 "A quota of version 1" 64 "5:cpu,cpuacct:/docker/1\n4:memory:/docker/1"
+  cpu,cpuacct/cpu.cfs_quota_us 100000 cpu,cpuacct/cpu.cfs_period_us 100000)
+expect(8 "Version 1 without a quota" 64 5:cpu:/
+  cpu/cpu.cfs_quota_us -1 cpu/cpu.cfs_period_us 100000)
 expect(8 "Version 1 without a limit" 64 4:memory:/
   memory/memory.limit_in_bytes 9223372036854771712)
+
+unset(ENV{OMP_NUM_THREADS})
+starling_core_count(cores)
+set(ENV{OMP_NUM_THREADS} 999)
+starling_core_count(with_variable)
+if(NOT with_variable EQUAL cores)
+  message(SEND_ERROR "OMP_NUM_THREADS turns ${cores} cores into ${with_variable}")
+endif()

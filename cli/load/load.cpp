@@ -137,9 +137,10 @@ std::string summary_text(const Value& summary) {
                         number_at(staleness, "pairs"), number_at(staleness, "pairs_excluded"));
     if (count("kills") > 0) text += "detection  " + spread_text(at(summary, "detect_ms")) + "\n";
     const bool asked_one = list_at(summary, "nodes").size() == 1;
+    const char* if_not = count("unfinished") > 0 ? "unknown, as tasks were running" : "no";
     text += fmt::format(
         "{}: {}\n", asked_one ? "this node holds all results" : "all nodes hold the same results",
-        converged != nullptr && *converged ? "yes" : "no");
+        converged != nullptr && *converged ? "yes" : if_not);
     return text;
 }
 

@@ -151,6 +151,12 @@ class InterruptTest(unittest.TestCase):
             self.assertEqual((summary["lost"], summary.get("unfinished")), (0, 2))
             self.assertIn("this node holds all results: yes", mesh.must(*load(1)))
 
+            with subprocess.Popen([program(), *load(4000)], env=mesh.environment,
+                                  stdout=subprocess.PIPE, text=True) as third:
+                await_true(lambda: len(json.loads(mesh.must("task", "ls", "--json"))["items"]) == 6)
+                third.send_signal(signal.SIGINT)
+                self.assertIn("all results: unknown, as tasks were running", third.stdout.read())
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -1,0 +1,82 @@
+"""The shell scripts answer --help and refuse wrong arguments before they install or build."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+TOOLS = ("apt-get", "sudo", "micromamba", "npm", "python3")
+
+
+class Scripts(unittest.TestCase):
+    """They run in a copy without `.git`, and with tools that only record their calls."""
+
+    def setUp(self):
+        self.copy = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "scripts", self.copy / "scripts")
+        shutil.copy(ROOT / "CMakePresets.json", self.copy)
+        self.calls = self.copy / "calls"
+        (self.copy / "bin").mkdir()
+        for tool in TOOLS:
+            self.fake(tool, "exit 1")
+
+    def fake(self, tool, then):
+        path = self.copy / "bin" / tool
+        path.write_text(f'#!/bin/sh\necho "{tool} $*" >> "{self.calls}"\n{then}\n')
+        path.chmod(0o755)
+
+    def run_script(self, name, *arguments):
+        environment = os.environ | {
+            "PATH": f"{self.copy / 'bin'}:{os.environ['PATH']}",
+            "GIT_CEILING_DIRECTORIES": str(self.copy.parent),
+        }
+        words = [self.copy / "scripts" / name, *arguments]
+        return subprocess.run(words, env=environment, capture_output=True, text=True, check=False)
+
+    def assert_nothing_happened(self):
+        self.assertFalse(self.calls.exists())
+        self.assertFalse((self.copy / "build").exists())
+
+    def test_every_shell_script_prints_its_opening_comment_as_help(self):
+        scripts = [path for path in (ROOT / "scripts").iterdir() if path.is_file()]
+        heads = {path.name: path.read_text().splitlines()[:2] for path in scripts}
+        shell = {name: head[1] for name, head in heads.items() if head[0].endswith("env bash")}
+        self.assertIn("demo", shell)
+        for name, comment in shell.items():
+            for option in "-h", "--help":
+                with self.subTest(name):
+                    done = self.run_script(name, option)
+                    self.assertEqual((done.returncode, done.stderr), (0, ""))
+                    self.assertEqual(done.stdout.splitlines()[0], comment.removeprefix("# "))
+        self.assert_nothing_happened()
+
+    def test_wrong_arguments_are_refused_by_name(self):
+        for name, arguments, message in (
+            ("setup", ["jq", "--purge"], "--purge is not a package"),
+            ("build", [], "name a preset"),
+            ("build", ["nosuch"], "there is no preset nosuch"),
+            ("wheel", ["--fast"], "unknown argument --fast"),
+            ("wheel", [], "needs a git clone"),
+            ("package", [], "needs a git clone"),
+        ):
+            with self.subTest(name):
+                done = self.run_script(name, *arguments)
+                self.assertEqual(done.returncode, 2)
+                self.assertIn(message, done.stderr)
+        self.assert_nothing_happened()
+
+    def test_a_build_is_configured_afresh_only_if_the_sources_have_moved(self):
+        self.fake("cmake", "echo '  \"release\" - Optimized build'")
+        cache = self.copy / "build/release/CMakeCache.txt"
+        cache.parent.mkdir(parents=True)
+        for sources, is_fresh in (self.copy, False), ("/elsewhere", True):
+            cache.write_text(f"CMAKE_HOME_DIRECTORY:INTERNAL={sources}\n")
+            self.assertEqual(self.run_script("build", "release").returncode, 0)
+            self.assertEqual("--fresh" in self.calls.read_text(), is_fresh)
+
+
+if __name__ == "__main__":
+    unittest.main()
