@@ -55,6 +55,13 @@ group("every screen is accessible and free of errors", async ({ mesh, check, ope
     });
   }
 
+  await check("the console's own node shows what fills its pools", async () => {
+    await tab.go("nodes");
+    await page.getByRole("link", { name: /\byou\b/ }).click();
+    await page.getByRole("cell", { name: /^events: .+ of .+; largest: / }).waitFor();
+    await inspect(tab, "pools", ONE_LOOK);
+  });
+
   await check("a typed query runs, and keeps the digits of a number", async () => {
     await tab.go("query");
     await page.getByLabel("SQL query").fill("select 9007199254740992 + 1 as n, null as n");

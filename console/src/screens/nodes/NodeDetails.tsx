@@ -14,6 +14,7 @@ import { Tag } from "../../ui/Tag";
 import { Programs } from "../agents/Programs";
 import { RecentTasks } from "../tasks/RecentTasks";
 import { NODE_LOOKS } from "./looks";
+import { Storage } from "./Storage";
 
 export function memberName(member: Api.Member): string {
   return member.name || shortId(member.id);
@@ -93,6 +94,7 @@ export function NodeDetails({ member }: { member: Api.Member }) {
         ]}
       />
       {member.self && <OwnStatus />}
+      {member.self && <Storage />}
       <Programs belongs={(program) => program.node === member.id} />
       <RecentTasks filter={{ node: member.id }} />
       <Shell command={command(member.state === "alive" ? "members" : "doctor")} />

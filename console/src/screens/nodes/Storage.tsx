@@ -1,0 +1,39 @@
+// What fills the pools of this node? These are the findings of `starling doctor` about storage.
+
+import { useResource } from "../../api/resource";
+import type * as Api from "../../openapi";
+import { Card } from "../../ui/Card";
+import type { Tone } from "../../ui/Icon";
+import { Loaded } from "../../ui/Loaded";
+import { Table } from "../../ui/Table";
+import { Tag } from "../../ui/Tag";
+
+const TONES: Partial<Record<Api.Severity, Tone>> = { warning: "warn", problem: "bad" };
+const REST_MS = 15_000; // Each diagnosis probes the other members.
+
+export function Storage() {
+  const diagnosis = useResource<Api.Diagnosis>("/v1/doctor", "beat", { restMs: REST_MS });
+  return (
+    <Card title="Storage" hint="the pools of this node, and their largest users">
+      <Loaded from={diagnosis}>
+        {({ items }) => (
+          <Table label="Pools" head={["State", "Pool"]}>
+            {items
+              .filter((finding) => finding.check === "storage")
+              .map(({ severity, message, advice }) => (
+                <tr key={message}>
+                  <td>
+                    <Tag tone={TONES[severity]}>{severity}</Tag>
+                  </td>
+                  <td className="text rest">
+                    {message}
+                    {advice && <div className="faint small">Next step: {advice}</div>}
+                  </td>
+                </tr>
+              ))}
+          </Table>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
