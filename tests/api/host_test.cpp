@@ -1,6 +1,5 @@
 // What a node does to the program that runs it, and what it leaves alone.
 #include "tests/server/test_place.hpp"
-#include "tests/support/effort.hpp"
 #include <starling/mesh.hpp>
 #include <starling/node.hpp>
 #include <starling/text_file.hpp>
@@ -348,7 +347,7 @@ void report_hang(int /*signal*/, siginfo_t* /*info*/, void* context) {
     // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel gives the address as a number.
     const bool is_known = ::dladdr(reinterpret_cast<void*>(address), &library) != 0;
     const bool in_sanitizer = is_known && std::strstr(library.dli_fname, "libasan") != nullptr;
-    ::_exit(is_sanitized && in_sanitizer ? hung_in_sanitizer : hung);
+    ::_exit(in_sanitizer ? hung_in_sanitizer : hung);
 }
 
 void exit_after_ten_seconds() {

@@ -2,6 +2,7 @@
 import json
 import os
 import shutil
+import signal
 import sys
 import time
 import unittest
@@ -33,7 +34,7 @@ def put_back(mesh, node, copy):
 class PutBack(unittest.TestCase):
     def test_a_node_from_a_copy_is_told_and_the_others_go_on(self):
         with Mesh(3) as mesh:
-            node, other = mesh.nodes[:2]
+            node, other, third = mesh.nodes
             write(node, 1)
             time.sleep(1.0)          # a mark every 250 ms, here and before the copy
             node.kill()
@@ -41,9 +42,11 @@ class PutBack(unittest.TestCase):
             shutil.copytree(node.directory, copy)
             node.start().wait_ready()
             mesh.wait_alive()
-            for _ in range(2):       # the node may not vote yet just after its start
-                write(node, 2)
-                time.sleep(1.0)
+            # A restarted voter refuses old rounds, so the other two could decide without it.
+            third.signal(signal.SIGSTOP)
+            write(node, 2)
+            third.signal(signal.SIGCONT)
+            time.sleep(1.0)
             put_back(mesh, node, copy)
             await_true(lambda: node.lines(TOLD), "the node told that its disk was put back")
             write(other, 3)
