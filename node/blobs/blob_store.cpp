@@ -121,6 +121,7 @@ void BlobStore::add_piece(const BlobRef& ref, std::uint64_t number, ByteView pie
         erase_pieces(ref, blob, out);
         blob.place = {boot_, ++last_serial_, false};  // I2
         stored_bytes_ += ref.bytes;
+        if (blob.events > 0) event_bytes_ += ref.bytes;
         out.persist(Table::blobs, ref.key(), blob.place);
     }
     out.persist(Table::blob_pieces, piece_key(blob.place, number), piece);
@@ -138,6 +139,7 @@ void BlobStore::erase_pieces(const BlobRef& ref, Blob& blob, Effects& out) {
     out.trim(Table::blob_pieces, piece_key(blob.place, 0), piece_key(blob.place, ref.pieces()));
     out.erase(Table::blobs, ref.key());
     stored_bytes_ -= ref.bytes;
+    if (blob.events > 0) event_bytes_ -= ref.bytes;
     blob.place = {};
     blob.pieces = 0;
     reading_.erase(ref);
@@ -150,6 +152,12 @@ void BlobStore::on_owner(const BlobOwners::Change& change, BootTime now) {
     const std::uint32_t keys = change.table == Table::values ? 1 : 0;
     blob.owners = change.is_added ? blob.owners + 1 : blob.owners - 1;
     blob.keys = change.is_added ? blob.keys + keys : blob.keys - keys;
+    if (change.table == Table::events) {
+        const bool is_first_or_last = change.is_added ? blob.events++ == 0 : --blob.events == 0;
+        const std::uint64_t bytes =
+            is_first_or_last && blob.place.serial != 0 ? change.blob.bytes : 0;
+        event_bytes_ = change.is_added ? event_bytes_ + bytes : event_bytes_ - bytes;
+    }
     if (blob.owners > 0) {
         blob.until = {};
         unowned_.erase(change.blob);

@@ -98,6 +98,9 @@ public:
 
     [[nodiscard]] std::uint64_t stored_bytes() const { return stored_bytes_; }
 
+    // The part of stored_bytes() that events and messages own.
+    [[nodiscard]] std::uint64_t event_bytes() const { return event_bytes_; }
+
     [[nodiscard]] std::uint64_t writing_bytes() const { return writing_bytes_; }
 
 private:
@@ -113,7 +116,8 @@ private:
         Place place{};
         std::uint64_t pieces = 0;  // stored since this start
         std::uint32_t owners = 0;
-        std::uint32_t keys = 0;  // those of the owners that are values of keys
+        std::uint32_t keys = 0;    // those of the owners that are values of keys
+        std::uint32_t events = 0;  // those that are events or messages
         BootTime until{};
     };
 
@@ -155,6 +159,7 @@ private:
     std::multiset<BlobRef> used_;
     std::map<std::uint64_t, Fetching> fetching_;  // by tag
     std::uint64_t stored_bytes_ = 0;
+    std::uint64_t event_bytes_ = 0;
     std::uint64_t writing_bytes_ = 0;
 };
 

@@ -20,9 +20,11 @@ Blobs::Blobs(const RecordSource& records, const gossip::Gossip& gossip, Boot boo
 }
 
 Result<BlobRef> Blobs::put(Bytes value, const Turn& turn) {
-    if (store.stored_bytes() + value.size() > limits::blobs_stored_bytes) {
+    // Events and messages have pools of their own, which evict or refuse them.
+    const std::uint64_t stored = store.stored_bytes() - store.event_bytes();
+    if (stored + value.size() > limits::blobs_stored_bytes) {
         return failure(ErrorCode::overloaded, "large_values_full",
-                       "this node stores " + std::to_string(store.stored_bytes()) +
+                       "this node stores " + std::to_string(stored) +
                            " bytes of large values, and the limit is 16 GiB",
                        "delete large keys, or drop dead letters with large payloads; the space is "
                        "free a minute later");

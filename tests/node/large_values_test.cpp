@@ -1,6 +1,7 @@
 // Values above 64 KiB in keys, events, messages and tasks, on simulated nodes.
 #include "base/blob_ref.hpp"
 #include "base/rng.hpp"
+#include "node/blobs/blob_store.hpp"
 #include "node/calls/mail.hpp"
 #include "node/calls/transfer.hpp"
 #include "node/calls/work.hpp"
@@ -28,6 +29,36 @@ TEST_CASE("a value of 64 KiB needs no blob", "[large]") {
     LargeMesh mesh(1);
     must(mesh.write(0, WriteStep::set("doc", large('x', limits::value_bytes))));
     CHECK(mesh.pieces(0) == 0);
+}
+
+// Stores the records of 16 GiB of values that `table` owns, but only one byte of each value.
+void fill_with_blobs(Shelf& shelf, Table table) {
+    Effects out;
+    BlobStore store(shelf, Boot{1}, BootTime{});
+    for (std::uint64_t i = 0; i < limits::blobs_stored_bytes / limits::large_value_bytes; ++i) {
+        const BlobRef ref{blob_hasher().add(i).finish(), limits::large_value_bytes};
+        store.add_piece(ref, 0, view_of("x"), out);
+        store.complete(ref, out);
+        Bytes owner{static_cast<std::uint8_t>(table)};
+        append(owner, view_of("owner" + std::to_string(i)));
+        out.persist(Table::blob_owners, owner, ByteView(ref.key()));
+    }
+    shelf.take(out);
+}
+
+TEST_CASE("large events do not take the room of large keys and tasks", "[large]") {
+    LargeMesh mesh(1);
+    fill_with_blobs(mesh.shelf(0), Table::events);
+    mesh.restart(0);
+    must(mesh.write(0, WriteStep::set("doc", large('x'))));
+    must(mesh.ask<TaskInfo>(0, LargeMesh::offer_of(large('y'))));
+}
+
+TEST_CASE("a node that holds 16 GiB of large keys refuses another", "[large]") {
+    LargeMesh mesh(1);
+    fill_with_blobs(mesh.shelf(0), Table::values);
+    mesh.restart(0);
+    CHECK(refusal(mesh.write(0, WriteStep::set("doc", large('x')))).name == "large_values_full");
 }
 
 TEST_CASE("a value above a limit is refused with that limit", "[large]") {
