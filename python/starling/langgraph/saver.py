@@ -20,10 +20,12 @@ from langgraph.checkpoint.base import (
     get_checkpoint_metadata,
 )
 from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.store.base import TTLConfig
 
 from ..blocking import SyncMesh
 from ..errors import Invalid
 from ..mesh import Mesh
+from .expiry import Expiry, checked_ttl
 from .history import History, Place, Saved, Value, Write
 from .link import Link, checked_prefix, digest
 from .thread_log import ThreadLog
@@ -66,6 +68,8 @@ class Saver(BaseCheckpointSaver[int]):
     Args:
         mesh: A client from connect() or connect_sync().
         keep: How many checkpoints of a thread are retained. None retains all.
+        ttl: `default_ttl`, the minutes after which an idle thread is deleted, with
+            `refresh_on_read` and `sweep_interval_minutes`. None keeps threads for ever.
         prefix: The beginning of the names of the keys and registers.
         serde: LangGraph's serializer.
     """
@@ -75,6 +79,7 @@ class Saver(BaseCheckpointSaver[int]):
         mesh: Mesh | SyncMesh,
         *,
         keep: int | None = 20,
+        ttl: TTLConfig | None = None,
         prefix: str = "langgraph/",
         serde: SerializerProtocol | None = None,
     ) -> None:
@@ -84,6 +89,9 @@ class Saver(BaseCheckpointSaver[int]):
         self._link = Link(mesh)
         self._keep = keep
         self._prefix = checked_prefix(prefix) + "threads/"
+        self._expiry: Expiry | None = None
+        if ttl is not None and (seconds := checked_ttl(ttl)):
+            self._expiry = Expiry(self._link.mesh, prefix, seconds, ttl)
         self._logs = weakref.WeakValueDictionary[str, ThreadLog]()
         self._recent: dict[str, ThreadLog] = {}  # in the order of their last use
 
@@ -216,10 +224,12 @@ class Saver(BaseCheckpointSaver[int]):
     # ---- what runs in the event loop of the mesh
 
     def _log(self, thread_id: str) -> ThreadLog:
-        name = self._prefix + digest(thread_id)
+        name, mesh = self._prefix + digest(thread_id), self._link.mesh
+        if self._expiry:
+            self._expiry.start(lambda each: ThreadLog(mesh, each).expire())
         log = self._logs.get(name)
         if log is None:
-            log = self._logs[name] = ThreadLog(self._link.mesh, name)
+            log = self._logs[name] = ThreadLog(mesh, name, self._expiry)
         self._recent.pop(name, None)
         self._recent[name] = log
         if len(self._recent) > CACHED:
@@ -228,7 +238,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     async def _all_logs(self) -> AsyncIterator[ThreadLog]:
         for name in await self._link.mesh.registers(self._prefix):
-            yield self._logs.get(name) or ThreadLog(self._link.mesh, name)
+            yield self._logs.get(name) or ThreadLog(self._link.mesh, name, self._expiry)
 
     async def _get(self, config: RunnableConfig) -> Found | None:
         thread_id, namespace, id = _address(config)
@@ -244,7 +254,9 @@ class Saver(BaseCheckpointSaver[int]):
                 raise no_checkpoint(thread_id, id)
             return None
 
-        return await log.read(look)
+        found = await log.read(look)
+        await log.renew()
+        return found
 
     async def _list(
         self,

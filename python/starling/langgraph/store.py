@@ -13,10 +13,9 @@ import asyncio
 import json
 import operator
 import secrets
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
-from numbers import Real
 from typing import Any
 
 from langgraph.store.base import (
@@ -42,12 +41,10 @@ from ..mesh import Mesh
 from ..named_errors import VectorIndexMissing
 from ..records import Record
 from .link import Link, checked_prefix, digest, discard
+from .options import RENEW_AFTER, TTL_OPTIONS, check_minutes, check_options, is_number
 
 LABELS_IN_KEY = 8  # a key has at most 256 bytes, so only the item stores the other labels
 HITS_MAX = 1000  # of one search of the node
-RENEW_AFTER = 0.1  # of the time to live; an earlier read does not rewrite the item
-TTL_MAX = 3650 * 24 * 60  # minutes
-TTL_OPTIONS = ("default_ttl", "refresh_on_read", "omit_expired", "sweep_interval_minutes")
 ORDERS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": operator.le}
 
 Scored = tuple[Record[Any], float | None]
@@ -66,23 +63,6 @@ def _fields(record: Record[Any]) -> dict[str, Any]:
     return {"namespace": tuple(record.value["namespace"])} | {n: record.value[n] for n in names}
 
 
-def _check_options(name: str, options: Any, known: tuple[str, ...]) -> None:
-    hint = f"pass a dict with any of {', '.join(known)}"
-    if not isinstance(options, Mapping):
-        raise Invalid(f"invalid {name}={options!r:.60}", hint)
-    for option in options:
-        if option not in known:
-            raise Invalid(f"{name} has the unsupported option {option!r:.60}", hint)
-
-
-def _check_minutes(name: str, ttl: Any) -> None:
-    if ttl is not None and not (_is_number(ttl) and 0 < ttl <= TTL_MAX):
-        raise Invalid(
-            f"invalid {name}={ttl!r:.60}: expected more than 0 and at most {TTL_MAX:,} minutes",
-            "pass None for an item that does not expire",
-        )
-
-
 def _check_paths(name: str, paths: Any) -> None:
     if isinstance(paths, str):
         raise Invalid(f"invalid {name}={paths!r:.60}", f"pass a list, such as [{paths!r:.60}]")
@@ -99,15 +79,11 @@ def _check_filter(wanted: Any) -> None:
             raise Invalid(
                 f"unknown operator {name!r} in a filter", f"use $eq, $ne, {', '.join(ORDERS)}"
             )
-        elif name in ORDERS and not (_is_number(operand) or isinstance(operand, str)):
+        elif name in ORDERS and not (is_number(operand) or isinstance(operand, str)):
             raise Invalid(
                 f"invalid operand {operand!r:.60} of {name} in a filter",
                 "pass a number or a string",
             )
-
-
-def _is_number(value: Any) -> bool:
-    return isinstance(value, Real) and not isinstance(value, bool)
 
 
 def _holds(value: Any, name: str, operand: Any) -> bool:
@@ -162,13 +138,13 @@ class Store(BaseStore):
         prefix: str = "langgraph/",
     ) -> None:
         if index is not None:
-            _check_options("index", index, ("dims", "embed", "fields"))
+            check_options("index", index, ("dims", "embed", "fields"))
             _check_paths("fields", index.get("fields"))
             if not (index.get("dims") and index.get("embed")):
                 raise Invalid("the index lacks dims or embed", 'pass {"dims": 384, "embed": model}')
         if ttl is not None:
-            _check_options("ttl", ttl, TTL_OPTIONS)
-            _check_minutes("default_ttl", ttl.get("default_ttl"))
+            check_options("ttl", ttl, TTL_OPTIONS)
+            check_minutes("default_ttl", ttl.get("default_ttl"))
         self._link = Link(mesh)
         self._mesh = self._link.mesh
         self._items = checked_prefix(prefix) + "items/"
@@ -207,7 +183,7 @@ class Store(BaseStore):
     def _texts(self, op: Op) -> list[str]:
         """Checks an operation, and returns what it needs embedded."""
         if isinstance(op, PutOp):
-            _check_minutes("ttl", op.ttl)
+            check_minutes("ttl", op.ttl)
             _check_paths("index", op.index)
         elif isinstance(op, SearchOp):
             _check_filter(op.filter)

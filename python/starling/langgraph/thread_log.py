@@ -20,6 +20,7 @@ import secrets
 import time
 from base64 import b64decode, b64encode
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -27,6 +28,7 @@ from ..errors import Error, Failed
 from ..local_node import log
 from ..mesh import Mesh
 from ..named_errors import NotApplied, ValueUnavailable
+from .expiry import Expiry, expires_at, has_expired
 from .history import History
 from .link import discard
 from .turns import Turns
@@ -55,9 +57,10 @@ class _Change:
 class ThreadLog:
     """A cached thread. Changes that wait for the same commit share it."""
 
-    def __init__(self, mesh: Mesh, name: str) -> None:
+    def __init__(self, mesh: Mesh, name: str, expiry: Expiry | None = None) -> None:
         self._mesh = mesh
         self._name = name
+        self._expiry = expiry
         self._lock = asyncio.Lock()
         self._waiting: list[_Change] = []
         self.turns = Turns()
@@ -67,6 +70,7 @@ class ThreadLog:
         """Assumes that the thread is empty. A commit finds out if it is not."""
         self.history = History()
         self._version = 0
+        self._has_expired = False  # the register has a thread that counts as empty
         self._head: dict[str, Any] = {"log": None, "last": None, "tail": b"", "size": 0, "base": 0}
 
     async def read(self, look: Callable[[History], T]) -> T:
@@ -92,6 +96,24 @@ class ThreadLog:
         if change.refusal:
             raise change.refusal
 
+    async def renew(self) -> None:
+        """Restarts the time to live after a read. It only logs a failure."""
+        if self._expiry and self._expiry.is_renewal_due(self._head):
+            try:
+                await self.change(lambda _: None)
+            except Error as error:
+                self._expiry.report("a read did not restart the time to live of a thread", error)
+
+    async def expire(self) -> float | None:
+        """Deletes the thread if it has expired. Otherwise, it returns when the thread will."""
+        while register := await self._mesh.register_get(self._name):
+            if not has_expired(register.value):
+                return expires_at(register.value)
+            with suppress(NotApplied):
+                await self._mesh.register_delete(self._name, if_version=register.version)
+        await self._delete_garbage(register.version - 1, [])
+        return None
+
     # ---- reading
 
     async def _refresh(self) -> None:
@@ -100,6 +122,9 @@ class ThreadLog:
             register = await self._mesh.register_get(self._name)
             if not register:
                 self._forget()
+            elif self._expiry and has_expired(register.value):
+                self._forget()
+                self._has_expired = True
             elif register.version != self._version and not await self._follow(register.value):
                 if time.monotonic() > give_up:
                     raise ValueUnavailable(
@@ -169,12 +194,12 @@ class ThreadLog:
             self._version = 0 if register else register.version  # I3, if the thread was deleted
         head, expected = self._head, self._version
         if not self.history.checkpoints and not self.history.writes:
-            if head["log"]:
+            if head["log"] or self._has_expired:
                 await self._mesh.register_delete(self._name, if_version=expected)
-                await self._sweep(expected, [])
+                await self._sweep(expected, [], head.get("expiry"))
             self._forget()
             return
-        rewrites = compacts or head["size"] > 2 * head["base"] + SLACK
+        rewrites = compacts or self._has_expired or head["size"] > 2 * head["base"] + SLACK
         if rewrites:
             self.history = self.history.compacted()
         added = bytes(self.history.unsent)
@@ -183,10 +208,12 @@ class ThreadLog:
             head = {"format": FORMAT, "log": secrets.token_hex(8), "last": None, "tail": b""}
             head |= {"size": 0, "base": len(added)}
         head = head | {"tail": head["tail"] + added, "size": head["size"] + len(added)}
+        if self._expiry:
+            head["expiry"] = await self._expiry.extended(self._name, self._head, head["size"])
         segments = await self._spill(head) if len(head["tail"]) > TAIL_MAX else []
         value = head | {"tail": _text(head["tail"])}
         register = await self._mesh.register_cas(self._name, value, if_version=expected)
-        self._head, self._version = head, register.version
+        self._head, self._version, self._has_expired = head, register.version, False
         if rewrites:
             await self._sweep(expected, segments)
 
@@ -213,12 +240,17 @@ class ThreadLog:
         members = sum(int(status[state]) for state in ("alive", "suspect", "dead", "absent"))
         return min(2, members)
 
-    async def _sweep(self, version: int, used: list[str]) -> None:
-        """Deletes the garbage (I3), including that of writers that lost a race or crashed."""
-        prefix = f"{self._name}/"
+    async def _sweep(self, version: int, used: list[str], ended_expiry: Any = None) -> None:
         try:
-            keys = {record.key for record in await self._mesh.ls(prefix, values=False)} - {*used}
-            old = [key for key in keys if int(key[len(prefix) :].partition("-")[0]) <= version]
-            await discard(self._mesh, old)
+            await self._delete_garbage(version, used)
+            if ended_expiry:
+                await discard(self._mesh, [ended_expiry["reminder"]])
         except Error as error:  # the commit has succeeded, and the next sweep finds these again
             log.warning("old segments of %s are not deleted: %s", self._name, error.message)
+
+    async def _delete_garbage(self, version: int, used: list[str]) -> None:
+        """Deletes the garbage (I3), including that of writers that lost a race or crashed."""
+        prefix = f"{self._name}/"
+        keys = {record.key for record in await self._mesh.ls(prefix, values=False)} - {*used}
+        old = [key for key in keys if int(key[len(prefix) :].partition("-")[0]) <= version]
+        await discard(self._mesh, old)
