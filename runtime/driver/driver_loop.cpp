@@ -124,6 +124,9 @@ void DriverLoop::return_memory() {
 }
 
 void DriverLoop::turn() {
+    // The calls are taken before the clock is read. Otherwise, a call that arrives while this
+    // process is paused would begin in the past, and its timeout could end at once.
+    for (PostedCall& call : calls_.take()) waiting_calls_.push_back(std::move(call));
     const Moment now = read_clocks();
     TurnStore::Turn turn = turns_.next();
     tell_health(now, *turn);
@@ -160,7 +163,6 @@ node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
 }
 
 node::Backlog DriverLoop::take_calls(Moment now, Effects& out) {
-    for (PostedCall& call : calls_.take()) waiting_calls_.push_back(std::move(call));
     // While the disk is far behind, calls wait: they are what makes it write most.
     if (turns_.size() >= limits::journal_batches_waiting) return node::Backlog::drained;
     for (std::size_t i = 0; i < limits::calls_per_turn && !waiting_calls_.empty(); ++i) {
