@@ -220,11 +220,12 @@ TEST_CASE("a long log is folded into the main file while the node runs", "[io][j
     std::vector<std::unique_ptr<Effects>> turns;
     JournalThread thread(opened(scratch), fail_test);
     const std::uint64_t before = thread.file_bytes();
-    for (std::uint64_t i = 1; i <= 100; ++i) {
+    for (std::uint64_t i = 1; i <= 120; ++i) {
         turns.push_back(turn("key" + std::to_string(i), std::string(100'000, 'x')));
         thread.hand(*turns.back(), i);
     }
-    REQUIRE(durable(thread, 100));
+    REQUIRE(durable(thread, 120));
+    // Of these 12 MB, 4 MiB may stay in the commit log and 2 MiB in the log of SQLite.
     const auto has_grown = [&] { return thread.file_bytes() > before + 5'000'000; };
     for (int i = 0; i < 6000 && !has_grown(); ++i) std::this_thread::sleep_for(10ms);
     CHECK(has_grown());
