@@ -1,4 +1,5 @@
 // Conversations about tasks.
+#include "auction/demand.hpp"
 #include "auction/log_messages.hpp"
 #include "auction/messages.hpp"
 #include "auction/quote_messages.hpp"

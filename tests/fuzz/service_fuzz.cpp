@@ -9,6 +9,7 @@
 #include "node/services/features/feature_frames.hpp"
 #include "node/services/gates/permit_frames.hpp"
 #include "node/services/groups/consumer_liveness.hpp"
+#include "node/services/groups/group_logs.hpp"
 #include "node/services/limits/limit_frames.hpp"
 #include "node/services/listings/task_search.hpp"
 #include "node/services/members/agent_service.hpp"
