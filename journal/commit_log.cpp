@@ -151,6 +151,7 @@ Result<Commit> CommitLog::append(Bytes row) {
     int code = write_commit(row);
     if (code == SQLITE_OK) code = files_[0]->sync();
     if (code != SQLITE_OK) return error_of(options_, "commit", files_[0]->cause_of(code));
+    file_bytes_ = files_[0]->size() + files_[1]->size();
     return Commit{newest_, std::move(row), end_ > options_.log_file_bytes};
 }
 

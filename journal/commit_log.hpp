@@ -85,6 +85,9 @@ public:
     // The number of the last commit that append() has begun.
     [[nodiscard]] std::uint64_t newest() const { return newest_; }
 
+    // The size of both files as of the last commit. Any thread may call it.
+    [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_; }
+
 private:
     explicit CommitLog(Options options);
 
@@ -100,6 +103,7 @@ private:
     std::uint64_t newest_ = 0;
     std::uint64_t newest_in_other_ = 0;
     std::atomic<std::uint64_t> released_{0};
+    std::atomic<std::uint64_t> file_bytes_{0};
     Bytes frame_;
 };
 

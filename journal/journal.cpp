@@ -9,6 +9,7 @@
 #include "journal/permissions.hpp"
 #include <sqlite3.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <tuple>
 #include <utility>
@@ -24,6 +25,7 @@ constexpr int format_version = 9;
 // Format 1 had no sums.
 constexpr int oldest_format = 2;
 constexpr std::uint64_t logs_kept_max = 4;  // a log of so many usual lengths gives its room back
+constexpr std::uint64_t log_bytes_kept_max = 32ULL * 1024 * 1024;
 
 // Exclusive locking keeps the index of the write-ahead log in memory and the lock until close (I3).
 constexpr const char* setup_sql =
@@ -247,6 +249,12 @@ Result<void> Journal::measure() {
     if (!cursor.next()) return broken("read");
     space_ = {(cursor.number(0) - cursor.number(1)) * page_bytes, cursor.number(1) * page_bytes};
     return {};
+}
+
+std::uint64_t Journal::reusable_bytes() const {
+    // The log is cut after a burst, so only its usual size counts.
+    const std::uint64_t log = std::min<std::uint64_t>(log_->file_bytes(), log_bytes_kept_max);
+    return space_.unused + log - std::min<std::uint64_t>(log, recent_.bytes());
 }
 
 tl::unexpected<Error> Journal::broken(const char* doing) const {

@@ -125,6 +125,12 @@ public:
 
     [[nodiscard]] const Space& space() const { return space_; }
 
+    // The bytes that new records take before a file grows: unused pages of the main file, and the
+    // part of the commit log whose commits are in the tables.
+    [[nodiscard]] std::uint64_t reusable_bytes() const;
+
+    [[nodiscard]] bool has_recent() const { return recent_.passed() < recent_.newest(); }
+
     // An erased or overwritten record takes its space until a pass over the recent records, which
     // only further writes would cause. begin_pass() makes that a chore.
     [[nodiscard]] bool may_free_space() const {

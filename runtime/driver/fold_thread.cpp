@@ -103,10 +103,11 @@ void FoldThread::await_work(std::unique_lock<std::mutex>& lock) {
         changed_.wait_until(lock, rests_until_, is_urgent);
         return;
     }
-    const bool may_shrink =
-        journal_.may_free_space() && file_bytes_ >= journal::Shrinking::waste_min;
-    if (may_shrink && !changed_.wait_for(lock, idle_before_pass, has_work)) {
-        return journal_.begin_pass();
+    if (journal_.has_recent() && !changed_.wait_for(lock, idle_before_pass, has_work)) {
+        const bool may_shrink =
+            journal_.may_free_space() && file_bytes_ >= journal::Shrinking::waste_min;
+        if (may_shrink) journal_.begin_pass();
+        return;  // run() looks at the disk
     }
     changed_.wait(lock, has_work);
     changed_.wait_for(lock, collects_commits, is_urgent);
@@ -123,6 +124,7 @@ void FoldThread::run() {
         is_last = closing_;
         lock.unlock();
         auto done = carry_out(work);
+        if (done && !is_last) free_space_if_low();
         if (done && !is_last) done = do_chore().and_then([this] { return shrink_some(); });
         if (!done) {
             handlers_.on_failure(done.error());
@@ -164,6 +166,16 @@ Result<Fetched> FoldThread::read(const FetchOrder& order) const {
     return fetched;
 }
 
+// A node with a low disk refuses the writes that would cause the next pass, so that the space of
+// deleted and expired records would never be freed. Below the floor, a pass could fill the disk.
+void FoldThread::free_space_if_low() {
+    const auto now = std::chrono::steady_clock::now();
+    if (now < looks_at_disk_at_ || !journal_.has_recent()) return;
+    looks_at_disk_at_ = now + idle_before_pass;
+    const std::uint64_t free = journal_.free_bytes();
+    if (free >= limits::disk_floor_bytes && free < limits::disk_low_bytes) journal_.begin_pass();
+}
+
 Result<void> FoldThread::do_chore() {
     if (!is_chore_due()) return {};
     is_measured_ = false;
@@ -179,12 +191,12 @@ Result<void> FoldThread::shrink_some() {
     if (!is_measured_ && !journal_.has_chores()) {
         if (auto measured = journal_.measure(); !measured) return measured;
         is_measured_ = true;
-        unused_bytes_ = journal_.space().unused;
     }
+    unused_bytes_ = journal_.reusable_bytes();
     if (copying_ || !shrinking_.is_due(journal_)) return {};
     auto done = shrinking_.step(journal_);
     if (done) file_bytes_ = journal_.file_bytes();
-    unused_bytes_ = journal_.space().unused;
+    unused_bytes_ = journal_.reusable_bytes();
     return done;
 }
 

@@ -78,7 +78,7 @@ public:
 
     [[nodiscard]] std::uint64_t file_bytes() const { return file_bytes_.load(); }
 
-    // The part of the file that new records will use before it grows.
+    // The part of the files that new records will use before they grow.
     [[nodiscard]] std::uint64_t unused_bytes() const { return unused_bytes_.load(); }
 
     // Applies what was handed over, then ends the thread.
@@ -103,6 +103,7 @@ private:
     void await_work(std::unique_lock<std::mutex>& lock);
     [[nodiscard]] Result<void> carry_out(Work& work);
     [[nodiscard]] Result<Fetched> read(const FetchOrder& order) const;
+    void free_space_if_low();
     [[nodiscard]] Result<void> do_chore();
     [[nodiscard]] Result<void> shrink_some();
     void copy_some(const Copy& copy);
@@ -124,6 +125,7 @@ private:
     std::unique_ptr<journal::Backup> copying_;  // the first of them
     journal::Shrinking shrinking_;
     std::chrono::steady_clock::time_point rests_until_;  // chores may be deferred until then
+    std::chrono::steady_clock::time_point looks_at_disk_at_;
     bool is_measured_ = false;  // since the last chore, which alone frees space
 
     std::thread thread_;  // last: it uses all of the above

@@ -106,10 +106,11 @@ class LowDisk(unittest.TestCase):
                 self.assertIn("64 MiB free", error)
 
     def test_writes_resume_once_keys_are_deleted_or_have_expired(self):
-        for expiry in ({}, {"ttl_ms": 15_000}):
-            with self.subTest(expiry=expiry), Mesh(1, started=False) as mesh:
+        # On the smaller disk, the journal's logs hold most of what the node has written.
+        for mib, expiry in ((120, {}), (120, {"ttl_ms": 15_000}), (100, {"ttl_ms": 8_000})):
+            with self.subTest(mib=mib, expiry=expiry), Mesh(1, started=False) as mesh:
                 node = mesh.nodes[0]
-                with sandbox.small_disk(os.path.join(mesh.root, "disk"), 120 << 20) as disk:
+                with sandbox.small_disk(os.path.join(mesh.root, "disk"), mib << 20) as disk:
                     sandbox.do("cp", "-a", node.directory, os.path.join(disk, node.name))
                     node.directory = os.path.join(disk, node.name)
                     node.start().wait_ready()
