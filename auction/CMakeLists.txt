@@ -26,6 +26,7 @@ target_sources(starling_auction PRIVATE
   custodian.cpp
   custodian_contents.cpp
   custodian_copies.cpp
+  custodian_retention.cpp
   custodian_steps.cpp
   custodian_upkeep.cpp
   custodian_waits.cpp
@@ -56,6 +57,7 @@ target_sources(starling_auction PRIVATE
   quote_round.cpp
   quoter.cpp
   recovery.cpp
+  retention.cpp
   retry.cpp
   roster.cpp
   round.cpp
@@ -64,6 +66,7 @@ target_sources(starling_auction PRIVATE
   step_log.cpp
   tally.cpp
   task.cpp
+  task_archive.cpp
   task_rows.cpp
   timing.cpp
   tombstones.cpp

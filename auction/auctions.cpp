@@ -193,7 +193,7 @@ Verdict Auctions::on_progress(const NodeId& from, const Progress& message, Momen
 
 Verdict Auctions::on_query(const NodeId& from, const Query& message, Moment now, Effects& out) {
     // A watch asks again and again, and needs only the state.
-    if (message.task && !message.watches) {
+    if (message.task && (!message.watches || is_archived(*message.task))) {
         if (const auto awaited = unless_dormant(*message.task, from, message, out)) return *awaited;
     }
     return step(now, out, [&] {

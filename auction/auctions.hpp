@@ -156,7 +156,7 @@ public:
     // For the pieces of salvaged results (Need::salvage).
     [[nodiscard]] LongResults& long_results() { return long_results_; }
 
-    // Writes the records of the tasks with a key again, except those of dormant ones.
+    // Writes the records of the tasks with a key again, except those that are only on the disk.
     void store_keyed(BootTime now, Effects& out) const { custodian_.store_keyed(now, out); }
 
     [[nodiscard]] const Seats& seats() const { return members_.seats(); }
@@ -200,6 +200,10 @@ public:
     void set_tenants(TenantOf tenant_of) { announcer_.set_tenants(std::move(tenant_of)); }
 
     void set_level_14(bool has_level) { members_.set_level_14(has_level); }
+
+    void set_retention(RetentionRules rules) { custodian_.set_retention(std::move(rules)); }
+
+    [[nodiscard]] FinishedUse finished_use() const { return custodian_.finished_use(); }
 
     void keep_dead_letters(std::size_t count) { custodian_.keep_dead_letters(count); }
 
@@ -345,6 +349,11 @@ public:
         return custodian_.dormant().contains(task);
     }
 
+    // It is done or cancelled, and custody() does not show it.
+    [[nodiscard]] bool is_archived(const TaskId& task) const {
+        return custodian_.archive().contains(task);
+    }
+
     [[nodiscard]] bool is_on_disk_with_key(const TaskId& task) const;
 
     // Whether this node is a custodian of the task, and will hear of its end.
@@ -433,11 +442,11 @@ private:
     void ask_again(const TaskId& task, const Waiting& asked, Moment now, Effects& out);
     void use_collected(Moment now, Effects& out);
 
-    // Nothing: the task is not dormant. Otherwise the message comes again when it has been read.
+    // Nothing: the task is in memory or unknown. Otherwise the message comes again after its read.
     template <class Question>
     std::optional<Verdict> unless_dormant(const TaskId& task, const NodeId& from,
                                           const Question& message, Effects& out) {
-        if (!is_dormant(task)) return std::nullopt;
+        if (!custodian_.is_on_disk(task)) return std::nullopt;
         const bool waits = custodian_.retry_later(task, {from, message}, out);
         return waits ? Verdict::later : Verdict::crowded;
     }

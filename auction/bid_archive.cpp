@@ -37,8 +37,12 @@ void BidArchive::put_away(const TaskId& task, Attempts& attempts, Effects& out) 
 void BidArchive::erase(const TaskId& task, Attempts& attempts, Effects& out) {
     Attempt* attempt = attempt_with_table(attempts);
     if (attempt == nullptr) return;
-    out.erase(Table::contents, table_key(task));
+    erase(task, out);
     attempt->bids = Bytes();
+}
+
+void BidArchive::erase(const TaskId& task, Effects& out) {
+    out.erase(Table::contents, table_key(task));
 }
 
 void BidArchive::send(const NodeId& to, QueryAnswer answer, Effects& out) {

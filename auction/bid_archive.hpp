@@ -23,6 +23,8 @@ class BidArchive {
 public:
     static void put_away(const TaskId& task, Attempts& attempts, Effects& out);
     static void erase(const TaskId& task, Attempts& attempts, Effects& out);
+    // For a task whose attempts are not at hand.
+    static void erase(const TaskId& task, Effects& out);
 
     // Sends the answer about one task, after reading its table if that is on the disk.
     void send(const NodeId& to, QueryAnswer answer, Effects& out);

@@ -198,6 +198,7 @@ void Copying::on_page(Source& source, const TasksGiven& message) const {
     source.repetitions = 0;
     source.ask_at = {};
     for (const auto& [task, life] : message.large) {
+        if (custodian_.archive().has_life(task, life)) continue;
         const Custody* known = custodian_.find(task);
         const bool has_result =
             known != nullptr && known->accepted && known->contents && known->contents->is_result;
@@ -215,7 +216,8 @@ void Copying::on_large(Source& source, const TasksGiven& message) const {
 
 // The request stays open, because another voter may still reply with a tombstone.
 void Copying::on_requested(const TaskId& task) {
-    if (custodian_.find(task) == nullptr && !custodian_.tombstones().last_life_of(task)) return;
+    const bool is_kept = custodian_.find(task) != nullptr || custodian_.archive().contains(task);
+    if (!is_kept && !custodian_.tombstones().last_life_of(task)) return;
     if (auto waiting = waiting_.extract(task)) {
         ready_.emplace_back(task, std::move(waiting.mapped()));
     }

@@ -193,9 +193,8 @@ void Custodian::begin_life(Custody& entry, Effects& out) {
     BidArchive::erase(task, entry.attempts, out);
     finished_rows_.remove(entry);
     dead_.remove(task);
-    for (auto* ended : {&finished_, &outlasting_}) {
-        std::erase_if(*ended, [&](const Finished& each) { return each.task == task; });
-    }
+    release(entry);
+    std::erase_if(outlasting_, [&](const Finished& each) { return each.task == task; });
     rehomed_.erase(task);
     look_at_subtasks(task, {});  // this custodian may have missed the end of their life
     unfinished_.insert(task);

@@ -2,7 +2,7 @@
 // the epochs (Lamport, "Paxos Made Simple", 2001).
 //
 //   record ──> kept ──store_result──> holds an outcome ──finished──> final ──> forgotten
-//               │   grant: the highest epoch rises                   after 24 h or 100,000 others
+//               │   grant: the highest epoch rises                   see retention.hpp
 //               └─ runner gone, or it forgot the task: custodian k adopts after k steps, jitter
 //
 // Invariants:
@@ -30,6 +30,8 @@
 //       and every message about it waits until it has been read back.
 //       The same happens to a task that waits for a worker, once many are in memory.
 //  I13  An ended subtask outlasts its retention while a requeue of its parent may need it.
+//  I14  Of the done and cancelled tasks only the newest are in memory. Every message about an
+//       archived one waits until it has been read back.
 //
 // Not thread safe.
 #pragma once
@@ -45,8 +47,10 @@
 #include "auction/members.hpp"
 #include "auction/messages.hpp"
 #include "auction/queue_watch.hpp"
+#include "auction/retention.hpp"
 #include "auction/seat_messages.hpp"
 #include "auction/subtasks.hpp"
+#include "auction/task_archive.hpp"
 #include "auction/time_jump.hpp"
 #include "auction/timers.hpp"
 #include "auction/timing.hpp"
@@ -99,6 +103,7 @@ struct Custody {
     HeadPtr head{};
     HeadPtr indexed{};                    // the head whose waits are in Alarms
     std::uint64_t counted_log_bytes = 0;  // in the budget for the logs of ended tasks
+    std::optional<Retention::Ticket> retained{};
 
     [[nodiscard]] bool is_suspended() const {
         return head != nullptr && !head->waits.empty() && head->epoch == highest && !held;
@@ -120,6 +125,14 @@ struct SalvagedTask;
 struct TaskBulk {
     LongResults& long_results;
     LogReads& log_reads;
+};
+
+// What the ended tasks take at a custodian.
+struct FinishedUse {
+    const Retention& tasks;
+    std::uint64_t result_bytes = 0;
+    std::uint64_t step_bytes = 0;
+    Evictions evicted;
 };
 
 class Custodian {
@@ -161,7 +174,7 @@ public:
     void on_seats();
 
     // While copies arrive, no finished task is dropped for their number.
-    void keep_all_finished(bool keeps) { keeps_all_ = keeps; }
+    void keep_all_finished(bool keeps) { retention_.keep_all(keeps); }
 
     void sort_finished();
 
@@ -198,7 +211,14 @@ public:
 
     [[nodiscard]] const DormantTasks& dormant() const { return dormant_; }
 
-    // False: the tag is not of a dormant task.
+    [[nodiscard]] const TaskArchive& archive() const { return archive_; }
+
+    // Whether the task is dormant or archived, so that a message about it must wait.
+    [[nodiscard]] bool is_on_disk(const TaskId& task) const {
+        return dormant_.contains(task) || archive_.contains(task);
+    }
+
+    // False: the tag is not of a dormant or an archived task.
     bool on_dormant_read(std::uint64_t tag, std::span<const ByteView> stored, BootTime now,
                          Effects& out);
     [[nodiscard]] bool is_suspended_under(const TaskId& task, const Epoch& epoch) const;
@@ -225,6 +245,12 @@ public:
     [[nodiscard]] Tombstones& tombstones() { return tombstones_; }
 
     [[nodiscard]] const Tombstones& tombstones() const { return tombstones_; }
+
+    void set_retention(RetentionRules rules) { retention_.set_rules(std::move(rules)); }
+
+    [[nodiscard]] FinishedUse finished_use() const {
+        return {retention_, results_bytes_, ended_log_bytes_, evictions_};
+    }
 
     void keep_dead_letters(std::size_t count) { dead_max_ = count; }
 
@@ -277,7 +303,7 @@ public:
     [[nodiscard]] std::size_t unfinished_count() const { return unfinished_.size(); }
 
     [[nodiscard]] std::size_t finished_count() const {
-        return finished_.size() + outlasting_.size() + dead_.size();
+        return retention_.size() + outlasting_.size() + dead_.size();
     }
 
 private:
@@ -319,6 +345,7 @@ private:
     // custodian_copies.cpp
     [[nodiscard]] std::optional<std::uint32_t> forgotten_life(const RecordTask& message) const;
     void fill_page(TasksGiven& given, BootTime now) const;
+    [[nodiscard]] std::optional<TaskId> first_after(const TaskId& task) const;
     void merge_copy(Custody& entry, const TaskCopy& copy, Moment now, Effects& out);
     bool erase_if_ended(const Tombstone& tombstone, BootTime now, Effects& out);
     void retire(const TaskId& task, Effects& out);
@@ -353,6 +380,20 @@ private:
     void compare_dormant(BootTime now, Effects& out);
     [[nodiscard]] bool compares_dormant() const;
 
+    // custodian_retention.cpp
+    void retain(Custody& entry, Moment now, bool is_old);
+    void release(Custody& entry);
+    void prune_finished(BootTime now, Effects& out);
+    void end_retention(const TaskId& task, BootTime now, Effects& out);
+    [[nodiscard]] bool may_read_archive() const;
+    [[nodiscard]] bool may_archive(const Custody& entry) const;
+    void archive_idle(BootTime now);
+    void restore_archived(Custody entry, BootTime now, Effects& out);
+    void erase_archived_result(const TaskId& task, TaskArchive::Row& row, Effects& out);
+    void erase_archived_log(const TaskId& task, TaskArchive::Row& row, Effects& out);
+    void erase_archived(const TaskId& task, Effects& out);
+    [[nodiscard]] std::uint64_t finished_ms_of(const TaskId& task) const;
+
     // recovery.cpp
     void skip_rounds_of(Custody& entry, BootTime now, Effects& out);
 
@@ -379,7 +420,6 @@ private:
     void keep_state(Custody& entry, BootTime now, Effects& out);
     static void persist_state(const Custody& entry, BootTime now, Effects& out);
     void erase(const TaskId& task, Effects& out);
-    [[nodiscard]] bool has_too_many_finished() const;
     void prune(BootTime now, Effects& out);
 
     void load_state(Custody& entry, Moment now);
@@ -403,8 +443,12 @@ private:
     FinishedTasks finished_rows_;
     std::set<TaskId> orphans_;         // adoption is under way
     std::set<TaskId> rehomed_;         // final ones with a previous list
-    std::deque<Finished> finished_;    // done and cancelled, oldest first
     std::deque<Finished> outlasting_;  // I13; by the time of the last test
+    Retention retention_{timing_};
+    TaskArchive archive_;
+    Evictions evictions_;
+    Evictions evictions_logged_;
+    BootTime logs_evictions_at_{};
     DeadLetterOrder dead_;
     std::size_t dead_max_ = limits::dead_letters_kept;
     std::deque<TaskId> results_;  // those that lie on the disk alone, oldest first
@@ -433,7 +477,6 @@ private:
     std::vector<Custody> adoptions_;
     bool refuses_new_ = false;
     bool forgot_ = false;
-    bool keeps_all_ = false;
 };
 
 }  // namespace starling::auction

@@ -102,20 +102,26 @@ void Custodian::put_away_loaded(BootTime now, Effects& out) {
 
 // How a task ended is remembered for longer than its result: a key must not be done twice.
 void Custodian::prune_results(BootTime now, Effects& out) {
-    while (!results_.empty()) {
-        const auto known = entries_.find(results_.front());
-        const bool has_result =
+    for (; !results_.empty(); results_.pop_front()) {
+        const TaskId task = results_.front();
+        const auto known = entries_.find(task);
+        TaskArchive::Row* row = known == entries_.end() ? archive_.find(task) : nullptr;
+        const bool is_in_memory =
             known != entries_.end() && known->second.contents && known->second.contents->is_result;
-        if (has_result && results_bytes_ <= limits::results_kept_bytes) return;
-        results_.pop_front();
-        if (!has_result) continue;
+        if (!is_in_memory && (row == nullptr || row->result_bytes == 0)) continue;
+        if (results_bytes_ <= retention_.rules().result_bytes) return;
+        if (row != nullptr && !may_read_archive()) return;
+        ++evictions_.results;
         if (STARLING_MUTANT(124, false, true)) {
-            erase(TaskId{known->first}, out);
-            continue;
+            erase(task, out);
+        } else if (row != nullptr) {
+            erase_archived_result(task, *row, out);
+            dormant_.await(task, std::nullopt, out);
+        } else {
+            forget_contents(known->second, out);
+            long_results_.release(task, Need::custody, out);
+            keep_state(known->second, now, out);
         }
-        forget_contents(known->second, out);
-        long_results_.release(known->first, Need::custody, out);
-        keep_state(known->second, now, out);
     }
 }
 
@@ -210,6 +216,9 @@ void Custodian::load_pieces(const RecordSource& records) {
     for (const auto& [task, entry] : entries_) {
         if (!entry.accepted) long_results_.need_all(task, Need::custody);
         if (entry.contents) long_results_.need(key_of(entry), Need::custody);
+    }
+    for (const auto& [task, row] : archive_.rows()) {
+        if (row.result_bytes > 0) long_results_.need({task, row.result_hash}, Need::custody);
     }
     for (const ContentsKey& key : long_results_.partial()) {
         const Custody* entry = find(key.task);

@@ -89,26 +89,37 @@ Verdict Custodian::on_wanted(const NodeId& from, const TasksWanted& message, Boo
     return Verdict::done;
 }
 
+std::optional<TaskId> Custodian::first_after(const TaskId& task) const {
+    std::optional<TaskId> first;
+    const auto look_into = [&](const auto& tasks) {
+        const auto next = tasks.upper_bound(task);
+        if (next != tasks.end() && (!first || next->first < *first)) first = next->first;
+    };
+    look_into(entries_);
+    look_into(dormant_.rows());
+    look_into(archive_.rows());
+    return first;
+}
+
 void Custodian::fill_page(TasksGiven& given, BootTime now) const {
     const std::size_t most = STARLING_BUGGIFY(pages_short) ? 2 : tasks_per_page;
     std::size_t scanned = 0;
     std::size_t bytes = 0;
     std::size_t large_bytes = 0;
-    auto each = entries_.upper_bound(given.wanted.task);
-    auto row = dormant_.rows().upper_bound(given.wanted.task);
-    while (each != entries_.end() || row != dormant_.rows().end()) {
-        const bool is_dormant =
-            each == entries_.end() || (row != dormant_.rows().end() && row->first < each->first);
-        const TaskId task = is_dormant ? row->first : each->first;
-        if (is_dormant && !row->second.has_key()) {
-            ++row;
-        } else if (is_dormant) {
-            large_bytes += row->second.bytes;
-            given.large.push_back({task, dormant_.epoch_of((row++)->second).life()});
-        } else if (const Custody& entry = (each++)->second; !entry.record.spec.key.empty()) {
-            const std::size_t size = large_size_of(entry);
+    for (auto next = first_after(given.wanted.task); next; next = first_after(*next)) {
+        const TaskId task = *next;
+        const auto add_large = [&](std::size_t size, std::uint32_t life) {
             large_bytes += size;
-            if (size > 0) given.large.push_back({task, entry.record.home.life});
+            given.large.push_back({task, life});
+        };
+        if (const TaskRows::Row* row = dormant_.find(task)) {
+            if (row->has_key()) add_large(row->bytes, dormant_.epoch_of(*row).life());
+        } else if (const TaskArchive::Row* old = archive_.find(task)) {
+            const auto size = std::min<std::size_t>(old->result_bytes, limits::result_bytes);
+            if (old->has_key) add_large(size, old->life);
+        } else if (const Custody& entry = entries_.at(task); !entry.record.spec.key.empty()) {
+            const std::size_t size = large_size_of(entry);
+            if (size > 0) add_large(size, entry.record.home.life);
             if (size == 0) bytes += encoded(given.tasks.emplace_back(copy_from(entry, now))).size();
         }
         const bool has_room = bytes < copies_page_bytes && given.tasks.size() < most &&
@@ -127,6 +138,11 @@ bool Custodian::take_copy(const NodeId& from, const TaskCopy& copy, Moment now, 
                               (copy.held && copy.highest.life() == own.life());
         if (is_later) dormant_.await(task, std::nullopt, out);
         return !is_later;
+    }
+    if (archive_.contains(task)) {
+        if (archive_.has_life(task, copy.record.home.life)) return true;
+        dormant_.await(task, std::nullopt, out);
+        return false;
     }
     const Custody* known = find(task);
     const bool revives = known != nullptr && copy.record.home.revives(known->record.home);
@@ -199,7 +215,10 @@ bool Custodian::erase_if_ended(const Tombstone& tombstone, BootTime now, Effects
 void Custodian::take_tombstone(const Tombstone& tombstone, BootTime now, Effects& out) {
     erase_if_ended(tombstone, now, out);
     const Custody* entry = find(tombstone.task);
-    const bool is_kept = entry != nullptr && Tombstone::of(entry->record).covers(tombstone);
+    const TaskArchive::Row* row = archive_.find(tombstone.task);
+    const bool is_kept = row != nullptr
+                             ? Tombstone{tombstone.task, row->offer, row->life}.covers(tombstone)
+                             : entry != nullptr && Tombstone::of(entry->record).covers(tombstone);
     if (!is_kept) tombstones_.add(tombstone, out);
 }
 
@@ -230,10 +249,14 @@ std::size_t Custodian::erase_keyed(Effects& out) {
     for (const auto& [task, row] : dormant_.rows()) {
         if (row.has_key()) tasks.push_back(task);
     }
+    for (const auto& [task, row] : archive_.rows()) {
+        if (row.has_key) tasks.push_back(task);
+    }
     for (const TaskId& task : tasks) erase(task, out);
     alarms_.clear();
-    const auto is_gone = [&](const TaskId& task) { return !entries_.contains(task); };
-    std::erase_if(finished_, [&](const Finished& each) { return is_gone(each.task); });
+    const auto is_gone = [&](const TaskId& task) {
+        return !entries_.contains(task) && !archive_.contains(task);
+    };
     outlasting_.clear();
     dead_.remove_if(is_gone);
     std::erase_if(results_, is_gone);
@@ -253,24 +276,11 @@ void Custodian::on_seats() {
 
 // Copies arrive in the order of their ids, and retention must drop the oldest first.
 void Custodian::sort_finished() {
-    const auto sort_by_end = [&](auto& tasks) {
-        std::vector<std::pair<std::uint64_t, TaskId>> ends;
-        for (const TaskId& task : tasks) {
-            const Custody* entry = find(task);
-            ends.emplace_back(entry == nullptr ? 0 : entry->finished_ms, task);
-        }
-        std::ranges::sort(ends);
-        for (std::size_t i = 0; i < ends.size(); ++i) tasks[i] = ends[i].second;
-    };
-    std::vector<TaskId> tasks;
-    for (const Finished& each : finished_) tasks.push_back(each.task);
-    sort_by_end(tasks);
-    for (std::size_t i = 0; i < tasks.size(); ++i) finished_[i].task = tasks[i];
-    dead_.sort_by([&](const TaskId& task) {
-        const Custody* entry = find(task);
-        return entry == nullptr ? 0 : entry->finished_ms;
-    });
-    sort_by_end(results_);
+    std::vector<std::pair<std::uint64_t, TaskId>> ends;
+    for (const TaskId& task : results_) ends.emplace_back(finished_ms_of(task), task);
+    std::ranges::sort(ends);
+    for (std::size_t i = 0; i < ends.size(); ++i) results_[i] = ends[i].second;
+    dead_.sort_by([this](const TaskId& task) { return finished_ms_of(task); });
 }
 
 }  // namespace starling::auction

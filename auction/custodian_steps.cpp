@@ -133,7 +133,7 @@ bool Custodian::copy_head(const TaskCopy& copy, BootTime now, Effects& out) {
 }
 
 bool Custodian::retry_later(const TaskId& task, Waiting asked, Effects& out) {
-    if (dormant_.contains(task)) return dormant_.await(task, std::move(asked), out);
+    if (is_on_disk(task)) return dormant_.await(task, std::move(asked), out);
     const auto catch_up = catch_ups_.find(task);
     if (catch_up == catch_ups_.end()) return false;
     std::vector<Waiting>& waiting = catch_up->second.waiting;
@@ -201,34 +201,28 @@ void Custodian::count_log(Custody& entry) {
     ended_log_bytes_ += bytes - std::exchange(entry.counted_log_bytes, bytes);
 }
 
-// The steps of dead letters and shelved subtasks go last, because a requeue needs them.
+// The steps of dead letters and shelved subtasks stay, because a requeue would repeat them.
 void Custodian::prune_logs(BootTime now, Effects& out) {
-    const auto is_over_budget = [&] { return ended_log_bytes_ > limits::steps_kept_bytes; };
-    const auto with_log = [&](const TaskId& task) {
-        const auto known = entries_.find(task);
-        const bool has_log = known != entries_.end() && known->second.counted_log_bytes > 0;
-        return has_log ? &known->second : nullptr;
-    };
-    const auto drop = [&](Custody* entry) {
-        if (entry == nullptr) return;
-        drop_log(*entry, out);
-        keep_state(*entry, now, out);
-    };
     for (; !ended_logs_.empty(); ended_logs_.pop_front()) {
-        Custody* entry = with_log(ended_logs_.front());
-        if (entry != nullptr && !is_over_budget()) return;
-        if (entry == nullptr) continue;
-        const bool is_needed = entry->held->outcome.is_shelved
-                                   ? is_needed_by_parent(entry->record.id)
-                                   : is_dead_letter(*entry);
-        if (!is_needed) drop(entry);
-    }
-    for (const auto* ended : {&outlasting_, &finished_}) {
-        for (auto each = ended->begin(); each != ended->end() && is_over_budget(); ++each) {
-            drop(with_log(each->task));
+        const TaskId task = ended_logs_.front();
+        const auto known = entries_.find(task);
+        TaskArchive::Row* row = known == entries_.end() ? archive_.find(task) : nullptr;
+        const bool is_in_memory = known != entries_.end() && known->second.counted_log_bytes > 0;
+        if (!is_in_memory && (row == nullptr || row->log_bytes == 0)) continue;
+        if (ended_log_bytes_ <= retention_.rules().step_bytes) return;
+        if (row != nullptr) {
+            if (!may_read_archive()) return;
+            erase_archived_log(task, *row, out);
+            dormant_.await(task, std::nullopt, out);
+        } else {
+            Custody& entry = known->second;
+            if (entry.held->outcome.is_shelved ? is_needed_by_parent(task) : is_dead_letter(entry))
+                continue;
+            drop_log(entry, out);
+            keep_state(entry, now, out);
         }
+        ++evictions_.step_logs;
     }
-    for (std::size_t i = 0; i < dead_.size() && is_over_budget(); ++i) drop(with_log(dead_[i]));
 }
 
 }  // namespace starling::auction

@@ -124,7 +124,7 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
         orphans_.erase(task);
         timers_.clear(task);
         if (state_of(outcome) == TaskState::dead) dead_.add(task, entry.record.spec.skill);
-        if (state_of(outcome) != TaskState::dead) finished_.push_back({now.boot_time, task});
+        if (state_of(outcome) != TaskState::dead) retain(entry, now, retention_.keeps_all());
     }
     finished_rows_.put(entry);
     if (!entry.record.before.empty()) {
@@ -145,27 +145,13 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
     prune(now.boot_time, out);
 }
 
-bool Custodian::has_too_many_finished() const {
-    return !keeps_all_ && finished_.size() > STARLING_MUTANT(50, limits::tasks_finished_kept, 0U);
-}
-
 void Custodian::prune(BootTime now, Effects& out) {
-    for (std::size_t pruned = 0; !finished_.empty() && pruned < tasks_per_page; ++pruned) {
-        if (!has_too_many_finished() && now < finished_.front().at + timing_.finished_for) break;
-        const TaskId task = finished_.front().task;
-        finished_.pop_front();
-        if (is_needed_by_parent(task)) {
-            outlasting_.push_back({now, task});
-        } else {
-            retire(task, out);
-        }
-    }
-    prune_outlasting(now, out);
-    while (!keeps_all_ && dead_.size() > dead_max_) {
+    while (!retention_.keeps_all() && dead_.size() > dead_max_) {
         const TaskId task = dead_.evict();
         out.trace(Event::dead_letter_evicted, task.prefix(), dead_.size());
         retire(task, out);
     }
+    if (!retention_.rules().are_known) return;
     prune_results(now, out);
     prune_logs(now, out);
 }
@@ -176,11 +162,13 @@ void Custodian::erase(const TaskId& task, Effects& out) {
         forget_contents(known->second, out);
         BidArchive::erase(task, known->second.attempts, out);
         finished_rows_.remove(known->second);
+        release(known->second);
         unindex(known->second);
         drop_log(known->second, out);
         entries_.erase(known);
     }
     erase_dormant(task, out);
+    erase_archived(task, out);
     unfinished_.erase(task);
     orphans_.erase(task);
     rehomed_.erase(task);
@@ -193,9 +181,9 @@ void Custodian::erase(const TaskId& task, Effects& out) {
 void Custodian::forget(Effects& out) {
     while (!entries_.empty()) erase(TaskId{entries_.begin()->first}, out);
     while (!dormant_.rows().empty()) erase(TaskId{dormant_.rows().begin()->first}, out);
+    while (!archive_.rows().empty()) erase(TaskId{archive_.rows().begin()->first}, out);
     alarms_.clear();
     tombstones_.erase_all(out);
-    finished_.clear();
     outlasting_.clear();
     dead_ = {};
     results_.clear();
@@ -249,7 +237,7 @@ void Custodian::load(const RecordSource& records, Moment now) {
     load_pieces(records);
 }
 
-// It may remove the entry. The deadline of a suspended task keeps running while the node is down.
+// It may remove entries. The deadline of a suspended task keeps running while the node is down.
 void Custodian::load_state(Custody& entry, Moment now) {
     const Record& record = entry.record;
     if (entry.is_suspended() && entry.deadline && record.home.life == record.first_life) {
@@ -260,7 +248,10 @@ void Custodian::load_state(Custody& entry, Moment now) {
         entry.deadline = std::min(*entry.deadline, now.boot_time + record.spec.deadline -
                                                        std::chrono::milliseconds{passed});
     }
-    if (entry.accepted) return;
+    if (entry.accepted) {
+        if (state_of(entry.held->outcome) != TaskState::dead) retain(entry, now, true);
+        return archive_idle(now.boot_time);
+    }
     reindex(entry, now.boot_time);
     unfinished_.insert(record.id);
     const bool is_surplus = unfinished_.size() > in_memory_max_ && is_only_queued(entry);
@@ -281,16 +272,21 @@ void Custodian::index_loaded(BootTime now) {
         if (STARLING_MUTANT(52, true, false))
             timers_.set(task, std::max(now, members_.settled()));  // I5
     }
+    for (const auto& [task, row] : archive_.rows()) ended.emplace_back(row.finished_ms, task);
     std::sort(ended.begin(), ended.end());
     for (const auto& [when, task] : ended) {
+        if (const TaskArchive::Row* row = archive_.find(task)) {
+            if (row->result_bytes > 0) results_.push_back(task);
+            if (row->log_bytes > 0) ended_logs_.push_back(task);
+            results_bytes_ += row->result_bytes;
+            ended_log_bytes_ += row->log_bytes;
+            continue;
+        }
         Custody& entry = entries_.at(task);
         index_loaded_contents(entry);
         count_log(entry);
-        if (state_of(entry.held->outcome) == TaskState::dead) {
+        if (state_of(entry.held->outcome) == TaskState::dead)
             dead_.add(task, entry.record.spec.skill);
-        } else {
-            finished_.push_back({now, task});  // their 24 h begin again: kept longer, never shorter
-        }
     }
 }
 
@@ -415,7 +411,9 @@ void Custodian::on_tick(Moment now, Effects& out) {
     }
     for (const auto& [runner, question] : std::exchange(questions_, {})) out.send(runner, question);
     watch_queues(now.boot_time, out);
+    prune_finished(now.boot_time, out);
     prune(now.boot_time, out);
+    archive_idle(now.boot_time);
     tombstones_.on_tick(now.boot_time, out);
     compare_dormant(now.boot_time, out);
     put_away_loaded(now.boot_time, out);
@@ -432,15 +430,13 @@ void Custodian::ask_runners_in_chunks(Effects& out) {
 }
 
 std::optional<BootTime> Custodian::next_deadline() const {
-    if (!loaded_.empty() || !incomplete_.empty() || has_too_many_finished()) return BootTime{};
+    if (!loaded_.empty() || !incomplete_.empty()) return BootTime{};
     auto next = earlier(timers_.next(), tombstones_.next_deadline());
     next = earlier(next, queues_.next_deadline());
     if (compares_dormant()) next = earlier(next, compare_at_);
     if (!outlasting_.empty()) next = earlier(next, outlasting_.front().at + timing_.finished_for);
-    if (!finished_.empty()) {
-        next = earlier(next, finished_.front().at + timing_.finished_for);
-    }
-    return next;
+    if (may_read_archive()) next = earlier(next, retention_.next_deadline());
+    return earlier(next, archive_.next_deadline());
 }
 
 // --------------------------------------------------------------------------------------- showing

@@ -11,6 +11,7 @@ namespace {
 constexpr Duration dormant_page_period = std::chrono::milliseconds{500};
 constexpr Duration dormant_round_period = std::chrono::minutes{1};
 constexpr std::size_t orphans_read_at_once = 256;
+constexpr std::size_t outlasting_max = 100'000;
 
 }  // namespace
 
@@ -48,6 +49,7 @@ std::optional<bool> Custodian::has_ended(const Parent& parent) const {
         return life > parent.life || (life == parent.life && entry->accepted) ||
                (life + 1 == parent.life && !may_resume(parent));
     }
+    if (const auto* row = archive_.find(parent.task)) return row->life + 1 >= parent.life;
     const auto dormant = dormant_.rows().find(parent.task);
     if (dormant == dormant_.rows().end()) return std::nullopt;
     return dormant_.epoch_of(dormant->second).life() > parent.life;
@@ -82,7 +84,7 @@ bool Custodian::is_needed_by_parent(const TaskId& task) const {
 
 void Custodian::prune_outlasting(BootTime now, Effects& out) {
     for (std::size_t tested = 0; !outlasting_.empty() && tested < tasks_per_page; ++tested) {
-        const bool has_room = outlasting_.size() <= limits::tasks_finished_kept;
+        const bool has_room = outlasting_.size() <= outlasting_max;
         if (has_room && now < outlasting_.front().at + timing_.finished_for) return;
         const TaskId task = outlasting_.front().task;
         outlasting_.pop_front();
@@ -128,13 +130,13 @@ std::vector<Custody> Custodian::take_due(std::size_t room, Moment now, Effects& 
         const auto task = alarms_.take_due(now.boot_time);
         if (!task) break;
         due_.insert(*task);
-        if (dormant_.contains(*task)) dormant_.await(*task, std::nullopt, out);
+        if (is_on_disk(*task)) dormant_.await(*task, std::nullopt, out);
     }
     std::vector<Custody> due;
     std::erase_if(due_, [&](const TaskId& task) {
         const Custody* entry = find(task);
         if (entry != nullptr) due.push_back(*entry);
-        return !dormant_.contains(task);
+        return !is_on_disk(task);
     });
     for (const Custody& entry : due) {
         if (entry.is_suspended() && entry.deadline && *entry.deadline > now.boot_time) {
@@ -214,11 +216,15 @@ bool Custodian::on_dormant_read(std::uint64_t tag, std::span<const ByteView> sto
     const TaskId& task = read->task;
     for (Waiting& asked : read->waiting) ready_.emplace_back(task, std::move(asked));
     const bool is_unclaimed = unclaimed_.erase(task) > 0;
-    if (!dormant_.contains(task)) return true;
+    if (!is_on_disk(task)) return true;
     auto entry = stored.size() == 2 ? custody_from(stored[0], stored[1]) : std::nullopt;
-    if (!entry || entry->accepted) {
+    if (!entry || entry->accepted != archive_.contains(task)) {
         ++counters_.malformed;
         erase(task, out);
+        return true;
+    }
+    if (entry->accepted) {
+        restore_archived(std::move(*entry), now, out);
         return true;
     }
     dormant_.erase(task);
@@ -280,6 +286,7 @@ bool Custodian::compares_dormant() const {
 bool Custodian::outdates(const Duty& duty) const {
     const auto ended = tombstones_.last_life_of(duty.task);
     if (ended && *ended >= duty.epoch.life()) return true;
+    if (archive_.has_life(duty.task, duty.epoch.life())) return true;
     if (const Custody* entry = find(duty.task)) {
         return entry->highest > duty.epoch ||
                (entry->accepted && entry->record.home.life >= duty.epoch.life());

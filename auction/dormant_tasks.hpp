@@ -1,5 +1,6 @@
 // Keeps the tasks that a custodian has only on its disk: suspended ones, and those of long queues.
-// Their rows serve listings, and any other use of such a task first reads it back.
+// Their rows serve listings, and any other use of such a task first reads it back. Archived tasks
+// (task_archive.hpp) have no row here, but are read in the same way.
 //
 //   put ──> dormant ──await──> its records are read ──take──> the custodian has it again
 //

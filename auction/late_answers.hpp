@@ -75,6 +75,8 @@ public:
     [[nodiscard]] std::optional<Ready> take(std::uint64_t tag, std::span<const ByteView> stored,
                                             Effects& out);
 
+    [[nodiscard]] bool is_read(const TaskId& task) const { return readings_.contains(task); }
+
     [[nodiscard]] std::size_t count() const { return count_; }
 
 private:

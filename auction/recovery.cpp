@@ -62,6 +62,7 @@ bool Custodian::is_behind(const SalvagedTask& task) const {
     if (task.contents && long_results_.is_partial({copy.record.id, task.contents->hash}))
         return true;
     if (const Custody* own = find(copy.record.id)) return task.is_ahead_of(*own);
+    if (archive_.has_life(copy.record.id, copy.record.home.life)) return false;
     const auto row = dormant_.rows().find(copy.record.id);
     if (row == dormant_.rows().end()) return true;
     const Epoch own = dormant_.epoch_of(row->second);
@@ -78,6 +79,8 @@ void Custodian::take_salvaged(SalvagedTask task, Moment now, Effects& out) {
     TaskCopy& copy = task.copy;
     const TaskId id = copy.record.id;
     const auto log = task.whole_log();
+    if (archive_.has_life(id, copy.record.home.life)) return;
+    if (archive_.contains(id)) erase(id, out);
     if (dormant_.contains(id)) {
         if (!is_behind(task) || (!log && !copy.accepted)) return;
         erase(id, out);

@@ -46,9 +46,10 @@ enum class BuggifySite : std::uint8_t {
     pages_short,
     task_stored_early,
     queued_task_made_dormant,
+    register_values_on_disk,
 };
 
-inline constexpr std::size_t buggify_sites = 26;
+inline constexpr std::size_t buggify_sites = 27;
 
 class Buggify {
 public:

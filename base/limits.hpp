@@ -140,7 +140,7 @@ inline constexpr std::size_t long_result_bytes =
 // Large values (node/blobs)
 inline constexpr std::size_t blob_bytes = large_value_bytes + encoded_value_bytes - value_bytes;
 inline constexpr std::size_t blob_piece_bytes = 128 * 1024;
-inline constexpr std::uint64_t blobs_stored_bytes = 16ULL << 30U;    // then new ones are refused
+inline constexpr std::uint64_t blobs_stored_bytes = 32ULL << 30U;    // then new ones are refused
 inline constexpr std::uint64_t blobs_unwritten_bytes = 1ULL << 30U;  // in memory
 inline constexpr Duration blob_pinned = 10min;        // a new blob, until a record refers to it
 inline constexpr Duration blob_grace = 1min;          // after its last owner or reader
@@ -177,10 +177,10 @@ inline constexpr Duration voter_replaced_after = 30s;  // by a spare, unless the
 inline constexpr Duration spare_after = 10s;           // as a live member
 
 // Auctions and tasks
-inline constexpr std::size_t tasks_finished_kept = 100'000;
+inline constexpr std::size_t tasks_finished_kept = 1'000'000;  // a tenth of them in memory
 inline constexpr Duration tasks_finished_for = 24h;
 inline constexpr std::size_t task_tombstones = 1'000'000;  // then an offline voter loses its seat
-inline constexpr std::uint64_t results_kept_bytes = 1024ULL * 1024 * 1024;  // on the disk
+inline constexpr std::uint64_t results_kept_bytes = 8ULL << 30U;  // on the disk
 // Of an ended task: a longer result, or payload of a dead letter, lies on the disk alone.
 inline constexpr std::size_t contents_in_memory = 1024;
 inline constexpr std::size_t contents_read = 16;       // at a time
@@ -230,8 +230,8 @@ inline constexpr std::size_t steps_shown = 256;
 inline constexpr std::size_t task_predecessors = 256;
 inline constexpr Duration task_wait_max = 366 * 24h;
 inline constexpr Duration stuck_after_default = 10min;
-inline constexpr std::size_t tasks_waiting = 1'000'000;                   // on the disk of a node
-inline constexpr std::uint64_t steps_kept_bytes = 1024ULL * 1024 * 1024;  // of ended tasks
+inline constexpr std::size_t tasks_waiting = 1'000'000;         // on the disk of a node
+inline constexpr std::uint64_t steps_kept_bytes = 8ULL << 30U;  // of ended tasks
 
 // Bids
 inline constexpr std::size_t labels = 16;          // of a worker

@@ -127,6 +127,8 @@
     STARLING_EVENT(journal_missing, "node.journal_missing", warn, "peers")                        \
     STARLING_EVENT(journal_deleted, "node.journal_deleted", error, "node")                        \
     STARLING_EVENT(journal_on_tmpfs, "node.journal_on_tmpfs", warn, "node")                       \
-    STARLING_EVENT(journal_on_network, "node.journal_on_network_file_system", warn, "node")
+    STARLING_EVENT(journal_on_network, "node.journal_on_network_file_system", warn, "node")       \
+    STARLING_EVENT(memory_low, "node.memory_low", error, "used_bytes limit_bytes")                \
+    STARLING_EVENT(finished_evicted, "auction.finished_evicted", warn, "tasks results step_logs")
 // NOLINTEND
 // clang-format on

@@ -233,6 +233,7 @@ target_sources(starling_node PRIVATE
   services/search/vector_index.cpp
   services/state/act_service.cpp
   services/state/contract_service.cpp
+  services/state/disk_values.cpp
   services/state/expiry.cpp
   services/state/history_service.cpp
   services/state/key_export.cpp

@@ -7,6 +7,7 @@ target_sources(starling_quorum PRIVATE
   electorate.cpp
   freeing.cpp
   homes.cpp
+  idle_values.cpp
   kept_results.cpp
   lease.cpp
   lease_calls.cpp

@@ -116,7 +116,15 @@ Acceptor::Acceptor(const Voter& self, const RecordSource& records, Moment now, E
         if (!memory) ++damaged_;
         results_.begin_above(memory.value_or(Memory{}).round);
     }
-    records.scan(Table::registers, [&](ByteView key, ByteView value) { load(key, value, now); });
+    std::uint64_t cached = 0;
+    records.scan(Table::registers, [&](ByteView key, ByteView value) {
+        load(key, value, now);
+        const std::string name(text_of(key));
+        const std::size_t bytes = movable_bytes(name);
+        if (bytes <= IdleValues::value_bytes_min) return;
+        cached += bytes;
+        if (cached > IdleValues::cache_bytes) leave_on_disk(name);
+    });
     if (STARLING_MUTANT(3, ceiling_ > 0, false)) restart_floor_ = Ballot::top_of(ceiling_);  // I2
     if (damaged_ > 0) out.trace(Event::records_damaged, damaged_);
 }
@@ -165,7 +173,35 @@ void Acceptor::erase(Effects& out) const {
     out.erase(Table::meta, view_of(memory_key));
 }
 
+// The records of strict keys stay, because listings and the rules look into them.
+std::size_t Acceptor::movable_bytes(const std::string& name) const {
+    const auto found = records_.find(name);
+    if (found == records_.end()) return 0;
+    const auto* value = std::get_if<Bytes>(&found->second.state.snapshot.contents);
+    return value == nullptr || quorum::Record::has_author(*value) ? 0 : value->size();
+}
+
+void Acceptor::leave_on_disk(const std::string& name) {
+    if (movable_bytes(name) == 0) return;
+    const auto found = records_.find(name);
+    std::get<Bytes>(found->second.state.snapshot.contents) = Bytes();
+    on_disk_.insert(found->first);
+}
+
+void Acceptor::read_back(const std::string& name, ByteView stored, Effects& out) {
+    if (on_disk_.erase(name) == 0) return;
+    Record& record = records_.at(name);
+    auto kept = decoded<StoredRegister>(decoder_, stored);
+    if (kept && kept->accepted == record.accepted) {
+        record.state = std::move(kept->state);
+        return;
+    }
+    records_.erase(name);
+    out.trace(Event::records_damaged, ++damaged_);
+}
+
 void Acceptor::store_all(Effects& out) const {
+    STARLING_ASSERT(on_disk_.empty());
     for (const auto& [name, record] : records_) {
         out.persist(Table::registers, view_of(name), Keeping{record.accepted, record.state});
     }

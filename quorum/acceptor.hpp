@@ -22,6 +22,8 @@
 //       own, and of results that left a window it says that it may have dropped them.
 //   I10 A record that names older rules than those accepted here is refused, unless it was made
 //       before (record.hpp).  Each promise tells the version of the rules.
+//   I11 The value of a plain register may be on the disk alone (idle_values.hpp). No request for
+//       that register comes here until it has been read back.
 //
 // Promises, votes and reads leave through gates, so nobody sees what is not durable.  Not thread
 // safe.
@@ -31,6 +33,7 @@
 #include "base/ids.hpp"
 #include "base/moment.hpp"
 #include "base/records.hpp"
+#include "quorum/idle_values.hpp"
 #include "quorum/kept_results.hpp"
 #include "quorum/messages.hpp"
 #include "quorum/recovery.hpp"
@@ -40,6 +43,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -115,7 +119,16 @@ public:
     // Its records are void: this turn erases them.
     void erase(Effects& out) const;
 
+    // I11. The size of a value that is in memory and may leave it; otherwise 0.
+    [[nodiscard]] std::size_t movable_bytes(const std::string& name) const;
+    void leave_on_disk(const std::string& name);
+    // `stored` is the register's record. If it is another than expected, this voter is damaged.
+    void read_back(const std::string& name, ByteView stored, Effects& out);
+
+    [[nodiscard]] const std::set<std::string_view>& on_disk() const { return on_disk_; }
+
     // For forced recovery (recovery.hpp).  restore() stores a state without a vote.
+    // REQUIRES: on_disk() is empty.
     void store_all(Effects& out) const;
     void add_newer_to(StoredRegisters& registers) const;
 
@@ -195,6 +208,7 @@ private:
     Voter self_;
     std::map<std::string, Record, std::less<>> records_;
     std::map<std::string, Waiting, std::less<>> waiting_;
+    std::set<std::string_view> on_disk_;  // I11; they point into records_
     KeptResults results_;
     Room room_;
     std::uint64_t highest_round_ = 0;  // accepted

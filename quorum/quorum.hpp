@@ -104,6 +104,20 @@ public:
     Verdict on_compared(const NodeId& from, const Compared& message, Moment now, Effects& out);
 
     // See Registers.
+    bool on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now, Effects& out) {
+        return registers_.on_fetched(tag, stored, now, out);
+    }
+
+    [[nodiscard]] bool load_values(BootTime now, Effects& out) {
+        return registers_.load_values(now, out);
+    }
+
+    void load_values(const RecordSource& records, Effects& out) {
+        registers_.load_values(records, out);
+    }
+
+    void use_value_cache(bool uses) { registers_.use_value_cache(uses); }
+
     void wish(Wishes wishes) { registers_.wish(std::move(wishes)); }
 
     void on_task_replica(const TaskReplica& replica) { registers_.on_task_replica(replica); }

@@ -1,5 +1,6 @@
 #include "quorum/recovery.hpp"
 
+#include "base/assert.hpp"
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "quorum/registers.hpp"
@@ -46,6 +47,7 @@ std::optional<State> recovered_state(State state, std::uint64_t floor) {
 }
 
 void Acceptor::add_newer_to(StoredRegisters& registers) const {
+    STARLING_ASSERT(on_disk_.empty());
     for (const auto& [name, record] : records_) {
         StoredRegister& known = registers[name];
         if (known.accepted < record.accepted) known = {record.accepted, record.state};

@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 
 constexpr Duration looked_after_again = 60s;
 constexpr Duration looked_after_within = 5s;
+constexpr Duration loaded_values_stay = 10s;
+constexpr std::size_t values_loaded_at_once = 256;
 
 }  // namespace
 
@@ -54,6 +56,7 @@ Registers::Registers(Setup setup, const RecordSource& records, Moment now, Effec
 // REQUIRES: this node votes.
 void Registers::note_record(const std::string& name) {
     if (const auto over = acceptor_->over_at(name)) freeing_->note(name, *over);
+    note_use(name);
     const std::string_view plain = called_name(name);
     const bool is_again = !accepted_.empty() && accepted_.back() == plain;
     if (!plain.empty() && !is_again) accepted_.emplace_back(plain);
@@ -150,10 +153,50 @@ std::uint64_t Registers::own_done_below(const std::string& name) const {
                                      : found->second.proposer.own_done_below();
 }
 
+template <class Message>
+bool Registers::parks(const NodeId& from, const Message& message, Effects& out) {
+    if (!acceptor_->on_disk().contains(message.name)) return false;
+    idle_.park(message.name, {from, message}, out);
+    return true;
+}
+
+bool Registers::on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now,
+                           Effects& out) {
+    if (!IdleValues::is_own(tag)) return false;
+    const auto reading = idle_.take_read(tag);
+    if (!reading) return true;
+    acceptor_->read_back(reading->name, stored.empty() ? ByteView() : stored.front(), out);
+    note_use(reading->name);
+    for (const auto& [from, request] : reading->parked) {
+        if (const auto* each = std::get_if<Prepare>(&request)) on_prepare(from, *each, now, out);
+        if (const auto* each = std::get_if<Accept>(&request)) on_accept(from, *each, now, out);
+        if (const auto* each = std::get_if<Read>(&request)) on_read(from, *each, now, out);
+    }
+    return true;
+}
+
+bool Registers::load_values(BootTime now, Effects& out) {
+    if (!acceptor_) return true;
+    values_needed_until_ = now + loaded_values_stay;
+    for (const std::string_view name : acceptor_->on_disk()) {
+        if (idle_.read_count() >= values_loaded_at_once) break;
+        idle_.read(std::string(name), out);
+    }
+    return acceptor_->on_disk().empty();
+}
+
+void Registers::load_values(const RecordSource& records, Effects& out) {
+    while (acceptor_ && !acceptor_->on_disk().empty()) {
+        const std::string name(*acceptor_->on_disk().begin());
+        const auto stored = records.read(Table::registers, view_of(name));
+        acceptor_->read_back(name, stored.value_or(Bytes()), out);
+    }
+}
+
 RequestVerdict Registers::on_prepare(const NodeId& from, const Prepare& message, Moment now,
                                      Effects& out) {
     const RequestVerdict verdict = judge(from, message.epoch, out);
-    if (verdict != RequestVerdict::handled) return verdict;
+    if (verdict != RequestVerdict::handled || parks(from, message, out)) return verdict;
     acceptor_->on_prepare(from, message, now.boot_time, out);
     return RequestVerdict::handled;
 }
@@ -161,7 +204,7 @@ RequestVerdict Registers::on_prepare(const NodeId& from, const Prepare& message,
 RequestVerdict Registers::on_accept(const NodeId& from, const Accept& message, Moment now,
                                     Effects& out) {
     const RequestVerdict verdict = judge(from, message.epoch, out);
-    if (verdict != RequestVerdict::handled) return verdict;
+    if (verdict != RequestVerdict::handled || parks(from, message, out)) return verdict;
     acceptor_->on_accept(from, message, now.boot_time, out);
     note_record(message.name);
     return RequestVerdict::handled;
@@ -170,8 +213,9 @@ RequestVerdict Registers::on_accept(const NodeId& from, const Accept& message, M
 RequestVerdict Registers::on_read(const NodeId& from, const Read& message, Moment now,
                                   Effects& out) {
     const RequestVerdict verdict = judge(from, message.epoch, out);
-    if (verdict != RequestVerdict::handled) return verdict;
+    if (verdict != RequestVerdict::handled || parks(from, message, out)) return verdict;
     acceptor_->on_read(from, message, now.boot_time, out);
+    note_use(message.name);
     return RequestVerdict::handled;
 }
 
@@ -347,6 +391,8 @@ void Registers::on_tick(Moment now, Effects& out) {
     purge_ended(now, out);
     look_after_names(now, out);
     seating_.on_tick(now, out);
+    while (idle_.is_full() && now.boot_time >= values_needed_until_)
+        acceptor_->leave_on_disk(idle_.take_idle());
 }
 
 std::optional<BootTime> Registers::next_deadline() const {

@@ -99,6 +99,17 @@ public:
     RequestVerdict on_compare(const NodeId& from, const Compare& message, Moment now, Effects& out);
     VoteCounted on_compared(const NodeId& from, const Compared& message, Moment now, Effects& out);
 
+    // The record of a register whose value was on the disk. False: the tag is not of this folder.
+    bool on_fetched(std::uint64_t tag, std::span<const ByteView> stored, Moment now, Effects& out);
+
+    // Reads the values that are on the disk, and returns whether all are in memory. They stay there
+    // for some seconds after the last call.
+    [[nodiscard]] bool load_values(BootTime now, Effects& out);
+    // The same at once, from the records that this object was made of.
+    void load_values(const RecordSource& records, Effects& out);
+
+    void use_value_cache(bool uses) { idle_.use_cache(uses); }
+
     // If this node votes, it changes the electorate to meet these wishes.
     void wish(Wishes wishes) { seating_.wish(std::move(wishes)); }
 
@@ -196,6 +207,12 @@ private:
     template <class Message, class Handle>
     VoteCounted with_proposer(const Message& message, Moment now, Handle handle);
     [[nodiscard]] RequestVerdict judge(const NodeId& from, std::uint64_t epoch, Effects& out);
+    // Returns whether the request waits for the value of its register.
+    template <class Message>
+    [[nodiscard]] bool parks(const NodeId& from, const Message& message, Effects& out);
+
+    void note_use(const std::string& name) { idle_.note_use(name, acceptor_->movable_bytes(name)); }
+
     void announce(const Electorate& before, Effects& out) const;
     void count_reachable();
     [[nodiscard]] bool can_vote(const NodeId& node) const;
@@ -220,6 +237,8 @@ private:
     std::map<NodeId, BootTime> copying_;  // new voters, and until when they count as copying
     Seating seating_;
     std::optional<Acceptor> acceptor_;
+    IdleValues idle_;
+    BootTime values_needed_until_{};
     std::optional<Freeing> freeing_;     // of a voter
     std::vector<std::string> accepted_;  // plain names, as programs call them
     std::uint64_t sequence_ = 0;         // operations and reads of this boot

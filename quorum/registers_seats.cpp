@@ -136,6 +136,7 @@ void Registers::leave_seat(Effects& out) {
     acceptor_->erase(out);
     acceptor_.reset();
     freeing_.reset();
+    idle_.clear();
 }
 
 void Registers::abstain(const JournalId& journal, Effects& out) {

@@ -74,6 +74,7 @@ target_sources(starling_runtime PRIVATE
   os/clocks.cpp
   os/datagram_socket.cpp
   os/descriptor.cpp
+  os/memory.cpp
   os/poller.cpp
   os/tcp_stream.cpp
   os/thread.cpp

@@ -158,13 +158,12 @@ constexpr std::string_view policy_notes =
     "makes every key under stock/ strict: its writes are linearizable and need a quorum. Other "
     "keys are shared (eventually consistent): any node can write them, even during a partition. "
     "The longest matching prefix applies, and a prefix can change its kind only while it is empty. "
-    "A prefix may have \"owners\", \"defer\", a \"contract\" (starling help contract push) and "
-    "\"conflicts\": {\"merge\": latest, max, min, union, owner or priority, \"negotiate\": TIME, "
-    "\"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" may "
-    "have \"contract\", \"keep\", \"notify\", \"max_lag\" and \"when_full\". The section "
-    "\"storage\" sets the space for \"events\", \"registers\" and \"dead_letters\". A skill under "
-    "\"skills\" may have "
-    "\"contract\", \"prefer\", \"max_running\", \"rate\", \"per\" and \"stuck_after\". "
+    "A prefix may have \"owners\", \"defer\", \"storage\", a \"contract\" (starling help contract "
+    "push) and \"conflicts\": {\"merge\": latest, max, min, union, owner or priority, "
+    "\"negotiate\": TIME, \"arbiter\": AGENT, \"escalate\": \"human\"}. A type under \"events\" "
+    "may have \"contract\", \"keep\", \"notify\", \"max_lag\" and \"when_full\". The section "
+    "\"storage\" sets the sizes of the pools. A skill under \"skills\" may have \"contract\", "
+    "\"prefer\", \"max_running\", \"rate\", \"per\", \"keep\" and \"stuck_after\". "
     "docs/reference/policy.md explains each field.";
 
 const std::vector<Command> policy_table{

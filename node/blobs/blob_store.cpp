@@ -26,6 +26,14 @@ Hasher blob_hasher() {
     return Hasher("starling/v1/blob");
 }
 
+BlobRef blob_ref_of(ByteView value) {
+    BlobRef ref{{}, value.size()};
+    Hasher hasher = blob_hasher();
+    for (std::uint64_t i = 0; i < ref.pieces(); ++i) hasher.add(piece_of_blob(ref, value, i));
+    ref.hash = hasher.finish();
+    return ref;
+}
+
 BlobStore::BlobStore(const RecordSource& records, Boot boot, BootTime now) : boot_(boot) {
     Decoder decoder;
     records.scan(Table::blobs, [&](ByteView key, ByteView value) {
@@ -81,10 +89,7 @@ bool BlobStore::is_value_of_key(const BlobRef& ref) const {
 // --------------------------------------------------------------------------------------- writing
 
 BlobRef BlobStore::put(Bytes value, BootTime now, Effects& out) {
-    BlobRef ref{{}, value.size()};
-    Hasher hasher = blob_hasher();
-    for (std::uint64_t i = 0; i < ref.pieces(); ++i) hasher.add(piece_of_blob(ref, value, i));
-    ref.hash = hasher.finish();
+    const BlobRef ref = blob_ref_of(value);
     pin(ref, now + limits::blob_pinned);
     if (has(ref) || is_writing(ref)) return ref;
     writing_[ref] = {std::make_shared<const Bytes>(std::move(value))};
@@ -205,13 +210,18 @@ void BlobStore::fetch_piece(const Fetching& fetching, Effects& out) {
     out.fetch(tag, Table::blob_pieces, key, key);
 }
 
-std::shared_ptr<const Bytes> BlobStore::read(const BlobRef& ref, Effects& out) {
+std::shared_ptr<const Bytes> BlobStore::peek(const BlobRef& ref) const {
     if (const auto writing = writing_.find(ref); writing != writing_.end()) {
         return writing->second.value;
     }
-    const auto [found, is_new] = reading_.try_emplace(ref);
-    Reading& reading = found->second;
-    if (!is_new) return reading.value->size() == ref.bytes ? reading.value : nullptr;
+    const auto found = reading_.find(ref);
+    const bool is_read = found != reading_.end() && found->second.value->size() == ref.bytes;
+    return is_read ? found->second.value : nullptr;
+}
+
+std::shared_ptr<const Bytes> BlobStore::read(const BlobRef& ref, Effects& out) {
+    if (is_writing(ref) || reading_.contains(ref)) return peek(ref);
+    Reading& reading = reading_[ref];
     reading = {++last_tag_, std::make_shared<Bytes>()};
     reading.value->reserve(ref.bytes);
     while (reading.asked < std::min(ref.pieces(), blob_pieces_read_ahead)) {

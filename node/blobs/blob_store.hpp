@@ -35,6 +35,9 @@ namespace starling::node {
 // The hash of a blob covers its pieces in order.
 [[nodiscard]] Hasher blob_hasher();
 
+// Of an encoded value.
+[[nodiscard]] BlobRef blob_ref_of(ByteView value);
+
 class BlobStore {
 public:
     BlobStore(const RecordSource& records, Boot boot, BootTime now);
@@ -60,6 +63,8 @@ public:
     // A record refers to it, or its time is not over.
     [[nodiscard]] bool is_needed(const BlobRef& ref) const { return blobs_.contains(ref); }
 
+    [[nodiscard]] bool is_empty() const { return blobs_.empty(); }
+
     [[nodiscard]] bool is_value_of_key(const BlobRef& ref) const;
 
     // A record refers to it, and not all of its pieces are here.
@@ -76,6 +81,9 @@ public:
 
     // The encoded value, or null while it is being read. REQUIRES: has() or is_writing().
     [[nodiscard]] std::shared_ptr<const Bytes> read(const BlobRef& ref, Effects& out);
+
+    // The same without beginning a read.
+    [[nodiscard]] std::shared_ptr<const Bytes> peek(const BlobRef& ref) const;
 
     // The same at once, from the records that this store was made of. Nothing: it is incomplete.
     [[nodiscard]] std::optional<Bytes> read_from(const RecordSource& records,

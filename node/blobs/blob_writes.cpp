@@ -9,17 +9,21 @@ namespace {
 constexpr Duration blob_keep_period = std::chrono::milliseconds{500};
 constexpr Duration blob_keeper_patience = std::chrono::seconds{3};
 constexpr std::size_t blob_keepers_spare = 2;  // tried in place of those that fail
+constexpr unsigned blob_stores_per_write = 3;
 
 }  // namespace
 
 void BlobWrites::add(Write write) {
     keys_.insert(write.keys.begin(), write.keys.end());
-    for (const BlobRef& ref : write.blobs) {
-        Copying& copying = copying_[ref];
-        ++copying.writes;
-        copying.peers = std::max(copying.peers, write.copies - 1);
-    }
-    writes_.push_back(std::move(write));
+    for (const BlobRef& ref : write.blobs) count_write(ref, write.copies);
+    writes_.push_back({std::move(write)});
+}
+
+BlobWrites::Copying& BlobWrites::count_write(const BlobRef& ref, std::size_t copies) {
+    Copying& copying = copying_[ref];
+    ++copying.writes;
+    copying.peers = std::max(copying.peers, copies - 1);
+    return copying;
 }
 
 void BlobWrites::on_keep(const NodeId& from, const BlobKeep& keep, const Turn& turn) {
@@ -77,7 +81,45 @@ bool BlobWrites::is_ready(const Write& write) const {
     });
 }
 
-void BlobWrites::run(const Write& write, const Turn& turn) {
+bool BlobWrites::has_read(const Held& write, const Turn& turn) {
+    bool has_all = true;
+    for (const BlobRef& ref : write.reads) {
+        const bool is_here = downloads_.await(ref, turn.now.boot_time) || store_.is_writing(ref);
+        if (!is_here || store_.read(ref, turn.out) == nullptr) has_all = false;
+    }
+    return has_all;
+}
+
+bool BlobWrites::prepare(Held& write, const Turn& turn) {
+    const Needs needs = write.prepare(write.stores < blob_stores_per_write, turn);
+    const bool reads_others = needs.reads != write.reads;
+    for (const BlobRef& ref : needs.reads) store_.begin_use(ref);
+    for (const BlobRef& ref : std::exchange(write.reads, needs.reads)) store_.end_use(ref);
+    const std::size_t known = write.blobs.size();
+    for (const BlobRef& ref : needs.blobs) {
+        if (std::ranges::find(write.blobs, ref) != write.blobs.end()) continue;
+        write.blobs.push_back(ref);
+        copy(ref, count_write(ref, write.copies), turn);
+    }
+    if (write.blobs.size() > known) ++write.stores;
+    return reads_others || write.blobs.size() > known;
+}
+
+// I3
+bool BlobWrites::advance(Held& write, const Turn& turn) {
+    if (!write.prepare) return is_ready(write);
+    const BootTime now = turn.now.boot_time;
+    while (is_ready(write)) {
+        if (!write.prepared) write.prepared = now;
+        if (now >= *write.prepared + limits::blob_patience) return true;
+        // While a value is missing, its key may get another one that is here.
+        const bool had_read = has_read(write, turn);
+        if (!prepare(write, turn)) return had_read;
+    }
+    return false;
+}
+
+void BlobWrites::run(const Held& write, const Turn& turn) {
     std::size_t copies = write.copies;
     for (const BlobRef& ref : write.blobs) {
         Copying& copying = copying_.at(ref);
@@ -86,6 +128,7 @@ void BlobWrites::run(const Write& write, const Turn& turn) {
     }
     for (const std::string& key : write.keys) keys_.erase(keys_.find(key));
     write.run(copies, turn);
+    for (const BlobRef& ref : write.reads) store_.end_use(ref);
 }
 
 void BlobWrites::on_tick(const Turn& turn) {
@@ -100,7 +143,7 @@ void BlobWrites::on_tick(const Turn& turn) {
     std::set<std::string_view> blocked;
     const auto is_blocked = [&](const std::string& key) { return blocked.contains(key); };
     for (auto write = writes_.begin(); write != writes_.end();) {
-        if (is_ready(*write) && std::ranges::none_of(write->keys, is_blocked)) {  // I1
+        if (std::ranges::none_of(write->keys, is_blocked) && advance(*write, turn)) {  // I1
             run(*write, turn);
             write = writes_.erase(write);
         } else {

@@ -6,6 +6,8 @@
 // Invariants:
 //   I1  Writes of one key, or of one type of event, run in the order in which they were made.
 //   I2  Every write runs. If too few peers take its blobs, it runs with the copies that there are.
+//   I3  A write whose value depends on its key is prepared again until it needs nothing new, and
+//       runs in that turn. Other writers of the key can delay it by limits::blob_patience at most.
 //
 // Not thread safe.
 #pragma once
@@ -25,12 +27,20 @@ namespace starling::node {
 
 class BlobWrites {
 public:
+    struct Needs {
+        std::vector<BlobRef> reads{};  // BlobStore::peek() must give their values
+        std::vector<BlobRef> blobs{};  // these were stored, and must be copied
+    };
+
+    using Prepare = std::function<Needs(bool may_store, const Turn& turn)>;
+
     struct Write {
         std::vector<std::string> keys;
         std::vector<BlobRef> blobs;
         std::size_t copies = 2;  // wanted, with this node's
         // Gets the number of nodes that have each of the blobs, at least.
         std::function<void(std::size_t copies, const Turn& turn)> run;
+        Prepare prepare{};  // I3; it is called once no earlier write of the keys waits
     };
 
     // All three outlive this object.
@@ -60,14 +70,26 @@ private:
         BootTime repeat_at{};
     };
 
+    struct Held : Write {
+        std::vector<BlobRef> reads{};
+        std::optional<BootTime> prepared{};  // for the first time
+        unsigned stores = 0;                 // preparations that gave new blobs
+    };
+
+    Copying& count_write(const BlobRef& ref, std::size_t copies);
     void copy(const BlobRef& ref, Copying& copying, const Turn& turn);
+    [[nodiscard]] bool has_read(const Held& write, const Turn& turn);
+    // Returns whether the write needs something new.
+    [[nodiscard]] bool prepare(Held& write, const Turn& turn);
+    // Returns whether the write can run.
+    [[nodiscard]] bool advance(Held& write, const Turn& turn);
     [[nodiscard]] bool is_ready(const Write& write) const;
-    void run(const Write& write, const Turn& turn);
+    void run(const Held& write, const Turn& turn);
 
     BlobStore& store_;
     BlobDownloads& downloads_;
     const gossip::Gossip& gossip_;
-    std::list<Write> writes_;
+    std::list<Held> writes_;
     std::multiset<std::string> keys_;
     std::map<BlobRef, Copying> copying_;
     std::map<std::pair<BlobRef, NodeId>, BootTime> keeping_;  // for a peer, which last asked then

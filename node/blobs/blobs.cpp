@@ -1,5 +1,7 @@
 #include "node/blobs/blobs.hpp"
 
+#include "node/kit/pools.hpp"
+
 #include <string>
 #include <utility>
 
@@ -19,21 +21,24 @@ Blobs::Blobs(const RecordSource& records, const gossip::Gossip& gossip, Boot boo
     apply(owners_.load(records), now);
 }
 
+std::optional<Error> Blobs::refusal(std::size_t bytes) const {
+    if (used() + bytes > room_) {
+        return Error{ErrorCode::overloaded, "large_values_full",
+                     "this node stores " + size_text(used()) +
+                         " of large values and values on disk, and the limit is " +
+                         size_text(room_),
+                     "delete such keys or raise storage.values in the policy; the space of a "
+                     "deleted value is free a minute later",
+                     Changed::no};
+    }
+    if (store.writing_bytes() + bytes <= limits::blobs_unwritten_bytes) return std::nullopt;
+    return Error{ErrorCode::overloaded, "overloaded",
+                 "1 GiB of large values is waiting for this node's disk",
+                 "send fewer large values at a time, and retry", Changed::no};
+}
+
 Result<BlobRef> Blobs::put(Bytes value, const Turn& turn) {
-    // Events and messages have pools of their own, which evict or refuse them.
-    const std::uint64_t stored = store.stored_bytes() - store.event_bytes();
-    if (stored + value.size() > limits::blobs_stored_bytes) {
-        return failure(ErrorCode::overloaded, "large_values_full",
-                       "this node stores " + std::to_string(stored) +
-                           " bytes of large values, and the limit is 16 GiB",
-                       "delete large keys, or drop dead letters with large payloads; the space is "
-                       "free a minute later");
-    }
-    if (store.writing_bytes() + value.size() > limits::blobs_unwritten_bytes) {
-        return failure(ErrorCode::overloaded, "overloaded",
-                       "1 GiB of large values is waiting for this node's disk",
-                       "send fewer large values at a time, and retry");
-    }
+    if (auto error = refusal(value.size())) return tl::unexpected(std::move(*error));
     return store.put(std::move(value), turn.now.boot_time, turn.out);
 }
 

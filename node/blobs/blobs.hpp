@@ -1,4 +1,5 @@
-// Large values: those of keys, events, messages, task payloads and steps that exceed 64 KiB.
+// Large values: those of keys, events, messages, task payloads and steps that exceed 64 KiB, and
+// shorter ones of the keys that the policy keeps on the disk.
 //
 //   call ──> put ──> a reference (base/blob_ref.hpp), which services and cores treat as the value
 //   a record with a reference is stored here ──> its blob is downloaded, and kept as long as it
@@ -45,6 +46,14 @@ public:
     // Stores an encoded value. Errors: large_values_full, overloaded.
     [[nodiscard]] Result<BlobRef> put(Bytes value, const Turn& turn);
 
+    // The error with which put() would refuse so many bytes.
+    [[nodiscard]] std::optional<Error> refusal(std::size_t bytes) const;
+
+    void set_room(std::uint64_t bytes) { room_ = bytes; }
+
+    // Events and messages do not count, because they have pools of their own.
+    [[nodiscard]] std::uint64_t used() const { return store.stored_bytes() - store.event_bytes(); }
+
     // The sender of a frame may have the blobs that it refers to.
     void on_frame(const NodeId& from, ByteView body);
     void hold_frame(const FrameName& name, HeldFrame frame);
@@ -66,6 +75,7 @@ private:
 
     BlobOwners owners_;
     std::map<FrameName, HeldFrame> frames_;
+    std::uint64_t room_ = limits::blobs_stored_bytes;
     BootTime ticked_{};
 };
 

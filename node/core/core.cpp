@@ -355,7 +355,8 @@ FrameVerdict NodeCore::open(const NodeId& from, const FrameHeader& header, ByteV
     if (!is_gossip(header.kind) && header.kind != Kind::blob_piece) {
         parts_->blobs.on_frame(from, body);
     }
-    const bool told = STARLING_MUTANT(64, parts_->marks.is_vouched_for(), true);
+    const bool told =
+        STARLING_MUTANT(64, parts_->marks.is_vouched_for(), true) && !parts_->is_put_back;
     const bool early = !told && asks_for_memory(header.kind);
     if (early) STARLING_PROBE(asked_before_vouched_for);
     const FrameVerdict verdict =
@@ -429,7 +430,8 @@ void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> reco
     if (!taken) {
         std::vector<ByteView> values;
         for (const FetchedRecord& record : records) values.emplace_back(record.value);
-        if (!parts_->auctions.on_fetched(tag, values, now, out)) {
+        if (!parts_->quorum.on_fetched(tag, values, now, out) &&
+            !parts_->auctions.on_fetched(tag, values, now, out)) {
             (void)parts_->store.on_fetched(tag, values, out);
         }
     }
@@ -440,6 +442,10 @@ void NodeCore::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> reco
 void NodeCore::on_health(const DriverHealth& health, Effects& out) {
     parts_->trace_health(health, out);
     parts_->health = health;
+    const std::uint64_t memory = parts_->rules.policy().storage().memory;
+    const bool was_low = std::exchange(parts_->is_memory_low, health.is_memory_low(memory));
+    if (parts_->is_memory_low && !was_low)
+        out.trace(Event::memory_low, health.memory_used, health.memory_size(memory));
     parts_->causes.set_disk_low(health.is_disk_low());
     parts_->blobs.downloads.set_disk_low(health.is_disk_low());
     parts_->settle_refusals();
@@ -476,6 +482,10 @@ ValueDeadlines NodeCore::sibling_deadlines(const std::string& key) const {
         }
     }
     return deadlines;
+}
+
+bool NodeCore::is_memory_low() const {
+    return parts_->is_memory_low;
 }
 
 bool NodeCore::ready() const {

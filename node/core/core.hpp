@@ -107,6 +107,9 @@ public:
     // Joined (or alone by choice) and able to serve: /readyz.
     [[nodiscard]] bool ready() const;
 
+    // The node refuses new data, because it is near its memory limit.
+    [[nodiscard]] bool is_memory_low() const;
+
     // The values in memory, including expired ones that have not been removed yet.
     [[nodiscard]] std::size_t stored_values() const;
 

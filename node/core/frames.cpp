@@ -88,7 +88,7 @@ FrameVerdict on_mark(Parts& parts, const Arrival& arrival, const Mark& mark, Eff
 
 FrameVerdict on_recalled(Parts& parts, const Arrival& arrival, const Recalled& recalled,
                          Effects& out) {
-    parts.on_recalled(arrival.from, recalled, out);
+    parts.on_recalled(arrival.from, recalled, arrival.now, out);
     return FrameVerdict::handled;
 }
 

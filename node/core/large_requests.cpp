@@ -24,12 +24,6 @@ std::optional<Error> fault_in_small_value(const std::string& key, const Value& v
     return fault;
 }
 
-// These rules read the values, which a node may not have yet.
-bool compares_values(const ConflictRule& rule) {
-    return rule.merge == Merge::max || rule.merge == Merge::min || rule.merge == Merge::unite ||
-           rule.has_ladder();
-}
-
 Error too_few_blob_copies(std::size_t copies, std::size_t wanted) {
     return {ErrorCode::unknown, "copies_missing",
             "the write is durable on this node, but its large value reached only " +
@@ -74,7 +68,7 @@ std::optional<Error> LargeRequest::cut_value_of_key(const std::string& key, Valu
     if (key.starts_with(reserved_prefix) || policy.is_strict(key)) {
         return fault_in_small_value(key, value, "in a strict key");
     }
-    if (compares_values(policy.conflict_rule(key))) {
+    if (policy.conflict_rule(key).reads_values()) {
         return fault_in_small_value(key, value, "in a key whose conflict rule reads its values");
     }
     auto bytes = encode(value);
@@ -254,7 +248,8 @@ void hold_write(NodeCore::Parts& parts, CallId call, WriteOutline outline, const
         run({later.links, later.neighbours, later.now, later.out, &context});
     };
     parts.blobs.writes.add({std::move(outline.keys), std::move(outline.blobs),
-                            std::max<std::size_t>(promised, 2), std::move(then)});
+                            std::max<std::size_t>(promised, 2), std::move(then),
+                            std::move(outline.prepare)});
 }
 
 }  // namespace starling::node

@@ -97,6 +97,7 @@ struct WriteOutline {
     std::uint32_t copies = 1;       // that the client has asked for
     bool has_event = false;
     std::vector<BlobRef> blobs{};
+    BlobWrites::Prepare prepare{};
 };
 
 [[nodiscard]] WriteOutline outline_of(const WriteAsk& ask);

@@ -100,7 +100,8 @@ struct NodeCore::Parts final : AddressBook {
     void look_who_answers();
     // HELLO, and what this node remembers of the peer.
     void greet(const NodeId& peer, Effects& out);
-    void on_recalled(const NodeId& peer, const Recalled& recalled, Effects& out);
+    void on_recalled(const NodeId& peer, const Recalled& recalled, Moment now, Effects& out);
+    void salvage_votes(Moment now, Effects& out);
     void discard_votes(Effects& out);  // and grants: the disk counts as a lost one
     void look_for_vouchers(Moment now, Effects& out);
     // Dials whoever this turn's frames are for.
@@ -151,6 +152,7 @@ struct NodeCore::Parts final : AddressBook {
     Marks marks;
     std::optional<NodeId> awaited;    // one who did not tell yet what it remembers of this node
     std::optional<Boot> used_before;  // this boot or a higher one, by what the disk has forgotten
+    bool is_put_back = false;         // its votes are void, and are read before they are salvaged
     crdt::Store store;
     StandingRules rules;  // of the mesh
     quorum::Quorum quorum;
@@ -166,6 +168,7 @@ struct NodeCore::Parts final : AddressBook {
     Permits permits;
     VoterClock clock{gossip, quorum};
     DriverHealth health;
+    bool is_memory_low = false;
     Services services;
     Quota quota;
     std::pair<bool, bool> refused;         // by the auctions: custody, and work

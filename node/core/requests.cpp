@@ -4,6 +4,7 @@
 #include "node/core/agent_actions.hpp"
 #include "node/core/large_requests.hpp"
 #include "node/core/low_disk.hpp"
+#include "node/core/low_memory.hpp"
 #include "node/core/step_request.hpp"
 #include "node/core/token_requests.hpp"
 #include "node/kit/public_values.hpp"
@@ -14,6 +15,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <memory>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -50,6 +52,11 @@ void refuse_reserved_key(const Serving& request, std::string_view key) {
 
 void refuse_with(const Serving& request, const Error& error) {
     request.turn.out.answer(request.call, Failed{error});
+}
+
+void refuse_for_memory(const Serving& request) {
+    const std::uint64_t setting = request.parts.rules.policy().storage().memory;
+    refuse_with(request, refusal_on_low_memory(request.parts.health, setting));
 }
 
 // ServedAsks has a base class for each request, so one deduction finds its service. Trying each
@@ -363,6 +370,35 @@ std::string_view service_key_in(const Ask& ask) {
     return name;
 }
 
+template <class Ask>
+bool uses_disk(const Serving& request, const Ask& ask) {
+    if constexpr (std::same_as<Ask, WriteAsk>) {
+        // With seen_by, the write comes again as the call of a service.
+        return ask.options.seen_by.empty() &&
+               request.parts.the<StateService>().uses_disk(ask, request.turn);
+    } else {
+        return false;
+    }
+}
+
+template <class Ask>
+void hold(const Serving& request, Ask ask, const std::vector<BlobRef>& blobs) {
+    WriteOutline outline = outline_of(ask);
+    outline.blobs = blobs;
+    const auto held = std::make_shared<const Ask>(std::move(ask));
+    if constexpr (std::same_as<Ask, WriteAsk>) {
+        outline.prepare = [parts = &request.parts, held](bool may_store, const Turn& later) {
+            return parts->the<StateService>().prepare(*held, may_store, later);
+        };
+    }
+    auto run = [parts = &request.parts, call = request.call, rights = request.turn.rights,
+                held](Turn later) {
+        later.rights = rights;
+        on(Serving{*parts, call, later}, *held);
+    };
+    hold_write(request.parts, request.call, std::move(outline), request.turn, std::move(run));
+}
+
 // A write waits until its large values are copied, and behind earlier writes of its keys that wait.
 // A report that may end a task waits for the task's settlements.
 template <class Ask>
@@ -378,17 +414,10 @@ void serve_in_order(const Serving& request, Ask& ask, const std::vector<BlobRef>
         }
     }
     if constexpr (requires { outline_of(ask); }) {
-        const bool may_wait = !blobs.empty() || request.parts.blobs.writes.count() > 0;
-        WriteOutline outline = may_wait ? outline_of(ask) : WriteOutline();
-        if (!blobs.empty() || must_wait(request.parts, outline)) {
-            outline.blobs = blobs;
-            return hold_write(request.parts, request.call, std::move(outline), request.turn,
-                              [parts = &request.parts, call = request.call,
-                               rights = request.turn.rights, held = std::move(ask)](Turn later) {
-                                  later.rights = rights;
-                                  on(Serving{*parts, call, later}, held);
-                              });
-        }
+        const bool waits =
+            !blobs.empty() || uses_disk(request, ask) ||
+            (request.parts.blobs.writes.count() > 0 && must_wait(request.parts, outline_of(ask)));
+        if (waits) return hold(request, std::move(ask), blobs);
     }
     on(request, std::as_const(ask));
 }
@@ -406,6 +435,7 @@ void decode_and_serve(const Serving& request, ByteView bytes, LargeRequest& larg
         const auto refusal = refusal_on_low_disk(request.parts.health, only_deletes(*ask));
         if (refusal) return refuse_with(request, *refusal);
     }
+    if (request.parts.is_memory_low && adds_to_memory(*ask)) return refuse_for_memory(request);
     if (const auto fault = large.take(*ask, bytes)) return refuse_with(request, *fault);
     if constexpr (requires(StepRequest & in_step) { in_step.identify(*ask); }) {
         if (const auto step = step_of_call(request.turn)) {
@@ -422,7 +452,11 @@ void decode_and_serve(const Serving& request, ByteView bytes, LargeRequest& larg
 
 template <class Ask>
 void serve_internal(const Serving& request, const void* ask) {
-    on(request, *static_cast<const Ask*>(ask));
+    const Ask& typed = *static_cast<const Ask*>(ask);
+    if constexpr (std::same_as<Ask, WriteAsk>) {
+        if (uses_disk(request, typed)) return hold(request, typed, {});
+    }
+    on(request, typed);
 }
 
 template <class... Asks>

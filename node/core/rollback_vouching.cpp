@@ -14,13 +14,21 @@ void NodeCore::Parts::greet(const NodeId& peer, Effects& out) {
 
 // Its votes and grants may have been others than its disk says: the disk counts as a lost one.
 // Where the boot was used before, that comes first: the next process is told the same.
-void NodeCore::Parts::on_recalled(const NodeId& peer, const Recalled& recalled, Effects& out) {
+void NodeCore::Parts::on_recalled(const NodeId& peer, const Recalled& recalled, Moment now,
+                                  Effects& out) {
     if (!marks.on_recalled(peer, recalled, self(), verifier)) return;
     if (recalled.mark->boot >= setup.boot) {
         used_before = recalled.mark->boot;
         return;
     }
     out.trace(Event::disk_put_back, peer.prefix(), recalled.mark->number, marks.start());
+    is_put_back = true;
+    salvage_votes(now, out);
+}
+
+void NodeCore::Parts::salvage_votes(Moment now, Effects& out) {
+    if (!quorum.load_values(now.boot_time, out)) return;
+    is_put_back = false;
     the<RecoveryService>().salvage_own_votes(out);
     discard_votes(out);
 }
@@ -34,7 +42,8 @@ void NodeCore::Parts::discard_votes(Effects& out) {
 
 // All voters and neighbours that seem to be there, once this node has met them again.
 void NodeCore::Parts::look_for_vouchers(Moment now, Effects& out) {
-    if (marks.is_vouched_for()) return;
+    if (is_put_back) salvage_votes(now, out);
+    if (is_put_back || marks.is_vouched_for()) return;
     const auto owes = [&](const NodeId& id) {
         return id != self() && !marks.has_told(id) && gossip.is_alive(id);
     };
@@ -57,7 +66,7 @@ void NodeCore::Parts::look_for_vouchers(Moment now, Effects& out) {
 }
 
 bool NodeCore::Parts::withholds_vote() const {
-    if (marks.is_vouched_for()) return false;
+    if (marks.is_vouched_for() && !is_put_back) return false;
     const auto& voters = quorum.registers().voter_nodes();
     return std::ranges::find(voters, self()) != voters.end();
 }

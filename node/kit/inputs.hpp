@@ -88,9 +88,23 @@ struct DriverHealth {
     Duration oldest_batch{};  // age of the oldest batch not yet durable
     Duration last_turn{};
     std::uint64_t free_bytes = ~0ULL;
-    std::uint64_t handed = 0;         // number of the last batch that the journal got
-    std::uint64_t durable = 0;        // and of the last one that it made durable
-    bool is_journal_deleted = false;  // its file is still open, but a restart would not find it
+    std::uint64_t handed = 0;          // number of the last batch that the journal got
+    std::uint64_t durable = 0;         // and of the last one that it made durable
+    bool is_journal_deleted = false;   // its file is still open, but a restart would not find it
+    std::uint64_t memory_used = 0;     // by the process
+    std::uint64_t memory_allowed = 0;  // by its control group; 0: there is no limit
+
+    // The lower one of that limit and the policy's. 0: there is none.
+    [[nodiscard]] std::uint64_t memory_size(std::uint64_t setting) const {
+        if (setting == 0 || memory_allowed == 0) return std::max(setting, memory_allowed);
+        return std::min(setting, memory_allowed);
+    }
+
+    // The rest is for reads, for running work, and for what other nodes have already written.
+    [[nodiscard]] bool is_memory_low(std::uint64_t setting) const {
+        const std::uint64_t size = memory_size(setting);
+        return size > 0 && memory_used >= size / 10 * 9;
+    }
 
     // In both cases the node refuses what it would have to store.
     [[nodiscard]] bool is_disk_low() const {

@@ -82,6 +82,15 @@ struct WriteHooks {
     std::function<bool(const Turn& turn)> hand_over;
     // The handlers of this node that set keys in the latest commits of their groups.
     std::map<CommittedSet, Cause> set_causes;
+
+    // Of the pools that have a limit.
+    [[nodiscard]] std::vector<PoolUse> pool_uses() const {
+        std::vector<PoolUse> uses;
+        for (const auto& use : pools) {
+            if (PoolUse pool = use(); pool.size > 0) uses.push_back(std::move(pool));
+        }
+        return uses;
+    }
 };
 
 }  // namespace starling::node

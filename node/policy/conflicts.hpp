@@ -42,6 +42,11 @@ struct ConflictRule {
         return merge != Merge::latest &&
                (negotiate > Duration{0} || !arbiter.empty() || !escalate.empty());
     }
+
+    // Such a rule cannot work with references, because a node may not have their values yet.
+    [[nodiscard]] bool reads_values() const {
+        return merge == Merge::max || merge == Merge::min || merge == Merge::unite || has_ladder();
+    }
 };
 
 struct FieldFault {

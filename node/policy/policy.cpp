@@ -52,6 +52,13 @@ bool Policy::is_strict(std::string_view key) const {
     return records != nullptr && records->strict;
 }
 
+bool Policy::is_on_disk(std::string_view key) const {
+    const Records* records = records_of(key);
+    if (records != nullptr && records->on_disk) return *records->on_disk;
+    return key.starts_with("langgraph/threads/") &&
+           (records == nullptr || !records->needs_values());
+}
+
 std::vector<std::string> Policy::changed_kinds(const Policy& other) const {
     std::vector<std::string> changed;
     for (const Policy* one : {this, &other}) {

@@ -15,6 +15,7 @@
 //   defer      whose turn it is while a condition holds: others begin no act
 //   conflicts  how concurrent values end (node/policy/conflicts.hpp); strict keys have none
 //   ttl        how long a value lives if its write gives no time
+//   storage    "disk": values over 1 KiB are not kept in memory (services/state/disk_values.hpp)
 //   vector     the field that similarity search indexes (node/policy/vector_rule.hpp)
 //   contract   what values look like: of a key, an event, a task, its result
 //   (node/policy/contracts.hpp) keep       how long events of a type stay notify     the groups for
@@ -97,6 +98,9 @@ public:
         return records == nullptr ? std::nullopt : records->ttl;
     }
 
+    // LangGraph's threads are on the disk unless a rule says otherwise.
+    [[nodiscard]] bool is_on_disk(std::string_view key) const;
+
     // Null: the key has no vector rule.
     [[nodiscard]] const VectorRule* vector_of(std::string_view key) const {
         const Records* records = vector_prefixes_.empty() ? nullptr : records_of(key);
@@ -154,6 +158,11 @@ public:
         return found == stuck_after_.end() ? limits::stuck_after_default : found->second;
     }
 
+    // How long finished tasks are kept, for the skills that have a time of their own.
+    [[nodiscard]] const std::map<std::string, Duration, std::less<>>& task_keeps() const {
+        return task_keeps_;
+    }
+
     // Null: the skill has no limits.
     [[nodiscard]] const SkillLimits* limits_of(std::string_view skill) const {
         const SkillLimits* found = lanes_of(skill);
@@ -199,6 +208,12 @@ private:
         std::string contract{};
         std::optional<Duration> ttl{};
         std::optional<VectorRule> vector{};
+        std::optional<bool> on_disk{};
+
+        // Whether a node must look into the values without waiting for its disk.
+        [[nodiscard]] bool needs_values() const {
+            return strict || vector || conflicts.reads_values();
+        }
     };
 
     class Parser;
@@ -222,6 +237,7 @@ private:
     std::map<std::string, auction::Preference, std::less<>> preferences_;  // by skill
     std::map<std::string, SkillLimits, std::less<>> skill_limits_;
     std::map<std::string, Duration, std::less<>> stuck_after_;  // by skill
+    std::map<std::string, Duration, std::less<>> task_keeps_;
 };
 
 }  // namespace starling::node

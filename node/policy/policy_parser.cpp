@@ -42,7 +42,7 @@ Result<Condition> deferral_condition(std::string_view text) {
 std::vector<std::string> fields_governing(Governed what) {
     std::vector<std::string> fields{"contract"};
     if (what == Governed::tasks)
-        fields = {"contract", "prefer", "max_running", "rate", "per", "stuck_after"};
+        fields = {"contract", "prefer", "max_running", "rate", "per", "stuck_after", "keep"};
     if (what == Governed::events)
         fields = {"contract", "keep", "max_lag", "notify", "within", "when_full"};
     return fields;
@@ -175,6 +175,8 @@ private:
                     take_preference(name, value);
                 } else if (field == "stuck_after" && what == Governed::tasks) {
                     policy_.stuck_after_[name] = time_at(below(place, field), value);
+                } else if (field == "keep" && what == Governed::tasks) {
+                    take_task_keep(name, value);
                 } else if (SkillLimits::has_field(field) && what == Governed::tasks) {
                     take_skill_limit(name, field, rules);
                 } else if (what != Governed::events || !take_event_rule(name, field, rules)) {
@@ -188,6 +190,14 @@ private:
         const auto preference = auction::preference_of(value);
         if (!preference) return fault(below("skills", skill), preference.error().message);
         policy_.preferences_[skill] = *preference;
+    }
+
+    // A client must be able to fetch a result, and to repeat an offer whose response was lost.
+    void take_task_keep(const std::string& skill, const Value& value) {
+        const std::string place = below(below("skills", skill), "keep");
+        const Duration keep = policy_.task_keeps_[skill] = time_at(place, value);
+        if (keep < std::chrono::hours{1}) fault(place, "expected at least 1h");
+        policy_.level_ = level_14;
     }
 
     void take_skill_limit(const std::string& skill, const std::string& field, const Value& rules) {
@@ -267,10 +277,20 @@ private:
                 records.ttl = time_at(where, value);
             } else if (field == "vector") {
                 take_vector(prefix, value, records);
+            } else if (field == "storage") {
+                records.on_disk = value == Value("disk");
+                if (!*records.on_disk && value != Value("memory"))
+                    fault(where, R"(expected "disk" or "memory")");
+                policy_.level_ = level_14;
             } else {
-                unknown(where,
-                        {"strict", "owners", "defer", "conflicts", "contract", "ttl", "vector"});
+                unknown(where, {"strict", "owners", "defer", "conflicts", "contract", "ttl",
+                                "vector", "storage"});
             }
+        }
+        if (records.on_disk.value_or(false) && records.needs_values()) {
+            fault(below(place, "storage"),
+                  R"("disk" does not go with "strict", "vector", or a conflict rule that reads )"
+                  "the values; store the long part under another prefix");
         }
         if (records.strict) return records;
         if (fields.contains("defer")) {

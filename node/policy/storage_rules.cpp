@@ -16,27 +16,34 @@ std::optional<std::string> take_size(const Value& value, std::string_view least,
     return std::nullopt;
 }
 
+std::optional<std::string> take_count(const Value& value, std::int64_t least, std::int64_t most,
+                                      std::string_view range, std::uint64_t& into) {
+    const auto* count = value.as<std::int64_t>();
+    if (count == nullptr || *count < least || *count > most)
+        return "expected a number of tasks from " + std::string(range);
+    into = static_cast<std::uint64_t>(*count);
+    return std::nullopt;
+}
+
 }  // namespace
 
 std::vector<std::string> StorageRules::fields() {
-    return {"events", "registers", "dead_letters", "tasks"};
+    return {"events",  "registers", "dead_letters", "tasks", "finished_tasks",
+            "results", "steps",     "values",       "memory"};
 }
 
 std::optional<std::string> StorageRules::take(std::string_view field, const Value& value) {
     if (field == "events") return take_size(value, "256K", events);
     if (field == "registers") return take_size(value, "64K", registers);
-    const auto* count = value.as<std::int64_t>();
-    if (field == "tasks") {
-        if (count == nullptr || *count < 10 || *count > std::int64_t{limits::tasks_waiting})
-            return "expected a number of tasks from 10 to 1,000,000";
-        tasks = static_cast<std::uint64_t>(*count);
-        return std::nullopt;
-    }
-    constexpr std::int64_t dead_letters_max = 100'000;
-    if (count == nullptr || *count < 1 || *count > dead_letters_max)
-        return "expected a number of tasks from 1 to 100,000";
-    dead_letters = static_cast<std::uint64_t>(*count);
-    return std::nullopt;
+    if (field == "results") return take_size(value, "64K", results);
+    if (field == "steps") return take_size(value, "64K", steps);
+    if (field == "values") return take_size(value, "1M", values);
+    if (field == "memory") return take_size(value, "64M", memory);
+    if (field == "tasks")
+        return take_count(value, 10, limits::tasks_waiting, "10 to 1,000,000", tasks);
+    if (field == "finished_tasks")
+        return take_count(value, 100, 10'000'000, "100 to 10,000,000", finished_tasks);
+    return take_count(value, 1, 100'000, "1 to 100,000", dead_letters);
 }
 
 }  // namespace starling::node

@@ -21,6 +21,11 @@ struct StorageRules {
     std::uint64_t registers = limits::register_bytes;
     std::uint64_t dead_letters = limits::dead_letters_kept;  // tasks, not bytes
     std::uint64_t tasks = limits::tasks_waiting;
+    std::uint64_t finished_tasks = limits::tasks_finished_kept;
+    std::uint64_t results = limits::results_kept_bytes;
+    std::uint64_t steps = limits::steps_kept_bytes;
+    std::uint64_t values = limits::blobs_stored_bytes;
+    std::uint64_t memory = 0;  // 0: only the control group limits it
 
     [[nodiscard]] static std::vector<std::string> fields();
 

@@ -147,6 +147,12 @@ groups:
         annotations:
           summary: "The pool {{ $labels.pool }} of {{ $labels.instance }} refuses new data."
           description: starling doctor shows what fills it.
+      - alert: StarlingPoolEvicting
+        expr: increase(starling_pool_evicted_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool {{ $labels.pool }} of {{ $labels.instance }} deletes records early."
+          description: starling doctor names the setting that gives it more room.
       - alert: StarlingEventsLost
         expr: increase(starling_events_lost_total[10m]) > 0
         labels: {severity: warning}

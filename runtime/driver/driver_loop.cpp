@@ -195,9 +195,12 @@ void DriverLoop::tell_health(Moment now, Effects& out) {
         health.free_bytes += journal_->unused_bytes();
     }
     health.is_journal_deleted = watchdog_->is_journal_deleted();
+    health.memory_used = watchdog_->memory_used();
+    health.memory_allowed = watchdog_->memory_allowed();
     health.handed = handed_;
     health.durable = journal_->durable();
     core_->on_health(health, out);
+    watchdog_->set_memory_low(core_->is_memory_low());
 }
 
 void DriverLoop::carry_out(TurnStore::Turn turn, Moment now) {

@@ -1,9 +1,11 @@
 #include "runtime/driver/watchdog.hpp"
 
+#include "runtime/os/memory.hpp"
 #include "runtime/os/thread.hpp"
 
 #include "journal/options.hpp"
 #include <fcntl.h>
+#include <malloc.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -16,6 +18,7 @@ Watchdog::Watchdog(WatchdogOptions options)
       directory_(::open(options_.directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)),
       had_journal_(!lacks_journal()),
       free_bytes_(journal::free_bytes_at(options_.directory)) {
+    look_at_memory(0);
     thread_ = start_thread("starling-watch", [this] { run(); });
 }
 
@@ -32,13 +35,23 @@ bool Watchdog::lacks_journal() const {
     return ::faccessat(directory_.get(), options_.journal.c_str(), F_OK, 0) != 0 && errno == ENOENT;
 }
 
+void Watchdog::look_at_memory(std::uint64_t round) {
+    constexpr std::uint64_t rounds_per_trim = 3;
+    constexpr std::uint64_t rounds_per_limit = 30;  // a container can be resized while it runs
+    if (is_memory_low_ && round % rounds_per_trim == 0) ::malloc_trim(0);
+    if (round % rounds_per_limit == 0) memory_allowed_ = io::memory_allowed();
+    memory_used_ = io::memory_used();
+}
+
 void Watchdog::run() {
+    std::uint64_t round = 0;
     std::uint64_t seen = turns_.load();
     unsigned silent = 0;
     std::unique_lock lock(mutex_);
     while (!changed_.wait_for(lock, options_.round, [&] { return ended_; })) {
         free_bytes_ = journal::free_bytes_at(options_.directory);
         is_journal_deleted_ = had_journal_ && lacks_journal();
+        look_at_memory(++round);
         const std::uint64_t turns = turns_.load();
         silent = turns == seen ? silent + 1 : 0;  // I1
         seen = turns;

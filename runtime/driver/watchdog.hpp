@@ -1,5 +1,6 @@
 // Notices that the driver hangs: a node that hangs may still answer pings, and only a dead node is
-// replaced.  It also looks at the free disk space and the journal's file, which may take time.
+// replaced.  It also looks at the free disk space, the journal's file and the memory, which may
+// take time.
 //
 //   I1  It counts its own rounds in which the driver did not turn, not the clock: a process that
 //       was stopped for a minute and goes on has not hung.
@@ -41,8 +42,16 @@ public:
 
     [[nodiscard]] bool is_journal_deleted() const { return is_journal_deleted_.load(); }
 
+    [[nodiscard]] std::uint64_t memory_used() const { return memory_used_.load(); }
+
+    [[nodiscard]] std::uint64_t memory_allowed() const { return memory_allowed_.load(); }
+
+    // While it is, the allocator must return what deletions have freed.
+    void set_memory_low(bool is_low) { is_memory_low_.store(is_low, std::memory_order_relaxed); }
+
 private:
     void run();
+    void look_at_memory(std::uint64_t round);
     [[nodiscard]] bool lacks_journal() const;
 
     WatchdogOptions options_;
@@ -51,6 +60,9 @@ private:
     std::atomic<bool> is_journal_deleted_{false};
     std::atomic<std::uint64_t> turns_{0};
     std::atomic<std::uint64_t> free_bytes_;
+    std::atomic<std::uint64_t> memory_used_{0};
+    std::atomic<std::uint64_t> memory_allowed_{0};
+    std::atomic<bool> is_memory_low_{false};
     std::mutex mutex_;
     std::condition_variable changed_;
     bool ended_ = false;

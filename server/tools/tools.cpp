@@ -36,6 +36,7 @@ constexpr auto next_steps = std::to_array<Step>({
     {"not_ready", "the node is starting: call again in a few seconds"},
     {"overloaded", "call again in a few seconds"},
     {"disk_low", "tell a person: the disk of this node is full"},
+    {"memory_low", "tell a person: the memory of this node is full"},
     {"no_quorum", "too few nodes are reachable: call again in a few seconds, then tell a person"},
     {"deferred", "do something else; state_get shows when the condition no longer holds"},
     {"not_owner", "ask the owner, with task_offer if it serves a skill"},

@@ -160,21 +160,23 @@ TEST_CASE("finished tasks are forgotten after 24 h, and their keys with them",
     CHECK(parts.custodian.find(task(1)) == nullptr);
 }
 
-TEST_CASE("of finished tasks the newest hundred thousand are kept", "[auction][custodian][bulk]") {
+TEST_CASE("a custodian keeps the newest finished tasks, and a tenth of them in memory",
+          "[auction][custodian]") {
     Parts parts;
-    for (std::uint64_t i = 0; i <= limits::tasks_finished_kept; ++i) {
-        parts.custodian.on_record(bob, record_of(i), at(0s), parts.out);
-        parts.custodian.on_store(bob, result_of(i, epoch_of(1, bob)), at(1s), parts.out);
-        parts.custodian.on_duty(bob, {task(i), epoch_of(1, bob), DutyNote::finished}, at(1s),
+    parts.custodian.set_retention({.tasks = 100});
+    for (std::uint64_t i = 0; i <= 100; ++i) {
+        const Moment now = at(std::chrono::seconds(i));
+        parts.custodian.on_record(bob, record_of(i), now, parts.out);
+        parts.custodian.on_store(bob, result_of(i, epoch_of(1, bob)), now, parts.out);
+        parts.custodian.on_duty(bob, {task(i), epoch_of(1, bob), DutyNote::finished}, now,
                                 parts.out);
-        if (i + 1 == limits::tasks_finished_kept) {
-            CHECK(parts.custodian.find(task(0)) != nullptr);
-        }
-        parts.out.clear();
     }
-    CHECK(parts.custodian.finished_count() == limits::tasks_finished_kept);
+    parts.custodian.on_tick(at(100s), parts.out);
+    CHECK(parts.custodian.finished_count() == 100);
+    CHECK(parts.custodian.entries().size() == 10);
     CHECK(parts.custodian.find(task(0)) == nullptr);
-    CHECK(parts.custodian.find(task(1)) != nullptr);
+    CHECK_FALSE(parts.custodian.is_on_disk(task(0)));
+    CHECK(parts.custodian.is_on_disk(task(1)));
 }
 
 TEST_CASE("a custodian keeps no more unfinished tasks than its limit", "[auction][custodian]") {

@@ -31,7 +31,7 @@ TEST_CASE("a value of 64 KiB needs no blob", "[large]") {
     CHECK(mesh.pieces(0) == 0);
 }
 
-// Stores the records of 16 GiB of values that `table` owns, but only one byte of each value.
+// Stores the records of 32 GiB of values that `table` owns, but only one byte of each value.
 void fill_with_blobs(Shelf& shelf, Table table) {
     Effects out;
     BlobStore store(shelf, Boot{1}, BootTime{});
@@ -54,7 +54,7 @@ TEST_CASE("large events do not take the room of large keys and tasks", "[large]"
     must(mesh.ask<TaskInfo>(0, LargeMesh::offer_of(large('y'))));
 }
 
-TEST_CASE("a node that holds 16 GiB of large keys refuses another", "[large]") {
+TEST_CASE("a node that holds 32 GiB of large keys refuses another", "[large]") {
     LargeMesh mesh(1);
     fill_with_blobs(mesh.shelf(0), Table::values);
     mesh.restart(0);

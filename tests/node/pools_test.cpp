@@ -112,6 +112,30 @@ TEST_CASE("a node with a low disk accepts deletions, down to a floor", "[node][p
     CHECK_FALSE(write(WriteStep::del("b")));
 }
 
+TEST_CASE("a node near its memory limit takes only what adds no data", "[node][pools]") {
+    Mesh mesh(1);
+    const auto write = [&](WriteStep step) {
+        return mesh.ask<Written>(0, WriteAsk{{std::move(step)}});
+    };
+    REQUIRE(write(WriteStep::set("a", 1)));
+    const bool is_setting = GENERATE(true, false);
+    mesh.apply({{"storage", Value::Map{{"memory", is_setting ? "100M" : "1G"}}}});
+    DriverHealth health{.memory_used = 90 << 20, .memory_allowed = is_setting ? 0U : 100U << 20U};
+    mesh.set_health(0, health);
+    CHECK(write(WriteStep::set("b", 1)).error().name == "memory_low");
+    CHECK_FALSE(mesh.ask<TaskInfo>(0, TaskOfferAsk{{.skill = "batch"}}));
+    CHECK_FALSE(mesh.ask<RegisterState>(0, RegisterCasAsk{"r", Value(1)}));
+    CHECK_THAT(storage_troubles(mesh), Catch::StartsWith("memory_full: memory: 90 MiB of 100 MiB"));
+    CHECK(mesh.traced(Event::memory_low) == 1);
+    CHECK(write(WriteStep::del("a")));
+    CHECK(mesh.ask<LeaseAnswer>(0, LeaseAcquireAsk{"order-1", "ann", 5s, 5s}));
+    mesh.publish(0, "a", 1);
+    mesh.apply({{"storage", Value::Map{{"memory", "101M"}}}});
+    --health.memory_used;
+    mesh.set_health(0, health);
+    CHECK(write(WriteStep::set("b", 1)));
+}
+
 TEST_CASE("a policy with a wrong size is refused by name", "[node][pools]") {
     Mesh mesh(1);
     const auto [field, value] = GENERATE(table<std::string, Value>({{"events", "1K"},
@@ -122,6 +146,8 @@ TEST_CASE("a policy with a wrong size is refused by name", "[node][pools]") {
                                                                     {"dead_letters", "1M"},
                                                                     {"tasks", 9},
                                                                     {"tasks", 1'000'001},
+                                                                    {"finished_tasks", 99},
+                                                                    {"memory", "1M"},
                                                                     {"event", "1G"}}));
     const Value policy = Value::Map{{"storage", Value::Map{{field, value}}}};
     const auto applied =

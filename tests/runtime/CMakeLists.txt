@@ -14,6 +14,7 @@ starling_test(io
     invitation_test.cpp
     journal_thread_test.cpp
     link_queue_test.cpp
+    memory_test.cpp
     mesh_file_test.cpp
     peer_list_test.cpp
     trace_log_test.cpp

@@ -114,11 +114,8 @@ void DoctorService::on_call_ended(CallId call) {
 }
 
 std::vector<PoolUse> DoctorService::pools(BootTime now) const {
-    std::vector<PoolUse> all;
-    for (const auto& use : hooks_.pools) {
-        PoolUse& pool = all.emplace_back(use());
-        pool.full_in = trends_.full_in(pool, now);
-    }
+    std::vector<PoolUse> all = hooks_.pool_uses();
+    for (PoolUse& pool : all) pool.full_in = trends_.full_in(pool, now);
     return all;
 }
 

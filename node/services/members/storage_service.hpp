@@ -2,7 +2,7 @@
 // pools are. The event log's keeper does the same for its own pool.
 //
 // Invariants:
-//   I1  No dead letter is evicted before the node has caught up, and so knows the policy.
+//   I1  No ended task is deleted before the node has caught up, and so knows the policy.
 //
 // Not thread safe.
 #pragma once
@@ -26,12 +26,20 @@ private:
     [[nodiscard]] PoolUse coordination() const;
     [[nodiscard]] PoolUse open_tasks() const;
     [[nodiscard]] PoolUse dead_letters() const;
+    [[nodiscard]] PoolUse finished_tasks() const;
+    [[nodiscard]] PoolUse results() const;
+    [[nodiscard]] PoolUse steps() const;
+    [[nodiscard]] PoolUse values() const;
+    [[nodiscard]] PoolUse memory() const;
 
     const crdt::Store& store_;
     quorum::Quorum& quorum_;
     auction::Auctions& auctions_;
     const StandingRules& rules_;
     const WriteHooks& hooks_;
+    Blobs& blobs_;
+    const DriverHealth& health_;
+    std::optional<std::uint64_t> applied_;  // the version of the policy that set the retention
 };
 
 }  // namespace starling::node

@@ -81,6 +81,7 @@ void Owners::visit_all(const TaskId& task, bool is_gone, const Turn& turn) {
 OwnerState Owners::owner_of(const Possession& owned) const {
     OwnerState owner{auctions_.has_ended({owned.task, owned.life}).value_or(false), false,
                      UINT32_MAX};
+    owner.is_final = owner.has_ended && auctions_.is_archived(owned.task);
     const auction::Custody* task = auctions_.custody(owned.task);
     if (!owner.has_ended || task == nullptr || !task->accepted || !task->held) return owner;
     const auction::Outcome& outcome = task->held->outcome;

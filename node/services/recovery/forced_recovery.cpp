@@ -81,6 +81,7 @@ void RecoveryService::recover(const Turn& turn) {
         if (is_there && !source.is_done) return gathering.on_tick(turn);
         known = std::max(known, source.state.round);
     }
+    if (!quorum_.load_values(now, turn.out)) return gathering.on_tick(turn);
     commit(true, known, report, turn);
     // Their observers may be gone too, and they would be chosen as voters and replicas of tasks.
     if (!far_members(gossip_).empty()) {

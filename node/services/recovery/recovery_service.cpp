@@ -55,6 +55,7 @@ bool RecoveryService::start(const RecordSource& records, const Turn& turn) {
     if (is_alone && can_vote() && !mark.recovers) {
         // The electorate stays, because the mesh may have grown since the backup.
         RecoveryReport report;
+        quorum_.load_values(records, out);
         commit(false, 0, report, turn);
         return false;
     }

@@ -13,6 +13,7 @@
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace starling::node {
@@ -120,6 +121,45 @@ void StateService::on(CallId call, const WriteAsk& ask, const Turn& turn) {
     write_shared(call, ask, turn);
 }
 
+Result<std::vector<crdt::Operation>> StateService::operations_of(const WriteAsk& ask,
+                                                                 const Turn& turn) {
+    std::vector<crdt::Operation> operations;
+    for (const WriteStep& step : ask.steps) {
+        auto views = reads_its_key(step) ? read(step.key, turn) : std::vector<crdt::View>();
+        auto fault =
+            publishes(step) ? hooks_.no_room_for_event(step.key) : disk_.insert_values(step, views);
+        if (fault) return tl::unexpected(std::move(*fault));
+        auto operation = reads_its_key(step) ? operation_on(step, views, operations,
+                                                            store_.next_dot(), turn.now.wall)
+                                             : operation_of(step);
+        if (!operation) return tl::unexpected(operation.error());
+        const std::uint64_t deadline =
+            deadline_of(step, rules_.policy(), turn.now.wall, operation->expires_ms);
+        if (deadline != 0) operation->expires_ms = deadline;
+        operations.push_back(std::move(*operation));
+    }
+    auto fault = changed_meanwhile(ask.steps, turn);
+    if (!fault) fault = broken_contract(ask.steps, operations);
+    if (fault) return tl::unexpected(std::move(*fault));
+    return operations;
+}
+
+bool StateService::uses_disk(const WriteAsk& ask, const Turn& turn) {
+    (void)policy(turn);  // the newest counts
+    return std::ranges::any_of(
+        ask.steps, [&](const WriteStep& step) { return disk_.concerns(step, turn.out); });
+}
+
+BlobWrites::Needs StateService::prepare(const WriteAsk& ask, bool may_store, const Turn& turn) {
+    BlobWrites::Needs needs;
+    if (!uses_disk(ask, turn) || refusal_of(ask, turn)) return needs;
+    for (const WriteStep& step : ask.steps)
+        std::ranges::copy(disk_.reads_of(step, turn.out), std::back_inserter(needs.reads));
+    const auto operations = operations_of(ask, turn);
+    if (operations && may_store) needs.blobs = disk_.store(*operations, turn);
+    return needs;
+}
+
 void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& turn) {
     WriteOptions options = ask.options;
     std::vector<crdt::Operation> plain;
@@ -143,27 +183,14 @@ void StateService::write_shared(CallId call, const WriteAsk& ask, const Turn& tu
     if (store_.first_write(options.id, plain)) {  // the store returns its version, or id_differs
         return write(call, std::move(plain), options, {}, turn);
     }
-    std::vector<crdt::Operation> operations;
-    for (const WriteStep& step : ask.steps) {
-        if (auto full = publishes(step) ? hooks_.no_room_for_event(step.key) : std::nullopt)
-            return turn.out.answer(call, Failed{std::move(*full)});
-        auto operation = reads_its_key(step) ? operation_on(step, read(step.key, turn), operations,
-                                                            store_.next_dot(), turn.now.wall)
-                                             : operation_of(step);
-        if (!operation) return turn.out.answer(call, Failed{operation.error()});
-        const std::uint64_t deadline =
-            deadline_of(step, rules_.policy(), turn.now.wall, operation->expires_ms);
-        if (deadline != 0) operation->expires_ms = deadline;
-        operations.push_back(std::move(*operation));
-    }
-    auto fault = changed_meanwhile(ask.steps, turn);
-    if (!fault) fault = broken_contract(ask.steps, operations);
+    auto operations = operations_of(ask, turn);
+    const auto fault = operations ? disk_.insert_references(*operations) : operations.error();
     if (fault) return turn.out.answer(call, Failed{*fault});
     for (const WriteStep& step : ask.steps) {
         if (!publishes(step)) reclaimer_.make_way(step.key, turn);
     }
     const crdt::Dot first = store_.next_dot();
-    write(call, std::move(operations), options, {}, turn);
+    write(call, std::move(*operations), options, {}, turn);
     steps_.on_written(ask, first, turn);
 }
 

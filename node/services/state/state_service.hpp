@@ -17,6 +17,7 @@
 
 #include "crdt/store.hpp"
 #include "gossip/gossip.hpp"
+#include "node/blobs/blob_writes.hpp"
 #include "node/calls/groups.hpp"
 #include "node/calls/listings.hpp"
 #include "node/calls/policy.hpp"
@@ -26,6 +27,7 @@
 #include "node/kit/turn.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/state/disk_values.hpp"
 #include "node/services/state/expiry.hpp"
 #include "node/services/state/state_steps.hpp"
 #include "node/services/state/strict_keys.hpp"
@@ -56,6 +58,7 @@ public:
           calls_(cores.calls),
           decisions_(cores.decisions),
           steps_(cores),
+          disk_(cores),
           strict_(cores.quorum, cores.calls, cores.store, rules_, cores.causes),
           reclaimer_(cores.store, cores.gossip, strict_) {}
 
@@ -69,6 +72,10 @@ public:
     void on(CallId call, const PrefixesAsk& ask, const Turn& turn);  // state_prefixes.cpp
     void on(CallId call, const KeyRuleAsk& ask, const Turn& turn);
     void on_call_ended(CallId call);
+
+    // Whether the write must wait in BlobWrites, and what it needs there (disk_values.hpp).
+    [[nodiscard]] bool uses_disk(const WriteAsk& ask, const Turn& turn);
+    [[nodiscard]] BlobWrites::Needs prepare(const WriteAsk& ask, bool may_store, const Turn& turn);
 
     // Tells watchers and waiting writers what the store did since the last call.
     void on_tick(const Turn& turn);
@@ -120,6 +127,9 @@ private:
     // The first key that shows no value of the version that its step expects.
     [[nodiscard]] std::optional<Error> changed_meanwhile(const std::vector<WriteStep>& steps,
                                                          const Turn& turn);
+    // What the steps make of their keys as these are now, if the rules allow it.
+    [[nodiscard]] Result<std::vector<crdt::Operation>> operations_of(const WriteAsk& ask,
+                                                                     const Turn& turn);
     void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
     // `version`: what the program is told, if not that of the write itself.
     void write(std::optional<CallId> call, std::vector<crdt::Operation> operations,
@@ -152,6 +162,7 @@ private:
     ServiceCalls& calls_;
     DecisionMetrics& decisions_;
     StateSteps steps_;
+    DiskValues disk_;
     StrictKeys strict_;
     Reclaimer reclaimer_;
     Watchers watchers_;

@@ -2,6 +2,7 @@
 
 #include "base/blob_ref.hpp"
 #include "base/value_codec.hpp"
+#include "node/blobs/blob_store.hpp"
 #include "node/kit/key_records.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
@@ -50,6 +51,12 @@ std::vector<WriteStep> imported_steps(const KeyRecord& record, crdt::Type type,
     }
     if (type == crdt::Type::agreed && stored == nullptr) steps.front().if_version = "";
     return steps;
+}
+
+bool holds_value(const crdt::View& stored, const Bytes& value) {
+    if (value_bytes(detail::unpacked(stored.value)) == value) return true;
+    const auto on_disk = BlobRef::from_encoded(stored.value);
+    return on_disk && *on_disk == blob_ref_of(value);
 }
 
 // An import writes a ttl, so the deadline that it leaves may be slightly later than the record's.
@@ -146,8 +153,7 @@ std::vector<WriteStep> TransferService::steps_for(const KeyRecord& record, Impor
     const std::vector<crdt::View> views = keys().views_of(record.key, now);
     const auto found = std::ranges::find(views, type, &crdt::View::type);
     const crdt::View* stored = found == views.end() ? nullptr : &*found;
-    const bool is_equal =
-        stored != nullptr && value_bytes(detail::unpacked(stored->value)) == value;
+    const bool is_equal = stored != nullptr && holds_value(*stored, value);
     if (is_equal && has_imported_expiry(*stored, record, rules_.policy())) {
         return counted(progress.unchanged);  // I2
     }

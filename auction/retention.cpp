@@ -1,0 +1,57 @@
+#include "auction/retention.hpp"
+
+#include "base/mutant.hpp"
+
+#include <algorithm>
+
+namespace starling::auction {
+
+void Retention::set_rules(RetentionRules rules) {
+    rules_ = std::move(rules);
+    if (due_) due_ = BootTime{};
+}
+
+Retention::Ticket Retention::add(const TaskId& task, const std::string& skill, BootTime ended) {
+    const auto own = skills_.try_emplace(skill).first;
+    own->second.emplace_hint(own->second.end(), ended, task);
+    ++size_;
+    due_ = earlier(due_, end_of_oldest(*own));
+    return {own, ended};
+}
+
+void Retention::remove(const TaskId& task, const Ticket& ticket) {
+    size_ -= ticket.skill->second.erase({ticket.ended, task});
+    if (ticket.skill->second.empty()) skills_.erase(ticket.skill);
+    if (skills_.empty()) due_.reset();
+}
+
+bool Retention::has_too_many() const {
+    return !keeps_all_ && size_ > STARLING_MUTANT(50, rules_.tasks, 0U);
+}
+
+BootTime Retention::end_of_oldest(const Skills::value_type& skill) const {
+    const auto own = rules_.by_skill.find(skill.first);
+    const Duration keep = own == rules_.by_skill.end() ? timing_.finished_for : own->second;
+    return std::max(skill.second.begin()->first + keep,
+                    held_from_ + std::min(keep, timing_.finished_for));  // I2
+}
+
+std::optional<Retention::Due> Retention::first_due(BootTime now) {
+    if (!rules_.are_known || skills_.empty()) return std::nullopt;  // I3
+    if (due_ && now >= *due_) {
+        const auto end_of = [this](const auto& skill) { return end_of_oldest(skill); };
+        const auto& first = *std::ranges::min_element(skills_, {}, end_of);
+        due_ = end_of(first);
+        if (now >= *due_) return Due{first.second.begin()->second};
+    }
+    if (!has_too_many()) return std::nullopt;
+    const auto count_of = [](const auto& skill) { return skill.second.size(); };
+    return Due{std::ranges::max_element(skills_, {}, count_of)->second.begin()->second, true};
+}
+
+std::optional<BootTime> Retention::next_deadline() const {
+    if (!rules_.are_known) return std::nullopt;
+    return has_too_many() ? BootTime{} : due_;
+}
+
+}  // namespace starling::auction

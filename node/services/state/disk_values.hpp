@@ -1,0 +1,58 @@
+// Keeps the values of shared keys in blobs, under a prefix whose rule has "storage": "disk".
+//
+//   write ──waits in BlobWrites──> the stored value is read, if a patch or a condition needs it
+//         ──> the new value is stored and copied ──> the operation gets its reference
+//
+// Invariants:
+//   I1  An operation refers only to a blob that is on this node's disk. Any other value stays in
+//       memory, so the rule never changes what a key holds.
+//   I2  A patch or a condition sees a value of at most 64 KiB, whatever the rule is now.
+//
+// Errors: value_unavailable, and those of Blobs::put(). Not thread safe.
+#pragma once
+
+#include "base/blob_ref.hpp"
+#include "crdt/values.hpp"
+#include "node/kit/service.hpp"
+#include <starling/state.hpp>
+
+#include <optional>
+#include <vector>
+
+namespace starling::node {
+
+class DiskValues {
+public:
+    explicit DiskValues(const Cores& cores)
+        : blobs_(cores.blobs), store_(cores.store), rules_(cores.rules), level_(cores.level) {}
+
+    // Whether the step may read or store a value on the disk.
+    [[nodiscard]] bool concerns(const WriteStep& step, Effects& out);
+
+    // The blobs that the step must read before it runs.
+    [[nodiscard]] std::vector<BlobRef> reads_of(const WriteStep& step, Effects& out);
+
+    // Replaces references with the values that the step needs (I2).
+    [[nodiscard]] std::optional<Error> insert_values(const WriteStep& step,
+                                                     std::vector<crdt::View>& views) const;
+
+    // Begins to store the values that belong on the disk.
+    [[nodiscard]] std::vector<BlobRef> store(const std::vector<crdt::Operation>& operations,
+                                             const Turn& turn);
+
+    // Replaces those values with their references (I1).
+    [[nodiscard]] std::optional<Error> insert_references(
+        std::vector<crdt::Operation>& operations) const;
+
+private:
+    [[nodiscard]] bool is_on_disk(std::string_view key) const;
+    // Empty if the operation has no value that belongs on the disk.
+    [[nodiscard]] Bytes body_of(const crdt::Operation& operation) const;
+
+    Blobs& blobs_;
+    crdt::Store& store_;
+    const StandingRules& rules_;
+    const MeshLevel& level_;
+};
+
+}  // namespace starling::node
