@@ -2,6 +2,7 @@
 #include "auction/announcer.hpp"
 #include "base/buggify.hpp"
 #include "base/limits.hpp"
+#include "base/mutant.hpp"
 
 #include <algorithm>
 
@@ -21,8 +22,9 @@ void Announcer::set_room(std::size_t tasks) {
 
 bool Announcer::has_room_for(const TaskSpec& spec) const {
     const TaskCount loaded = open_.count(spec.skill);
+    const TaskCount all = loaded + stored().skills().count(spec.skill);
     return loaded.leaves_room(limits::auctions_open, spec) &&
-           (loaded + stored().skills().count(spec.skill)).leaves_room(room_, spec);
+           STARLING_MUTANT(496, all.leaves_room(room_, spec), all.all < room_);
 }
 
 // A task may only be stored at one of its custodians, so that it outlives all the others.

@@ -107,6 +107,7 @@ target_sources(starling_sim PRIVATE
   world/trace_hash.cpp
   report/transcript.cpp
   network/wan10.cpp
+  clients/wall_load.cpp
   clients/watch_load.cpp
   world/world.cpp
   world/faults.cpp

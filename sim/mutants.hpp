@@ -94,7 +94,7 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "one_award_accepted"},
     {49, "auction/custodian_upkeep.cpp", "that a result was accepted is not persisted",
      "acked_tasks_end"},
-    {50, "auction/custodian_upkeep.cpp", "a key is not remembered once its task is finished",
+    {50, "auction/retention.cpp", "a key is not remembered once its task is finished",
      "one_result_counts"},
     {51, "auction/custodian_upkeep.cpp", "custodians do not look whether the runner is still there",
      "acked_tasks_end"},
@@ -493,6 +493,10 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "level_precedes_data"},
     {495, "node/services/members/upgrade_service.cpp",
      "a finish does not wait for the last confirmation", "level_needs_a_finish"},
+    {496, "auction/announcer_lines.cpp", "a full pool has no room for subtasks",
+     "accepted_work_ends"},
+    {497, "node/services/groups/event_losses.cpp", "deleted events are not counted for groups",
+     "losses_are_reported"},
 });
 
 }  // namespace starling::sim

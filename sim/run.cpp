@@ -48,6 +48,7 @@
 #include "sim/clients/token_load.hpp"
 #include "sim/clients/upgrade_load.hpp"
 #include "sim/clients/vote_load.hpp"
+#include "sim/clients/wall_load.hpp"
 #include "sim/clients/watch_load.hpp"
 #include "sim/plan/deadlines.hpp"
 #include "sim/report/timings.hpp"
@@ -131,6 +132,13 @@ LoadSetup publisher_setup(const Plan& plan, std::uint32_t rate, const LostWrites
 // A durable task that begins long after the last fault would only cost time.
 LoadSetup step_setup(const Plan& plan, const LostWrites& lost, const EventRetention& retention) {
     LoadSetup setup = publisher_setup(plan, plan.load.steps, lost, retention);
+    setup.until = std::min(setup.until, std::max(plan.healed_at + load_from, plan.duration / 2));
+    return setup;
+}
+
+// Its group and its tasks need the time after the last fault to catch up.
+LoadSetup wall_setup(const Plan& plan, const LostWrites& lost) {
+    LoadSetup setup = writer_setup(plan, plan.load.walls, lost);
     setup.until = std::min(setup.until, std::max(plan.healed_at + load_from, plan.duration / 2));
     return setup;
 }
@@ -225,15 +233,16 @@ struct Programs {
           choices(step_setup(plan, lost, retention), plan, onlookers.epochs, findings),
           marks(writer_setup(plan, plan.load.marks, lost), plan, findings),
           expiries(slow_writer_setup(plan, plan.load.expiries, lost), plan, findings),
+          walls(wall_setup(plan, lost), plan, findings),
           watches(watcher_setup(plan), findings),
           members(watcher_setup(plan), findings) {}
 
     [[nodiscard]] std::vector<Workload*> all() {
-        return {&survey,    &state,   &registers, &tasks,     &listings, &leases,
-                &decisions, &edits,   &facts,     &records,   &acts,     &claims,
-                &conflicts, &groups,  &mail,      &watches,   &members,  &names,
-                &bids,      &retries, &asks,      &questions, &votes,    &reservations,
-                &features,  &tokens,  &steps,     &marks,     &expiries, &choices};
+        return {&survey,    &state,   &registers,    &tasks,    &listings, &leases,    &decisions,
+                &edits,     &facts,   &records,      &acts,     &claims,   &conflicts, &groups,
+                &mail,      &watches, &members,      &names,    &bids,     &retries,   &asks,
+                &questions, &votes,   &reservations, &features, &tokens,   &steps,     &marks,
+                &expiries,  &choices, &walls};
     }
 
     Survey survey;
@@ -264,6 +273,7 @@ struct Programs {
     ChoiceLoad choices;
     MarkLoad marks;
     ExpiryLoad expiries;
+    WallLoad walls;
     WatchLoad watches;
     MemberWatch members;
 };

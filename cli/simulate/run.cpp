@@ -1,4 +1,5 @@
 #include "cli/commands.hpp"
+#include "cli/simulate/focus.hpp"
 #include "cli/simulate/mutant.hpp"
 #include "cli/simulate/verdict.hpp"
 #include "cli/terminal.hpp"
@@ -120,8 +121,9 @@ Result<void> refuse(const Invocation& call, std::vector<std::string_view> option
 
 // A file says everything itself.
 Result<Job> job_of_file(const Invocation& call) {
-    if (auto fine = refuse(call, {"nodes", "seed", "swarm", "durable", "plan-out", "duration"},
-                           "without a scenario file, which sets everything itself");
+    if (auto fine =
+            refuse(call, {"nodes", "seed", "swarm", "durable", "walls", "plan-out", "duration"},
+                   "without a scenario file, which sets everything itself");
         !fine) {
         return tl::unexpected(fine.error());
     }
@@ -134,13 +136,15 @@ Result<Job> job_of_file(const Invocation& call) {
 
 // The seed decides all but the number of nodes and the time.
 Result<Job> job_of_swarm(const Invocation& call) {
-    const bool durable = call.has("durable");
-    const std::string why = fmt::format("without --{}, whose scenarios choose their own values",
-                                        durable ? "durable" : "swarm");
+    const auto focus = sim_focus_of(call);
+    if (!focus) return tl::unexpected(focus.error());
+    const char* flag = call.has("durable") ? "durable" : call.has("walls") ? "walls" : "swarm";
+    const std::string why =
+        fmt::format("without --{}, whose scenarios choose their own values", flag);
     if (auto fine = refuse(call, {}, why); !fine) return tl::unexpected(fine.error());
     sim::Options shape;
     if (auto taken = take_shape(call, shape); !taken) return tl::unexpected(taken.error());
-    auto habits = durable ? sim::steps_options(shape.seed) : sim::SwarmOptions{.seed = shape.seed};
+    auto habits = sim::swarm_options(shape.seed, *focus);
     if (call.has("nodes")) habits.nodes = shape.nodes;
     if (call.has("duration")) habits.duration = shape.duration;
     auto plan = sim::swarm_plan(habits);
@@ -188,7 +192,7 @@ void tell_broken(const Job& job, Verdict& verdict) {
 
 Result<Exit> sim_run(const Invocation& call, Terminal& terminal) {
     if (auto taken = take_mutant(call); !taken) return tl::unexpected(taken.error());
-    const bool is_swarm = call.has("swarm") || call.has("durable");
+    const bool is_swarm = call.has("swarm") || call.has("durable") || call.has("walls");
     const auto job = !call.words.empty() ? job_of_file(call)
                      : is_swarm          ? job_of_swarm(call)
                                          : job_of_options(call);
@@ -237,6 +241,7 @@ std::vector<Option> run_options() {
         {"duration", "TIME", "virtual time to simulate (default 20s, or 1m with --swarm)"},
         {"swarm", "", "use the randomized scenario that sim sweep --swarm generates for this seed"},
         {"durable", "", "use the scenario that sim sweep --durable generates for this seed"},
+        {"walls", "", "use the scenario that sim sweep --walls generates for this seed"},
         {"crashes", "N", "number of times to kill and restart a node (default one per 25s round)"},
         {"partitions", "N", "number of network partitions (default one per round)"},
         {"plan-out", "FILE", "write the generated scenario to FILE before the run"},

@@ -1,4 +1,5 @@
 #include "cli/commands.hpp"
+#include "cli/simulate/focus.hpp"
 #include "cli/simulate/mutant.hpp"
 #include "cli/simulate/progress_line.hpp"
 #include "cli/simulate/sweep.hpp"
@@ -89,14 +90,14 @@ Result<SweepSetup> sweep_setup_of(const Invocation& call) {
 // What the plan of every seed is made from.
 struct Maker {
     bool swarm = false;
-    bool durable = false;
+    sim::Focus focus{};
     sim::Options options{};                // default plans
     std::optional<std::uint32_t> nodes{};  // of the swarm's plans; empty: their own default
     std::optional<Duration> duration{};
     std::string directory{};  // for plans that fail; empty: they are not written
 
     [[nodiscard]] sim::SwarmOptions habits(std::uint64_t seed) const {
-        auto made = durable ? sim::steps_options(seed) : sim::SwarmOptions{.seed = seed};
+        auto made = sim::swarm_options(seed, focus);
         made.nodes = nodes.value_or(made.nodes);
         made.duration = duration.value_or(made.duration);
         return made;
@@ -126,8 +127,10 @@ struct Maker {
 
 Result<Maker> maker_of(const Invocation& call) {
     Maker maker;
-    maker.durable = call.has("durable");
-    maker.swarm = maker.durable || call.has("swarm");
+    const auto focus = sim_focus_of(call);
+    if (!focus) return tl::unexpected(focus.error());
+    maker.focus = *focus;
+    maker.swarm = maker.focus != sim::Focus::none || call.has("swarm");
     maker.options.nodes = default_nodes;
     maker.options.duration = sim_default_duration;
     if (call.has("nodes")) {
@@ -328,6 +331,7 @@ const std::vector<Command> sim_sweep_table{
           {"jobs", "N", "number of runs in parallel", "2", 'j'},
           {"swarm", "", "randomize each scenario's kinds of faults and all rates"},
           {"durable", "", "like --swarm, but only tasks with steps, on 5 to 7 nodes for 48s"},
+          {"walls", "", "like --swarm, but with tiny pools that tasks, events and keys fill"},
           {"with", "FAULT", "skip the seeds whose scenario does not have this fault"},
           {"nodes", "N", "number of nodes (default 5, or 7 with --swarm)", "", 'n'},
           {"duration", "TIME", "virtual time per run (default 20s, or 1m with --swarm)"},

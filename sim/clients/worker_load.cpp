@@ -33,6 +33,10 @@ void WorkerLoad::send(std::uint32_t host, Bytes request, std::function<void(Byte
     }
 }
 
+void WorkerLoad::unfollow(const CallKey& stream) {
+    if (streams_.erase(stream) > 0) clients_->end_call(stream.first, stream.second);
+}
+
 void WorkerLoad::after(Duration delay, std::function<void()> deed) {
     timers_.emplace(now_ + delay, std::move(deed));
 }
@@ -41,6 +45,8 @@ void WorkerLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool 
                            Duration now) {
     now_ = now;
     if (const auto waiting = calls_.extract({host, call})) return waiting.mapped()(body);
+    if (const auto stream = streams_.find({host, call}); stream != streams_.end())
+        return stream->second(body, last);
     const auto serving = serving_.find(host);
     if (serving == serving_.end() || serving->second != call) return;
     if (last) serving_.erase(serving);
@@ -55,6 +61,7 @@ void WorkerLoad::on_crash(std::uint32_t host) {
         if (call.first == host) after({}, [then = std::move(waiting)] { then({}); });
     }
     drop_calls(calls_, host);
+    drop_calls(streams_, host);
 }
 
 std::uint32_t WorkerLoad::any_host() {

@@ -41,6 +41,17 @@ protected:
         });
     }
 
+    // Calls `then` for each item of a stream, until the host crashes. Nothing: the host is down.
+    template <class Ask>
+    std::optional<CallKey> follow(std::uint32_t host, const Ask& request,
+                                  std::function<void(ByteView item, bool last)> then) {
+        const auto call = clients_->call(host, node::request_bytes(request));
+        if (!call) return std::nullopt;
+        return streams_.emplace(CallKey{host, *call}, std::move(then)).first->first;
+    }
+
+    void unfollow(const CallKey& stream);
+
     void after(Duration delay, std::function<void()> deed);
     [[nodiscard]] std::uint32_t any_host();
     [[nodiscard]] std::string worker_name(std::uint32_t host) const;
@@ -63,6 +74,7 @@ private:
     std::vector<std::string> skills_;
     std::map<std::uint32_t, CallId> serving_;
     std::map<CallKey, std::function<void(ByteView)>> calls_;
+    std::map<CallKey, std::function<void(ByteView, bool)>> streams_;
     std::multimap<Duration, std::function<void()>> timers_;
 };
 

@@ -157,6 +157,7 @@ constexpr auto fields = std::to_array<PlanField>({
     rate<load, &Load::steps>({"load", "steps"}),
     rate<load, &Load::marks>({"load", "marks"}),
     rate<load, &Load::expiries>({"load", "expiries"}),
+    rate<load, &Load::walls>({"load", "walls"}),
     share<load, workers, &Workers::fail>({"workers", "fail"}),
     share<load, workers, &Workers::silent>({"workers", "silent"}),
     share<load, workers, &Workers::late>({"workers", "late"}),

@@ -56,6 +56,7 @@ struct Load {
     std::uint32_t steps = 0;         // durable tasks, each with its steps, waits and subtasks
     std::uint32_t marks = 0;         // amounts that fade, some of them repeated
     std::uint32_t expiries = 0;      // keys with a ttl, half of which are overwritten
+    std::uint32_t walls = 0;         // events, documents and offers that fill tiny pools
 };
 
 // A kind of operation as people name it.

@@ -422,8 +422,10 @@ std::vector<std::string_view> habits_of(std::uint64_t seed) {
     return names;
 }
 
-SwarmOptions steps_options(std::uint64_t seed) {
-    return {static_cast<std::uint32_t>(5 + seed % 3), seed, 48s, true};
+SwarmOptions swarm_options(std::uint64_t seed, Focus focus) {
+    if (focus == Focus::none) return {.seed = seed};
+    const auto nodes = static_cast<std::uint32_t>(5 + seed % 3);
+    return {nodes, seed, focus == Focus::steps ? 48s : 60s, focus};
 }
 
 Result<Plan> swarm_plan(const SwarmOptions& options) {
@@ -452,7 +454,8 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     add_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
     leave_out_clients(plan);
     add_marks_and_expiries(plan, rng_of(plan.seed, SwarmDraw::fading));
-    if (options.steps_only) focus_on_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
+    if (options.focus == Focus::steps) focus_on_steps(plan, rng_of(plan.seed, SwarmDraw::steps));
+    if (options.focus == Focus::walls) focus_on_walls(plan, rng_of(plan.seed, SwarmDraw::steps));
     shape_events(plan, rng_of(plan.seed, SwarmDraw::events));
     for (const std::size_t habit : chosen(options.seed)) {
         Author author(plan, habit);
@@ -471,9 +474,12 @@ Result<Plan> swarm_plan(const SwarmOptions& options) {
     Rng newcomers = rng_of(plan.seed, SwarmDraw::newcomers);
     if (!alone && newcomers.chance(1, 4)) let_hosts_join(plan, newcomers);
     Rng voters = rng_of(plan.seed, SwarmDraw::voters);
-    if (!alone && voters.chance(options.steps_only ? 2 : 1, 3)) change_voters(plan, voters);
+    const bool keeps_voters = alone || options.focus == Focus::walls;  // it has its own policy
+    if (!keeps_voters && voters.chance(options.focus == Focus::steps ? 2 : 1, 3))
+        change_voters(plan, voters);
     Rng upgrade = rng_of(plan.seed, SwarmDraw::upgrade);
-    if (!alone && !options.steps_only && upgrade.chance(1, 8)) upgrade_hosts(plan, upgrade);
+    if (!alone && options.focus == Focus::none && upgrade.chance(1, 8))
+        upgrade_hosts(plan, upgrade);
     return plan;
 }
 

@@ -36,24 +36,28 @@
 
 namespace starling::sim {
 
+// The only load of a plan. With durable tasks, the voters also change more often.
+enum class Focus : std::uint8_t { none, steps, walls };
+
 struct SwarmOptions {
     std::uint32_t nodes = 7;
     std::uint64_t seed = 1;
     Duration duration = std::chrono::seconds{60};  // swarm_duration_min to plan_duration_max
-    bool steps_only = false;  // durable tasks are the only load, and voters change more often
+    Focus focus = Focus::none;
 
     // Nothing but repair is the last third, 30 s at most. A plan with events may heal earlier.
     // Durable tasks need 22 s to show that none of them stands still.
     [[nodiscard]] Duration faulty() const {
-        if (steps_only) return duration - std::chrono::seconds{22};
+        if (focus == Focus::steps) return duration - std::chrono::seconds{22};
+        if (focus == Focus::walls) return duration * 2 / 5;
         return duration - std::min<Duration>(duration / 3, std::chrono::seconds{30});
     }
 };
 
 inline constexpr Duration swarm_duration_min = std::chrono::seconds{30};
 
-// A small and cheap plan of five to seven nodes with `steps_only`.
-[[nodiscard]] SwarmOptions steps_options(std::uint64_t seed);
+// With a focus, the plan is small and cheap, and has five to seven nodes.
+[[nodiscard]] SwarmOptions swarm_options(std::uint64_t seed, Focus focus);
 
 // invalid: nodes or duration out of range; the message names the range.
 [[nodiscard]] Result<Plan> swarm_plan(const SwarmOptions& options);

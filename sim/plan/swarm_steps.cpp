@@ -17,4 +17,11 @@ void focus_on_steps(Plan& plan, Rng rng) {
     plan.disk.journal = rng.chance(1, 8);
 }
 
+void focus_on_walls(Plan& plan, Rng rng) {
+    focus_on_steps(plan, rng);
+    plan.load.steps = 0;
+    plan.load.walls = static_cast<std::uint32_t>(scaled(rng, 4000, 12'000));
+    plan.disk.event_log = 64 * 1024;
+}
+
 }  // namespace starling::sim

@@ -14,4 +14,7 @@ void add_steps(Plan& plan, Rng rng);
 // Makes them the only load, with room for their events. Most such plans get the cheaper disk model.
 void focus_on_steps(Plan& plan, Rng rng);
 
+// Makes the clients of sim/clients/wall_load.hpp the only load, with room for few of their events.
+void focus_on_walls(Plan& plan, Rng rng);
+
 }  // namespace starling::sim

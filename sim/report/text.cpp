@@ -207,9 +207,11 @@ std::string command_line(const Options& options) {
 }
 
 std::string command_line(const SwarmOptions& options) {
-    return fmt::format("starling sim run {} --nodes {} --seed {} --duration {}ms",
-                       options.steps_only ? "--durable" : "--swarm", options.nodes, options.seed,
-                       count_ms(options.duration));
+    const char* flag = options.focus == Focus::steps   ? "--durable"
+                       : options.focus == Focus::walls ? "--walls"
+                                                       : "--swarm";
+    return fmt::format("starling sim run {} --nodes {} --seed {} --duration {}ms", flag,
+                       options.nodes, options.seed, count_ms(options.duration));
 }
 
 std::string head_of(const Plan& plan, Duration cpu) {

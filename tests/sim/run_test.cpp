@@ -1,11 +1,14 @@
 #include "sim/run.hpp"
 
+#include "sim/plan/swarm.hpp"
 #include "sim/plan/text.hpp"
 #include "tests/support/effort.hpp"
 
 #include <catch2/catch.hpp>
 
 #include <algorithm>
+#include <map>
+#include <string>
 #include <string_view>
 
 namespace starling::sim::run_test {
@@ -33,6 +36,21 @@ TEST_CASE("the same seed twice gives the same trace hash", "[sim][run]") {
 
 TEST_CASE("another seed gives another trace hash", "[sim][run]") {
     CHECK(run(options_of(5, 1, 20s))->trace_hash != run(options_of(5, 2, 20s))->trace_hash);
+}
+
+TEST_CASE("every invariant holds when the pools are full", "[sim][run]") {
+    std::map<std::string, std::uint64_t> checks;
+    for (std::uint64_t seed = 0; seed < effort(30, 10); ++seed) {
+        const Report report = run(*swarm_plan(swarm_options(seed, Focus::walls)));
+        for (const auto& [name, result] : report.invariants) {
+            INFO("seed " << seed << ", " << name << ": "
+                         << (result.first ? result.first->what : ""));
+            CHECK(result.violations == 0);
+            checks[name] += result.checks;
+        }
+    }
+    for (const char* name : {"accepted_work_ends", "losses_are_reported", "disk_values_agree"})
+        CHECK(checks[name] > 0);
 }
 
 TEST_CASE("every invariant holds in small meshes", "[sim][run]") {

@@ -195,7 +195,7 @@ TEST_CASE("plans of durable tasks are small, and most have the time to judge the
     std::size_t judged = 0;
     std::size_t with_voters = 0;
     for (std::uint64_t seed = 0; seed < 200; ++seed) {
-        const Plan plan = *swarm_plan(steps_options(seed));
+        const Plan plan = *swarm_plan(swarm_options(seed, Focus::steps));
         CHECK(plan.load.steps > 0);
         CHECK(sorts_of_clients(plan.load) == 0);
         sizes.insert(plan.nodes);
