@@ -1,4 +1,6 @@
 // A full event log: who is evicted, who is told, and who gets the events from a peer.
+#include "node/services/groups/event_losses.hpp"
+
 #include "base/rng.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "tests/node/group_mesh.hpp"
@@ -141,6 +143,21 @@ TEST_CASE("gap events count every deleted event once, after restarts and floods"
     CHECK(static_cast<std::uint64_t>(shop.counted()) == lost);
     CHECK(shop.info(0, "billing").lost == lost);
     CHECK(shop.troubles().empty());
+}
+
+TEST_CASE("a node inherits few losses beside many of its own, and each once", "[node][losses]") {
+    const auto loss = [](std::uint32_t boot, std::uint64_t first, std::uint64_t last) {
+        return Loss{0, 0, first, {1, Boot{boot}, last}, {last - first + 1, 1, 1}};
+    };
+    EventLosses losses{Shelf()};
+    Effects out;
+    losses.record({{"billing", {0, {loss(1, 1, 30), loss(2, 1, 10)}}}}, out);
+    for (int peer = 0; peer < 2; ++peer) {
+        losses.inherit("billing", {0, {loss(2, 11, 12), loss(3, 1, 4), loss(2, 13, 13)}}, out);
+        CHECK(count_of(losses.of("billing", 0)) == 47);
+    }
+    losses.inherit("billing", {0, {loss(3, 1, 6)}}, out);
+    CHECK(count_of(losses.of("billing", 0)) == 49);
 }
 
 TEST_CASE("nodes that deleted the same events report them once", "[node][losses]") {

@@ -1,5 +1,6 @@
 #include "node/services/groups/event_losses.hpp"
 
+#include "base/mutant.hpp"
 #include "base/stored.hpp"
 #include "base/value_codec.hpp"
 #include "node/kit/public_values.hpp"
@@ -56,10 +57,18 @@ void append_loss(std::vector<Loss>& losses, const Loss& loss) {
     if (static_cast<std::size_t>(in_slot) > EventLosses::per_slot) merge_oldest(losses, loss.slot);
 }
 
-std::uint64_t count_in_slot(std::span<const Loss> losses, std::uint32_t slot) {
-    std::uint64_t count = 0;
-    for (const Loss& loss : losses) count += loss.slot == slot ? loss.events.count : 0;
-    return count;
+// This node's own losses are of other events, unless they lie within the peer's range.
+void inherit_series(std::vector<Loss>& own, std::span<const Loss> series) {
+    Loss all = series.front();
+    for (const Loss& loss : series.subspan(1)) absorb(all, loss);
+    const auto is_included = [&](const Loss& loss) {
+        return is_same_series(loss, all) && all.first <= loss.first && loss.last <= all.last;
+    };
+    std::uint64_t known = 0;
+    for (const Loss& loss : own) known += is_included(loss) ? loss.events.count : 0;
+    if (known >= all.events.count) return;
+    std::erase_if(own, is_included);
+    for (const Loss& loss : series) append_loss(own, loss);
 }
 
 }  // namespace
@@ -173,6 +182,7 @@ EventLosses::OfGroup& EventLosses::current(const std::string& group, std::uint64
 }
 
 void EventLosses::record(const Groups& deleted, Effects& out) {
+    if (STARLING_MUTANT(497, false, true)) return;
     for (const auto& [group, added] : deleted) {
         OfGroup& own = current(group, added.reset);
         for (const Loss& loss : added.losses) append_loss(own.losses, loss);
@@ -187,19 +197,12 @@ void EventLosses::inherit(const std::string& group, const OfGroup& of_peer, Effe
     if (of_peer.losses.empty() || (known != groups_.end() && known->second.reset > of_peer.reset))
         return;
     std::vector<Loss>& own = current(group, of_peer.reset).losses;
-    for (std::uint32_t slot = 0; slot < group_slots; ++slot) {
-        if (count_in_slot(of_peer.losses, slot) <= count_in_slot(own, slot)) continue;
-        // This node's own losses are of other events, unless the peer's range includes them.
-        std::erase_if(own, [&](const Loss& loss) {
-            return loss.slot == slot &&
-                   std::ranges::any_of(of_peer.losses, [&](const Loss& theirs) {
-                       return is_same_series(loss, theirs) && theirs.first <= loss.first &&
-                              loss.last <= theirs.last;
-                   });
-        });
-        for (const Loss& loss : of_peer.losses) {
-            if (loss.slot == slot) append_loss(own, loss);
-        }
+    for (std::vector<Loss> left = of_peer.losses; !left.empty();) {
+        const auto series = std::ranges::stable_partition(
+            left,
+            [first = left.front()](const Loss& loss) { return !is_same_series(loss, first); });
+        if (series.front().slot < group_slots) inherit_series(own, series);
+        left.erase(series.begin(), series.end());
     }
     store(group, out);
 }

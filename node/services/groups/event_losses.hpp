@@ -96,7 +96,7 @@ public:
                         const Loss& loss);
     void record(const Groups& deleted, Effects& out);
 
-    // Takes over the losses of a peer in each slot where they are more than this node's.
+    // Takes over the losses of a peer where they are more than this node's in the same range.
     void inherit(const std::string& group, const OfGroup& of_peer, Effects& out);
 
     // Forgets the losses for which `is_over` holds.
