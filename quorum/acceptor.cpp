@@ -5,6 +5,7 @@
 #include "base/limits.hpp"
 #include "base/mutant.hpp"
 #include "base/probes.hpp"
+#include "quorum/acceptor_records.hpp"
 #include "quorum/freeing.hpp"
 #include "quorum/names.hpp"
 #include "quorum/past_decisions.hpp"
@@ -16,53 +17,6 @@
 
 namespace starling::quorum {
 namespace {
-
-struct Ceiling {
-    std::uint64_t round = 0;
-
-    void encode(Writer& out) const {
-        out.list(1);
-        out.uint(round);
-    }
-
-    static bool decode(Reader& in, Ceiling& ceiling) {
-        ceiling.round = in.uint();
-        return in.ok();
-    }
-};
-
-struct FreedFloor {
-    Forgotten floor;
-
-    void encode(Writer& out) const {
-        out.list(2);
-        out.uint(floor.all);
-        out.uint(floor.named);
-    }
-
-    static bool decode(Reader& in, FreedFloor& freed) {
-        freed.floor.all = in.uint(limits::round_max);
-        freed.floor.named = in.uint(limits::round_max);
-        return in.ok();
-    }
-};
-
-struct Memory {
-    JournalId id;
-    std::uint64_t round = 0;  // up to there it knows nothing of results that left their windows
-
-    void encode(Writer& out) const {
-        out.list(2);
-        out.id(id);
-        out.uint(round);
-    }
-
-    static bool decode(Reader& in, Memory& memory) {
-        memory.id = in.id<JournalId>();
-        memory.round = in.uint(limits::round_max);
-        return in.ok();
-    }
-};
 
 // What a record takes besides its name and its state.
 constexpr std::uint64_t record_bytes = 512;

@@ -493,10 +493,8 @@ inline constexpr auto mutants = std::to_array<Mutant>({
      "level_precedes_data"},
     {495, "node/services/members/upgrade_service.cpp",
      "a finish does not wait for the last confirmation", "level_needs_a_finish"},
-    {496, "auction/announcer_lines.cpp", "a full pool has no room for subtasks",
-     "accepted_work_ends"},
-    {497, "node/services/groups/event_losses.cpp", "deleted events are not counted for groups",
-     "losses_are_reported"},
+    {496, "auction/announcer_lines.cpp", "subtasks get no room of their own", "accepted_work_ends"},
+    {497, "node/services/groups/event_losses.cpp", "no loss is recorded", "losses_are_reported"},
 });
 
 }  // namespace starling::sim

@@ -5,6 +5,7 @@
 #include "node/core/large_requests.hpp"
 #include "node/core/low_disk.hpp"
 #include "node/core/low_memory.hpp"
+#include "node/core/service_keys.hpp"
 #include "node/core/step_request.hpp"
 #include "node/core/token_requests.hpp"
 #include "node/kit/public_values.hpp"
@@ -341,34 +342,6 @@ struct RequestRow {
     void (*serve)(const Serving& request, ByteView bytes, LargeRequest& large) = nullptr;
     void (*serve_internal)(const Serving& request, const void* ask) = nullptr;
 };
-
-// The first key, register, lease or decision that the request changes among the records of a
-// service; empty if there is none.
-template <class Ask>
-std::string_view service_key_in(const Ask& ask) {
-    std::string_view name;
-    if constexpr (std::same_as<Ask, WriteAsk>) {
-        for (const WriteStep& step : ask.steps) {
-            const bool is_key = step.action != WriteAction::publish;
-            if (is_key && !service_range(step.key).empty()) return step.key;
-        }
-    } else if constexpr (std::same_as<Ask, DecideProposeAsk>) {
-        name = ask.proposal.name;
-    } else if constexpr (std::same_as<Ask, VoteAsk>) {
-        if (is_question_of_wait(ask.motion.id)) return ask.motion.id;
-    } else if constexpr (std::same_as<Ask, TaskOfferAsk>) {
-        // A client's task under such a key would take the place of a scheduled one or a subtask.
-        const std::string& key = ask.task.key;
-        if (key.starts_with(schedule_prefix) || key.starts_with(auction::subtask_prefix))
-            name = key;
-    } else if constexpr (requires { std::string_view(ask.key); }) {
-        name = ask.key;
-    } else if constexpr (requires { std::string_view(ask.name); }) {
-        name = ask.name;
-    }
-    if (Ask::call.effect == Effect::none || service_range(name).empty()) return {};
-    return name;
-}
 
 template <class Ask>
 bool uses_disk(const Serving& request, const Ask& ask) {

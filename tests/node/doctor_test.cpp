@@ -49,7 +49,7 @@ TEST_CASE("a healthy mesh passes every check without waiting", "[node][doctor]")
     const BootTime asked = mesh.now().boot_time;
     const Diagnosis diagnosis = mesh.diagnosis();
     CHECK(troubles(diagnosis).empty());
-    CHECK(diagnosis.findings.size() == 12);  // five of them describe pools
+    CHECK(diagnosis.findings.size() == 16);  // nine of them describe pools
     CHECK(mesh.now().boot_time - asked < DoctorService::probe_pause);
 }
 

@@ -8,6 +8,7 @@
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 namespace starling::node {
 namespace {
@@ -198,11 +199,12 @@ void EventLosses::inherit(const std::string& group, const OfGroup& of_peer, Effe
         return;
     std::vector<Loss>& own = current(group, of_peer.reset).losses;
     for (std::vector<Loss> left = of_peer.losses; !left.empty();) {
-        const auto series = std::ranges::stable_partition(
-            left,
-            [first = left.front()](const Loss& loss) { return !is_same_series(loss, first); });
-        if (series.front().slot < group_slots) inherit_series(own, series);
-        left.erase(series.begin(), series.end());
+        const Loss first = left.front();
+        const auto is_alike = [&](const Loss& loss) { return is_same_series(loss, first); };
+        std::vector<Loss> series;
+        std::ranges::copy_if(left, std::back_inserter(series), is_alike);
+        std::erase_if(left, is_alike);
+        if (first.slot < group_slots) inherit_series(own, series);
     }
     store(group, out);
 }

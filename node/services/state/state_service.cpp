@@ -9,6 +9,7 @@
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/state/shared_errors.hpp"
 #include "node/services/state/state_operations.hpp"
 #include "node/services/state/state_values.hpp"
 
@@ -54,25 +55,6 @@ bool keep_only_acts(crdt::View& view) {
     view.value = record->bytes();
     view.expires_ms = 0;
     return true;
-}
-
-Error version_needs_strict(const WriteStep& step) {
-    return {ErrorCode::invalid, "version_needs_register",
-            "'" + step.key +
-                "' is a shared key and does not support version checks, because nodes can write it "
-                "concurrently",
-            "starling register cas " + step.key + " VALUE --if-version " + *step.if_version +
-                ", or make its prefix strict: starling help apply",
-            Changed::no};
-}
-
-Failed not_enough_copies(std::uint64_t counter, std::uint64_t wanted) {
-    return {Error{ErrorCode::unknown, "copies_missing",
-                  "the write is durable on this node, but was not acknowledged by " +
-                      std::to_string(wanted) + " nodes in time",
-                  "replication continues in the background (version " + std::to_string(counter) +
-                      "); repeating the write applies it twice, unless both have the same id",
-                  Changed::yes}};
 }
 
 }  // namespace
