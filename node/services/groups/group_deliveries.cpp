@@ -116,6 +116,8 @@ void GroupDeliveries::on_committed(std::uint32_t slot, bool is_agreed) {
     for (auto& [id, work] : works_) {
         if (work.slot != slot || work.stage != Stage::announcing) continue;
         work.stage = is_agreed ? Stage::announced : Stage::unannounced;
+        // Its event may have been acknowledged meanwhile, and then nothing else asks for a commit.
+        if (!is_agreed) partitions_[slot].has_news = true;
     }
 }
 
