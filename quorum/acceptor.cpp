@@ -12,6 +12,7 @@
 #include "quorum/record.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 #include <variant>
 
@@ -351,9 +352,10 @@ void Acceptor::promise(const std::string& name, const Ballot& ballot) {
         return;
     }
     const bool full = waiting_.size() >= limits::promises_without_record;
-    if ((full || STARLING_BUGGIFY(promises_folded_early)) && !waiting_.contains(name)) {
-        fold_promises();
-    }
+    // A fold voids the promises of all new names. At every size, it would let no burst of them end.
+    const bool is_early =
+        STARLING_BUGGIFY(promises_folded_early) && std::has_single_bit(waiting_.size());
+    if ((full || is_early) && !waiting_.contains(name)) fold_promises();
     waiting_.try_emplace(name, Waiting{{}, floor_}).first->second.promised = ballot;
 }
 
