@@ -41,6 +41,10 @@ std::string wall_document(std::uint64_t number) {
     return "wall/" + std::to_string(number % wall_documents);
 }
 
+Value wall_value_in(const EntryPage& page) {
+    return page.entries.empty() ? Value() : page.entries.front().value();
+}
+
 }  // namespace
 
 WallLoad::WallLoad(const LoadSetup& setup, const Plan& plan, Findings& findings)
@@ -205,9 +209,7 @@ void WallLoad::survey(Duration /*now*/, Clients& clients) {
             auto& read = documents_[key];
             read.emplace(host, failure(ErrorCode::failed, "value_unavailable", "no answer", ""));
             ask(host, node::GetAsk{key, {}}, [&read, host](const Result<EntryPage>& page) {
-                read.at(host) = page.map([](const EntryPage& found) {
-                    return found.entries.empty() ? Value() : found.entries.front().value();
-                });
+                read.at(host) = page.map(wall_value_in);
             });
         }
     }
