@@ -124,13 +124,15 @@ void DriverLoop::return_memory() {
 }
 
 void DriverLoop::turn() {
-    // The calls are taken before the clock is read. Otherwise, a call that arrives while this
-    // process is paused would begin in the past, and its timeout could end at once.
+    // I6. Input that arrives during a pause or a slow turn must not be dated before it. A voter
+    // would think a lease older than it is, and the timeout of a call could end at once.
     for (PostedCall& call : calls_.take()) waiting_calls_.push_back(std::move(call));
+    const node::Backlog frames = transport_->collect(limits::frames_per_turn);
     const Moment now = read_clocks();
     TurnStore::Turn turn = turns_.next();
     tell_health(now, *turn);
     backlog_ = take_in(now, *turn);
+    if (frames == node::Backlog::left) backlog_ = frames;
     core_->on_tick(now, backlog_, *turn);
     transport_->set_level(core_->level());
     ready_ = core_->ready() && !failed_;
@@ -150,16 +152,14 @@ void DriverLoop::turn() {
 node::Backlog DriverLoop::take_in(Moment now, Effects& out) {
     transport_->step(now);
     for (const node::LinkEvent& event : transport_->take_events()) core_->on_link(event, now, out);
-    const auto frames = transport_->receive(
-        limits::frames_per_turn, now,
-        [&](const NodeId& from, ByteView frame) { core_->on_frame(from, frame, now, out); });
+    transport_->deliver(
+        now, [&](const NodeId& from, ByteView frame) { core_->on_frame(from, frame, now, out); });
     for (const Bytes& frame : std::exchange(own_frames_, {})) {
         core_->on_frame(core_->id(), frame, now, out);
     }
     const auto calls = take_calls(now, out);
     take_fetched(now, out);
-    const bool left = frames == node::Backlog::left || calls == node::Backlog::left;
-    return left ? node::Backlog::left : node::Backlog::drained;
+    return calls;
 }
 
 node::Backlog DriverLoop::take_calls(Moment now, Effects& out) {

@@ -17,6 +17,7 @@ namespace {
 constexpr int zap_enforce_domain = 93;
 
 constexpr int callers_waiting = 4096;
+constexpr std::size_t inlet_turn_bytes = 4U << 20U;  // and one frame more
 
 int nibble(char digit) {
     if (digit >= '0' && digit <= '9') return digit - '0';
@@ -106,13 +107,13 @@ Result<void> Inlet::bind(const CurvePair& own, const std::string& address) {
     return {};
 }
 
-node::Backlog Inlet::receive(std::size_t frames_max, const OnFrame& on_frame) {
-    std::size_t count = 0;
-    while (count < frames_max) {
+node::Backlog Inlet::collect(std::size_t frames_max) {
+    std::size_t bytes = 0;
+    while (collected_.size() < frames_max && bytes < inlet_turn_bytes) {
         Message message;
         if (socket_.receive(message)) {
-            hand_out(message, on_frame);
-            ++count;
+            bytes += message.view().size();
+            collected_.push_back(std::move(message));
         } else if ((socket_.events() & ZMQ_POLLIN) == 0) {  // also silences the descriptor
             ready_ = false;
             return node::Backlog::drained;
@@ -120,6 +121,11 @@ node::Backlog Inlet::receive(std::size_t frames_max, const OnFrame& on_frame) {
     }
     ready_ = (socket_.events() & ZMQ_POLLIN) != 0;
     return ready_ ? node::Backlog::left : node::Backlog::drained;
+}
+
+void Inlet::deliver(const OnFrame& on_frame) {
+    for (Message& message : collected_) hand_out(message, on_frame);
+    collected_.clear();
 }
 
 void Inlet::hand_out(Message& message, const OnFrame& on_frame) {

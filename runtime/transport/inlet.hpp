@@ -6,7 +6,8 @@
 //   I1  The authentication handler is bound before the socket, and outlives it.
 //   I2  A frame is handed out only under the id that ZAP attached to it, and only while that id is
 //       on the list: expel() works on open connections too.
-//   I3  receive() that says `drained` has met EAGAIN; else the next turn must call it again.
+//   I3  collect() that says `drained` has met EAGAIN; else the next turn must call it again.
+//   I4  deliver() hands out only frames that had arrived when collect() returned.
 //
 // Not thread safe.
 #pragma once
@@ -23,6 +24,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace starling::io {
 
@@ -43,10 +45,11 @@ public:
 
     [[nodiscard]] DoorKeeper& door_keeper() { return door_keeper_; }
 
-    // Hands out at most `frames_max` frames.
-    node::Backlog receive(std::size_t frames_max, const OnFrame& on_frame);
+    // Takes at most `frames_max` frames from the socket, and holds them for deliver().
+    node::Backlog collect(std::size_t frames_max);
+    void deliver(const OnFrame& on_frame);
 
-    // Whether receive() would find something.
+    // Whether collect() would find something.
     [[nodiscard]] bool ready() const { return ready_; }
 
     void on_ready() override { ready_ = true; }
@@ -66,6 +69,7 @@ private:
     Socket socket_;
     DoorKeeper door_keeper_;
     std::string address_;
+    std::vector<Message> collected_;
     bool watched_ = false;
     bool ready_ = true;
     bool in_parts_ = false;

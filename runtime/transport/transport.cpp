@@ -342,10 +342,12 @@ void Transport::keep_door(Moment now) {
         {Event::descriptors_out, 2, {descriptor_limit(), std::exchange(sent_away_, 0)}});
 }
 
-node::Backlog Transport::receive(std::size_t frames_max, Moment now,
-                                 const Inlet::OnFrame& on_frame) {
-    if (!inlet_->ready()) return node::Backlog::drained;
-    return inlet_->receive(frames_max, [&](const NodeId& from, ByteView frame) {
+node::Backlog Transport::collect(std::size_t frames_max) {
+    return inlet_->ready() ? inlet_->collect(frames_max) : node::Backlog::drained;
+}
+
+void Transport::deliver(Moment now, const Inlet::OnFrame& on_frame) {
+    inlet_->deliver([&](const NodeId& from, ByteView frame) {
         ++frames_received_;
         if (disturbances_->of(from, now.boot_time).cut) {  // I7
             if (is_hello(frame)) held_hellos_.insert_or_assign(from, copy_of(frame));

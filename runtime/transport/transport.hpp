@@ -100,7 +100,9 @@ public:
     // Looks after the links: what their monitors say, room to send, names, deadlines.
     void step(Moment now);
 
-    node::Backlog receive(std::size_t frames_max, Moment now, const Inlet::OnFrame& on_frame);
+    // The caller reads the clock between these two, so that no frame is dated before its arrival.
+    node::Backlog collect(std::size_t frames_max);
+    void deliver(Moment now, const Inlet::OnFrame& on_frame);
 
     [[nodiscard]] std::vector<node::LinkEvent> take_events();
     [[nodiscard]] std::vector<TraceRecord> take_traced();

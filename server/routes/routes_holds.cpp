@@ -17,12 +17,6 @@ namespace {
 constexpr std::string_view holds_path = "/v1/holds/";
 constexpr std::string_view acts_path = "/v1/acts/";
 
-Value::Map held_document(const Lease& lease) {
-    Value::Map document = document_of(lease);
-    document["until_boot_ms"] = until_boot_value(lease.remaining);
-    return document;
-}
-
 // Events: `held` {lease, until_boot_ms}, when it is granted and after each renewal; `over` {lease},
 // not granted or lost; `error`.
 void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange) {
@@ -31,16 +25,20 @@ void hold_lease(Node& node, const HttpRequest& request, const Exchange& exchange
     read_into(in, options);
     if (const auto error = in.error()) return exchange.fail(*error);
     const auto kept = std::make_shared<std::optional<Watch>>();
-    const auto told = [exchange](const Result<Lease>& lease) {
+    auto stream = calls::lease_hold(path_rest(request, holds_path), options);
+    const LockExpiry expiry(stream);
+    const auto told = [exchange, expiry](const Result<Lease>& lease) {
         if (!lease) return exchange.end_stream(lease.error());
         if (lease->mine) {
             exchange.promise_for(lease->remaining);
-            return exchange.push("held", json_text(held_document(*lease)));
+            Value::Map held = document_of(*lease);
+            held["until_boot_ms"] = expiry.until_boot_ms(lease->remaining);
+            return exchange.push("held", json_text(held));
         }
         exchange.push("over", json_text(document_of(*lease)));
         exchange.end_stream();
     };
-    auto watch = node.lease_hold(path_rest(request, holds_path), told, options);
+    auto watch = node.follow(std::move(stream), told);
     if (!watch) return exchange.fail(watch.error());
     *kept = std::move(*watch);
     exchange.begin_stream([kept] { kept->reset(); });

@@ -41,9 +41,10 @@ struct Station {
     // One round: sleeps at most 5 ms.
     void turn() {
         poller.wait(transport->busy() ? Duration{0} : std::chrono::milliseconds{5});
+        if (reading) transport->collect(512);
         transport->step(io::read_clocks());
         if (reading) {
-            transport->receive(512, io::read_clocks(), [&](const NodeId& from, ByteView bytes) {
+            transport->deliver(io::read_clocks(), [&](const NodeId& from, ByteView bytes) {
                 frames.push_back({from, copy_of(bytes)});
             });
         }

@@ -75,6 +75,23 @@ TEST_CASE("five thousand frames arrive in the order they were sent", "[io][trans
     CHECK(expected == count);
 }
 
+TEST_CASE("a frame that arrives after the clock was read waits for the next turn",
+          "[io][transport]") {
+    Station ann(1);
+    Station bob(2);
+    REQUIRE(linked(ann, bob));
+    bob.frames.clear();
+    bob.turn();
+    bob.reading = false;
+    bob.transport->collect(512);
+    const Moment before = io::read_clocks();
+    ann.send(bob, Kind::batches, "late");
+    REQUIRE(until({&ann, &bob}, [&] { return bob.transport->busy(); }));
+    bob.transport->deliver(before, [](const NodeId&, ByteView) { FAIL("it has an earlier time"); });
+    bob.reading = true;
+    CHECK(until({&bob}, [&] { return bob.frames.size() == 1; }));
+}
+
 TEST_CASE("hello goes before the frames that waited for the link", "[io][transport]") {
     Station ann(1);
     Station bob(2);
