@@ -146,6 +146,26 @@ TEST_CASE("a full ledger drops old reservations and keeps open holds", "[node][l
     CHECK(restarted.find("credit")->share.used() == unit + 99 * unit / 2);
 }
 
+TEST_CASE("an id leads to its own limits, and after a restart to those with unknown ids",
+          "[node][limits]") {
+    using Generations = std::set<std::uint64_t>;
+    Bookings bookings(1);
+    const auto book = [&](std::uint64_t generation, const std::string& id, bool is_known = true) {
+        const Booking booking{.key = booking_key(generation, id), .generation = generation};
+        bookings.append(booking, {}, is_known ? id : "");
+    };
+    book(1, "stored", false);
+    book(2, "shared");
+    for (std::uint64_t limit = 3; limit < 100; ++limit) book(limit, std::to_string(limit));
+    book(7, "shared");
+    CHECK(bookings.generations_with("shared") == Generations{1, 2, 7});
+    bookings.drop_first();
+    CHECK(bookings.generations_with("50") == Generations{50});
+    CHECK(bookings.generations_with("other").empty());
+    bookings.drop_first();
+    CHECK(bookings.generations_with("shared") == Generations{7});
+}
+
 TEST_CASE("a share counts in full after its disk is rolled back", "[node][limits]") {
     Village village(3);
     set_limit(village, 100);

@@ -3,6 +3,8 @@
 // Invariants:
 //   I1  Serial numbers are consecutive, so they are also the keys of the journal's records.
 //   I2  A booking has a fixed size. Only holds that are listed keep their id and agent in memory.
+//   I3  An index leads from an id to its limits. The journal lacks the ids of settled bookings, so
+//       after a restart their limits are candidates for every id, until those bookings have gone.
 //
 // Pure, not thread safe.
 #pragma once
@@ -12,7 +14,9 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -85,12 +89,16 @@ struct StoredBooking {
 
 class Bookings {
 public:
+    using IdHash = Id<struct BookingIdTag, 8>;
+
     struct Slot {
         Booking booking;
         BootTime kept_until{};
+        IdHash id_hash{};           // zero: the id is unknown
+        std::uint64_t earlier = 0;  // the serial number of the last booking with that hash
     };
 
-    explicit Bookings(std::uint64_t seed) : serials_(seed) {}
+    explicit Bookings(std::uint64_t seed) : serials_(seed), latest_(seed) {}
 
     [[nodiscard]] std::uint64_t first() const { return first_; }
 
@@ -100,13 +108,16 @@ public:
 
     [[nodiscard]] std::optional<std::uint64_t> find(const BookingKey& key) const;
 
+    // I3. The generations of the limits that may have a booking with this id.
+    [[nodiscard]] std::set<std::uint64_t> generations_with(std::string_view id) const;
+
     // REQUIRES: first() <= serial < end().
     [[nodiscard]] Slot& at(std::uint64_t serial) { return slots_.at(serial - first_); }
 
     [[nodiscard]] const Slot& at(std::uint64_t serial) const { return slots_.at(serial - first_); }
 
-    // Returns the serial number.
-    std::uint64_t append(const Slot& slot);
+    // Returns the serial number. `id` is empty if it is unknown.
+    std::uint64_t append(const Booking& booking, BootTime kept_until, std::string_view id);
 
     // REQUIRES: it is empty.
     void start_at(std::uint64_t serial) { first_ = serial; }
@@ -117,6 +128,8 @@ private:
     std::uint64_t first_ = 1;
     std::deque<Slot> slots_;
     HashIndex<BookingKey, std::uint64_t> serials_;
+    HashIndex<IdHash, std::uint64_t> latest_;           // serial numbers, by Slot::id_hash
+    std::map<std::uint64_t, std::size_t> without_ids_;  // counts bookings, by generation
 };
 
 }  // namespace starling::node

@@ -82,7 +82,7 @@ void LimitLedger::load_booking(ByteView key, ByteView value, Moment now) {
     auto [booking, hold] = loaded_record<StoredBooking>(decoder_, Table::reservations, key, value);
     if (bookings_.size() == 0) bookings_.start_at(load_u64(key));
     const BootTime until = end_of_hold(hold, now);
-    const std::uint64_t serial = bookings_.append({booking, until + booking_retention});
+    const std::uint64_t serial = bookings_.append(booking, until + booking_retention, hold.id);
     if (booking.is_named) named_end_ = serial + 1;
     LimitAccount* account = account_of(booking);
     if (account == nullptr) return;
@@ -214,7 +214,7 @@ Reservation LimitLedger::grant(LimitAccount& account, const ReserveAsk& ask, con
                           .spent = amount,
                           .since_ms = now_ms,
                           .is_named = !ask.options.unique};
-    const std::uint64_t serial = bookings_.append({booking, until + booking_retention});
+    const auto serial = bookings_.append(booking, until + booking_retention, ask.options.id);
     if (booking.is_named) named_end_ = serial + 1;
     account.share.take(amount);
     account.last_request = amount;
@@ -263,14 +263,15 @@ std::optional<Reservation> LimitLedger::lookup(const LimitAccount& account,
 
 std::vector<Reservation> LimitLedger::owned(const std::string& limit, const std::string& id) const {
     std::vector<Reservation> found;
-    const auto [first, last] = limit.empty() ? std::pair(accounts_.begin(), accounts_.end())
-                                             : accounts_.equal_range(limit);
-    for (auto each = first; each != last && found.size() < 2; ++each) {
-        const LimitAccount& account = each->second;
-        const auto serial = bookings_.find(booking_key(account.share.stored().generation, id));
-        if (serial && !bookings_.at(*serial).booking.is_merged) {
-            found.push_back(shown(account, *serial, id));
-        }
+    const auto named = accounts_.find(limit);
+    auto generations = limit.empty() ? bookings_.generations_with(id) : std::set<std::uint64_t>();
+    if (named != accounts_.end()) generations.insert(named->second.share.stored().generation);
+    for (const std::uint64_t generation : generations) {
+        const auto serial = bookings_.find(booking_key(generation, id));
+        if (!serial || bookings_.at(*serial).booking.is_merged) continue;
+        const auto account = by_generation_.find(generation);
+        if (account != by_generation_.end()) found.push_back(shown(*account->second, *serial, id));
+        if (found.size() == 2) break;
     }
     return found;
 }
@@ -309,7 +310,7 @@ Result<Booking> LimitLedger::returned(const Booking& booking, const Settlement& 
         const Booking memo{
             .key = key, .amount = amount, .state = ReservationState::settled, .is_merged = true};
         const BootTime until = turn.now.boot_time + booking_retention;
-        store_booking(bookings_.append({memo, until}), {}, turn.out);
+        store_booking(bookings_.append(memo, until, {}), {}, turn.out);
     }
     return next;
 }
@@ -444,8 +445,9 @@ bool LimitLedger::inherit(const NodeId& from, std::uint64_t share, StoredBooking
         account->share.adjust(booking.counted(), booking.held());
     }
     const BootTime until = end_of_hold(given.hold, turn.now);
-    if (serial) bookings_.at(*serial) = {booking, until + booking_retention};
-    if (!serial) serial = bookings_.append({booking, until + booking_retention});
+    if (!serial) serial = bookings_.append(booking, {}, given.hold.id);
+    bookings_.at(*serial).booking = booking;
+    bookings_.at(*serial).kept_until = until + booking_retention;
     if (booking.is_named) named_end_ = std::max(named_end_, *serial + 1);
     store_booking(*serial, given.hold, turn.out);
     if (account != nullptr) list_hold(*account, *serial, {std::move(given.hold), until});
@@ -465,7 +467,7 @@ void LimitLedger::drop_oldest(Effects& out) {
     if (open == account->open.end()) return static_cast<void>(account->unsettled.erase(serial));
     const BootTime until = open->second.until;  // I3: it moves to the end
     ListedHold hold = unlist_hold(*account, serial);
-    const std::uint64_t moved = bookings_.append(slot);
+    const std::uint64_t moved = bookings_.append(slot.booking, slot.kept_until, hold.id);
     if (slot.booking.is_named) named_end_ = moved + 1;
     store_booking(moved, hold, out);
     list_hold(*account, moved, {std::move(hold), until});
