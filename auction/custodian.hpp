@@ -127,7 +127,7 @@ struct TaskBulk {
     LogReads& log_reads;
 };
 
-// What the ended tasks take at a custodian.
+// Reports how much room the ended tasks take at a custodian.
 struct FinishedUse {
     const Retention& tasks;
     std::uint64_t result_bytes = 0;

@@ -33,7 +33,7 @@ struct RetentionRules {
     bool are_known = true;
 };
 
-// What a custodian has deleted before its time, since it started.
+// Counts the records that a custodian has deleted early since it started.
 struct Evictions {
     std::uint64_t tasks = 0;
     std::uint64_t results = 0;

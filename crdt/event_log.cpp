@@ -200,6 +200,7 @@ void EventLog::add(const StoredEvent& event, Effects& out) {
     const bool has_entry =
         types.all().size() < volume_types_max || types.all().contains(event.type);
     if (has_entry && !event.type.starts_with(own_event_types)) {
+        has_new_types_ = has_new_types_ || !types.all().contains(event.type);
         types.add(event.type, room);
         types_.add(event.type, room);
     }
@@ -308,6 +309,11 @@ void EventLog::forget_types(std::uint64_t number, const Types& types) {
 
 void EventLog::keep_end(Effects& out) {
     if (!std::exchange(has_moved_, false)) return;
+    // After a restart, the current volume names all its types, and knows most of their bytes.
+    if (std::exchange(has_new_types_, false) || bytes_ > stored_bytes_ + volume_bytes() / 32) {
+        store(volumes_.back(), out);
+        stored_bytes_ = bytes_;
+    }
     out.persist(Table::event_volumes, key_of(end_record),
                 Numbers{end_, bytes_, 0, 0, mixed_end_, indexed_from_});
 }

@@ -148,8 +148,8 @@ public:
     // The oldest closed volume with mail that begins at this number or later.
     [[nodiscard]] std::optional<Stretch> oldest_with_mail(std::uint64_t from) const;
 
-    // Of the mesh's other events, of types that a volume had no entry left for, and of events that
-    // were in the current volume at a restart.
+    // Of the mesh's other events, of types that a volume had no entry left for, and of the last
+    // events before a restart.
     [[nodiscard]] std::uint64_t untyped_bytes() const { return event_bytes() - types_.sum(); }
 
     // The oldest closed volume that has one of the types, or that has untyped bytes and ends after
@@ -220,7 +220,9 @@ private:
     std::uint64_t freed_ = 0;  // of all volumes that are here
     std::uint64_t drops_ = 0;
     Duration longest_{};
-    bool has_moved_ = false;  // since its end was kept
+    bool has_moved_ = false;          // since its end was kept
+    bool has_new_types_ = false;      // in the current volume, since it was stored
+    std::uint64_t stored_bytes_ = 0;  // `bytes_` at that time
     bool asks_first_ = false;
 };
 

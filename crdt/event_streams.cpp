@@ -42,4 +42,8 @@ void EventStreams::move(const Dot& last, Effects& out) {
     out.persist(Table::event_streams, key_of(Dot{last.origin, 0}), LastOutput{last.counter});
 }
 
+void EventStreams::forget(const Origin& stream, Effects& out) {
+    if (last_.erase(stream) > 0) out.erase(Table::event_streams, key_of(Dot{stream, 0}));
+}
+
 }  // namespace starling::crdt

@@ -27,6 +27,7 @@ public:
     [[nodiscard]] std::uint64_t last_of(const Origin& stream) const;
 
     void move(const Dot& last, Effects& out);
+    void forget(const Origin& stream, Effects& out);  // it has ended
 
     [[nodiscard]] const std::map<Origin, std::uint64_t>& all() const { return last_; }
 

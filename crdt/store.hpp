@@ -282,6 +282,8 @@ public:
     // Nobody has those up to here any more.
     void skip_outputs(const Dot& last, Effects& out) { event_streams_.move(last, out); }
 
+    void forget_outputs(const Origin& stream, Effects& out) { event_streams_.forget(stream, out); }
+
     // Whether this node had all of these events.
     [[nodiscard]] bool has_passed(const EventGap& gap) const;
 

@@ -139,6 +139,7 @@ target_sources(starling_node PRIVATE
   services/groups/checkpoints.cpp
   services/groups/consumer_liveness.cpp
   services/groups/dead_letters.cpp
+  services/groups/departed_floors.cpp
   services/groups/event_keeper.cpp
   services/groups/event_losses.cpp
   services/groups/event_sweeper.cpp
@@ -168,6 +169,7 @@ target_sources(starling_node PRIVATE
   services/groups/mail_keeper.cpp
   services/groups/mail_listings.cpp
   services/groups/mail_service.cpp
+  services/groups/mailbox_expiry.cpp
   services/groups/seen_by_service.cpp
   services/groups/slot_queue.cpp
   services/ladder/conflict_counts.cpp

@@ -1,4 +1,4 @@
-// What a voter stores in Table::meta besides its registers. acceptor.hpp has their invariants.
+// A voter stores these records in Table::meta. acceptor.hpp has their invariants.
 //
 // Values: thread safe.
 #pragma once

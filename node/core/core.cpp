@@ -102,7 +102,7 @@ NodeCore::Parts::Parts(Setup setup_in, const Verifier& verifier_in, const Record
       blobs(records, gossip, setup.boot, now.boot_time),
       services(services_of(Cores{setup, gossip,    store,  quorum,   auctions, rules,   hooks,
                                  calls, decisions, causes, step_ids, blobs,    permits, clock,
-                                 level, marks,     health, verifier, records,  now},
+                                 level, departed,  marks,  health,   verifier, records, now},
                            static_cast<Services*>(nullptr))),
       quota(setup.random_seed) {
     level.learn(level.record(), out);  // the mesh file or the release may be new

@@ -24,6 +24,7 @@
 #include "node/links/quota.hpp"
 #include "node/links/removal_notices.hpp"
 #include "node/links/rollback_marks.hpp"
+#include "node/services/groups/departed_floors.hpp"
 #include "node/services/members/member_service.hpp"
 #include "quorum/quorum.hpp"
 
@@ -167,6 +168,7 @@ struct NodeCore::Parts final : AddressBook {
     Blobs blobs;
     Permits permits;
     VoterClock clock{gossip, quorum};
+    DepartedFloors departed{store, gossip, calls, hooks};
     DriverHealth health;
     bool is_memory_low = false;
     Services services;

@@ -26,8 +26,9 @@ struct PoolUse {
     bool is_refusing = false;   // it refuses new data now
     std::uint64_t evicted = 0;  // records, since the node started
     std::vector<std::pair<std::string, std::uint64_t>> largest{};  // users, the largest first
-    std::vector<std::string> losses{};  // of data that was still owed, each in words
-    std::optional<Duration> full_in{};  // see PoolTrends
+    std::vector<std::string> losses{};    // of data that was still owed, each in words
+    std::optional<Duration> full_in{};    // see PoolTrends
+    std::optional<Duration> retention{};  // of the largest user, once the pool has evicted early
 
     void add_user(const std::string& user, std::uint64_t amount);
 

@@ -9,8 +9,8 @@ namespace starling::node {
 
 std::string_view service_range(std::string_view key) {
     constexpr auto services = std::to_array<std::string_view>(
-        {"authority", "conflict", "feature", "hold", "level", "limit", "lock", "mark", "question",
-         "schedule", "skill", "subtask", "token", "vote"});
+        {"authority", "conflict", "departed", "feature", "hold", "level", "limit", "lock", "mark",
+         "question", "schedule", "skill", "subtask", "token", "vote"});
     if (!key.starts_with(reserved_prefix)) return {};
     const std::size_t start = reserved_prefix.size();
     const std::size_t slash = key.find('/', start);

@@ -47,6 +47,7 @@ class Auctions;
 namespace starling::node {
 
 class Blobs;
+class DepartedFloors;
 class Marks;
 class MeshLevel;
 class Permits;
@@ -72,6 +73,7 @@ struct Cores {
     Permits& permits;
     VoterClock& clock;
     MeshLevel& level;
+    DepartedFloors& departed;
     const Marks& marks;
     const DriverHealth& health;  // as of the start of the current turn
     const Verifier& verifier;

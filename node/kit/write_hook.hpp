@@ -21,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -78,6 +79,8 @@ struct WriteHooks {
     std::function<std::optional<Error>(std::string_view type)> no_room_for_event;
     // Adds the events that this node has deleted, and that the group has not been told of yet.
     std::function<void(GroupInfo& group)> add_losses;
+    // Records that the events of these gaps may be lost, because no peer that responds has them.
+    std::function<void(std::span<const crdt::EventGap> gaps, const Turn& turn)> give_up_events;
     // Gives the reservations of a node that leaves for ever to a voter. True: that is done.
     std::function<bool(const Turn& turn)> hand_over;
     // The handlers of this node that set keys in the latest commits of their groups.

@@ -211,6 +211,10 @@ void GroupLoad::on_answer(std::uint32_t host, CallId call, ByteView body, bool /
 void GroupLoad::on_work(std::uint32_t host, const GroupWork& work, Duration now) {
     Rng choice(setup_.seed, work_stream + works_++);
     WorkReport report{.id = work.id};
+    if (work.events.front().type != "sim/work") {  // it reports a gap
+        handled_.emplace(now, Handled{host, report});
+        return;
+    }
     report.output = output_for(work.events.front());
     const std::uint64_t kind = choice.below(20);
     if (kind == 0 && now < setup_.healed_at) return;

@@ -2,6 +2,7 @@
 #include "node/services/groups/event_losses.hpp"
 
 #include "base/rng.hpp"
+#include "crdt/event_gaps.hpp"
 #include "node/calls/diagnosis.hpp"
 #include "tests/node/group_mesh.hpp"
 
@@ -158,6 +159,54 @@ TEST_CASE("a node inherits few losses beside many of its own, and each once", "[
     }
     losses.inherit("billing", {0, {loss(3, 1, 6)}}, out);
     CHECK(count_of(losses.of("billing", 0)) == 49);
+}
+
+TEST_CASE("a group is told of events that its node has given up fetching", "[node][losses]") {
+    Shop shop({small, small, small});
+    shop.create_group();
+    shop.kill(2);
+    shop.send("order", 3);
+    for (int number = 0; number < 200; ++number) {  // the change log forgets the orders
+        REQUIRE(shop.ask<Written>(1, WriteAsk{{WriteStep::set("pad", std::string(4000, 'x'))}}));
+    }
+    shop.drops = [](std::size_t from, std::size_t, Kind kind) {
+        return kind == Kind::group_log_given || (kind == Kind::events_given && from == 0);
+    };
+    shop.kill(1);
+    shop.forget_table(1, Table::events);
+    shop.forget_table(1, Table::event_volumes);
+    crdt::EventGaps gaps(shop.shelf(1));
+    Effects out;
+    gaps.add({{{shop.id(0), Boot{}}, 0}, {{shop.id(0), Boot{1ULL << 62U}}, 0}}, out);
+    shop.shelf(1).take(out);
+    shop.start(1);
+    shop.restart(2);
+    shop.run(65s);
+    shop.consume(2);
+    CHECK(shop.got.empty());
+    CHECK(shop.counted() >= 3);
+}
+
+TEST_CASE("the current segment keeps its types across a restart", "[node][losses]") {
+    Shop shop({large});
+    shop.send("order", 20);
+    shop.restart(0);
+    const Diagnosis diagnosis = shop.ask<Diagnosis>(0, DiagnoseAsk{}).value();
+    std::string text;
+    for (const Finding& each : diagnosis.findings) text += each.message + '\n';
+    CHECK_THAT(text, Catch::Contains("largest: order "));
+}
+
+TEST_CASE("doctor says how long a full log retains its largest type", "[node][losses]") {
+    Shop shop({small});
+    for (int hour = 0; hour < 12; ++hour) {
+        shop.send("order", full / 4);
+        shop.skip(1h);
+    }
+    const Diagnosis diagnosis = shop.ask<Diagnosis>(0, DiagnoseAsk{}).value();
+    std::string text;
+    for (const Finding& each : diagnosis.findings) text += each.message + '\n';
+    CHECK_THAT(text, Catch::Contains("the largest is retained for 4 h"));
 }
 
 TEST_CASE("nodes that deleted the same events report them once", "[node][losses]") {

@@ -20,18 +20,21 @@ constexpr std::size_t root_number = 200;
 SigningKey key_of(std::size_t number) {
     SigningKey::Seed seed{};
     seed[0] = static_cast<std::uint8_t>(number + 1);
+    seed[1] = static_cast<std::uint8_t>(number >> 8U);
     return SigningKey(seed);
 }
 
 JournalId journal_of(std::size_t number) {
     JournalId id;
     id.bytes[0] = static_cast<std::uint8_t>(number + 1);
+    id.bytes[1] = static_cast<std::uint8_t>(number >> 8U);
     return id;
 }
 
 CurveKey curve_of(std::size_t number) {
     CurveKey key;
     key.bytes[0] = static_cast<std::uint8_t>(number + 1);
+    key.bytes[1] = static_cast<std::uint8_t>(number >> 8U);
     return key;
 }
 
@@ -90,6 +93,7 @@ Village::Village(std::size_t count, bool has_secret, Levels release)
     genesis_.name = "village";
     genesis_.has_secret = has_secret;
     for (std::size_t i = 0; i < count; ++i) {
+        numbers_.push_back(i);
         keys_.push_back(key_of(i));
         const std::size_t voters = count <= 2 ? 1 : count <= 4 || has_secret ? 3 : 5;
         if (i < voters) genesis_.voters.push_back({keys_[i].id(), journal_of(i)});
@@ -125,13 +129,13 @@ Setup Village::setup_of(std::size_t index) const {
     Setup setup{keys_[index],
                 genesis_,
                 certificates_[index],
-                journal_of(index),
+                journal_of(numbers_[index]),
                 houses_[index].boot,
-                {address_of(index)},
-                "house-" + std::to_string(index),
+                {address_of(numbers_[index])},
+                "house-" + std::to_string(numbers_[index]),
                 {},
                 {},
-                index + 1,
+                numbers_[index] + 1,
                 {}};
     setup.history_bytes = history_bytes;
     setup.events_age = events_age;
@@ -144,7 +148,7 @@ Setup Village::setup_of(std::size_t index) const {
     std::vector<Contact> contacts;
     for (std::size_t other = 0; other < keys_.size(); ++other) {
         if (other == index) continue;
-        contacts.push_back({certificates_[other], {address_of(other)}});
+        contacts.push_back({certificates_[other], {address_of(numbers_[other])}});
     }
     std::ranges::sort(contacts, {}, [](const Contact& each) { return each.certificate.node; });
     setup.contacts = std::make_shared<const std::vector<Contact>>(std::move(contacts));
@@ -159,6 +163,18 @@ void Village::start(std::size_t index) {
     house.core =
         std::make_unique<NodeCore>(setup_of(index), verifier_, house.shelf, now_at(index), out);
     carry_out(index, out);
+}
+
+void Village::replace(std::size_t index, std::size_t member) {
+    numbers_[index] = ++last_number_;
+    keys_[index] = key_of(last_number_);
+    certificates_[index] = certificate_for(last_number_);
+    houses_[index].shelf.copy(Shelf());
+    std::erase_if(travelling_, [&](const Travelling& each) { return each.to == index; });
+    std::erase_if(events_, [&](const auto& each) { return each.first == index; });
+    call(member, AdmitAsk{encoded(certificates_[index]), {address_of(last_number_)}});
+    run(10ms);
+    start(index);
 }
 
 void Village::kill(std::size_t index) {

@@ -70,6 +70,10 @@ public:
     void kill(std::size_t index);
     void start(std::size_t index);
 
+    // Has `member` admit a new node, and starts that with an empty shelf in the place of one that
+    // is killed.
+    void replace(std::size_t index, std::size_t member = 0);
+
     // Keeps a copy of the node's shelf; puts it in its place.  REQUIRES of the second: it is
     // killed.
     void keep_shelf(std::size_t index) { houses_[index].kept.copy(houses_[index].shelf); }
@@ -130,6 +134,12 @@ public:
     // What came back for a call so far, oldest first.
     [[nodiscard]] const std::vector<Bytes>& answers(CallId call) { return answers_[call]; }
 
+    // The same, and forgets them.
+    [[nodiscard]] std::vector<Bytes> take_answers(CallId call) {
+        const auto found = answers_.extract(call);
+        return found ? std::move(found.mapped()) : std::vector<Bytes>();
+    }
+
     // Waits for the n-th answer and decodes it.
     template <class Payload>
     Result<Payload> answer(CallId call, std::size_t number = 0) {
@@ -173,6 +183,8 @@ private:
 
     Moment now_;
     Verifier verifier_;
+    std::vector<std::size_t> numbers_;  // from which each node's keys and address are made
+    std::size_t last_number_ = 256;     // of a node that has replaced another
     std::vector<SigningKey> keys_;
     gossip::Genesis genesis_;
     std::vector<gossip::Certificate> certificates_;

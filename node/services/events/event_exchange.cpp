@@ -68,6 +68,7 @@ bool EventsGiven::decode(Reader& in, EventsGiven& out) {
 EventExchange::EventExchange(const Cores& cores)
     : store_(cores.store),
       gossip_(cores.gossip),
+      hooks_(cores.hooks),
       boot_(cores.setup.boot),
       question_(boot_.value << 20U) {
     if (store_.event_gaps().empty()) return;
@@ -187,6 +188,7 @@ void EventExchange::end_round(const Turn& turn) {
     if (search_.is_last_round && (is_complete || is_late)) {
         auto gaps = store_.event_gaps().some(limits::event_gaps_asked);
         std::erase_if(gaps, [&](const auto& gap) { return !search_.ends.contains(gap.last); });
+        hooks_.give_up_events(gaps, turn);
         close(gaps, turn);
     }
     if (is_complete) ++search_.rounds;

@@ -8,7 +8,7 @@
 //   I1  The giver keeps nothing between two questions.
 //   I2  One node is asked at a time.  Its answer closes the gaps that it has whole.  The others are
 //       given up once every member has answered some times, or after `given_up_after`.  A last
-//       round first takes from every peer the part that it has.
+//       round first takes from every peer the part that it has. Groups get a gap event then.
 //   I3  An event is taken once, though a giver that moves unread messages gives it twice, and a
 //       node that restarts in the middle asks for all again.
 //   I4  All pages of an answer come from one boot of the giver. After a restart the giver may have
@@ -23,6 +23,7 @@
 #include "crdt/store.hpp"
 #include "node/kit/service.hpp"
 #include "node/kit/turn.hpp"
+#include "node/kit/write_hook.hpp"
 
 #include <cstdint>
 #include <map>
@@ -120,6 +121,7 @@ private:
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
+    const WriteHooks& hooks_;
     Boot boot_;
     std::optional<Asking> asking_;
     std::set<crdt::Dot> came_;  // for the gaps that are open

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "crdt/store.hpp"
+#include "gossip/gossip.hpp"
 #include "node/kit/reserved.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/groups/group_records.hpp"
@@ -37,6 +38,12 @@ template <class Record>
         return {std::move(record), std::to_string(view.agreed)};
     }
     return {};
+}
+
+// Whether the process of a listed consumer may still run.
+[[nodiscard]] inline bool is_there(const GroupMember& member, const gossip::Gossip& gossip) {
+    const auto view = gossip.member(member.node);
+    return view && gossip.is_present(member.node) && view->boot() <= member.boot;
 }
 
 // Calls visit(const GroupPlace&, const SlotRecord&) for the slots of all groups.

@@ -1,5 +1,7 @@
 #include "node/services/groups/checkpoints.hpp"
 
+#include "node/services/groups/departed_floors.hpp"
+
 #include <algorithm>
 #include <optional>
 #include <set>
@@ -69,6 +71,7 @@ LastOfOrigins far_ahead(const Checkpoint& checkpoint) {
 
 // Events below a floor are done, so a subject's first unfinished event must be above it.
 std::optional<Floor> above_floor(const Checkpoint& checkpoint, const Floor& place) {
+    if (checkpoint.is_departed(place)) return std::nullopt;
     if (!checkpoint.is_below_floor(place)) return place;
     const Floor& floor = *std::ranges::lower_bound(checkpoint.floors, place);
     if (floor.boot != place.boot) return std::nullopt;
@@ -124,11 +127,35 @@ void raise_floors(Checkpoint& checkpoint, const LastOfOrigins& seen,
         known[series_of(event)] = event.place.counter;
         checkpoint.held.push_back(event);
     }
-    for (const auto& [origin, floor] : reached) raise_floor(checkpoint.floors, floor);
+    for (const auto& [origin, floor] : reached) {
+        if (!checkpoint.is_departed(floor)) raise_floor(checkpoint.floors, floor);
+    }
     std::erase_if(checkpoint.held,
                   [&](const SubjectPlace& from) { return !checkpoint.is_below_floor(from.place); });
     for (const SubjectPlace& from : checkpoint.held) origins.insert(series_of(from).place);
     checkpoint.floors = without_old_boots(checkpoint.floors, origins);
+}
+
+void pass_departed(Checkpoint& checkpoint, const DepartedFloors& departed, std::uint64_t pages,
+                   const std::vector<SubjectPlace>& unfinished) {
+    if (pages <= checkpoint.departed) return;
+    for (const SubjectPlace& event : unfinished) {
+        while (pages > checkpoint.departed && departed.covers(event.place, pages)) --pages;
+    }
+    if (pages == checkpoint.departed) return;
+    checkpoint.departed = pages;
+    checkpoint.departed_floors = &departed;
+    // The floors of a node stay or go together, because its first one also covers earlier boots.
+    std::set<std::uint64_t> staying;
+    for (const SubjectPlace& event : unfinished) staying.insert(event.place.node);
+    for (const Floor& floor : checkpoint.floors) {
+        if (!checkpoint.is_departed(floor)) staying.insert(floor.node);
+    }
+    std::erase_if(checkpoint.floors,
+                  [&](const Floor& floor) { return !staying.contains(floor.node); });
+    std::erase_if(checkpoint.held,
+                  [&](const SubjectPlace& from) { return !staying.contains(from.place.node); });
+    drop_covered(checkpoint);
 }
 
 void drop_covered(Checkpoint& checkpoint) {

@@ -5,8 +5,8 @@
 //   subject   a  B  a  B  c  B  c      B is blocked:  floor 7, held (B, from 2)
 //
 // Invariants:
-//   I1  Neither function changes which events the checkpoint has, except that it comes to have the
-//       seen events that are not `unfinished`.
+//   I1  No function changes which events the checkpoint has, except that it comes to have the seen
+//       events that are not `unfinished`.
 //
 // Pure functions, thread safe.
 #pragma once
@@ -27,6 +27,11 @@ using LastOfOrigins = std::map<std::pair<std::uint64_t, Boot>, Floor>;
 // subject and origin there.
 void raise_floors(Checkpoint& checkpoint, const LastOfOrigins& seen,
                   const std::vector<SubjectPlace>& unfinished, std::size_t held_max);
+
+// Replaces floors by the first `pages` of `departed`, or by fewer if one has an unfinished event.
+// The caller has seen every event of these pages that it still retains.
+void pass_departed(Checkpoint& checkpoint, const DepartedFloors& departed, std::uint64_t pages,
+                   const std::vector<SubjectPlace>& unfinished);
 
 // Removes the single events that a floor covers.
 void drop_covered(Checkpoint& checkpoint);

@@ -6,6 +6,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/groups/departed_floors.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -34,6 +35,7 @@ EventKeeper::EventKeeper(const Cores& cores, EventLosses& losses)
       rules_(cores.rules),
       level_(cores.level),
       health_(cores.health),
+      departed_(cores.departed),
       losses_(losses),
       follows_policy_(!cores.setup.own_events_bytes()) {
     store_.ask_before_events_go();
@@ -59,6 +61,7 @@ bool EventKeeper::is_thrice_full() const {
 }
 
 void EventKeeper::on_tick(const Turn& turn) {
+    now_ms_ = wall_ms(turn.now.wall);
     follow_budget();
     const crdt::EventLog& log = store_.events();
     // Old checkpoints are better than none, once the log must shrink.
@@ -110,7 +113,7 @@ std::optional<EventKeeper::Look> EventKeeper::look_at_oldest(Reason reason, cons
     const bool is_forced =
         reason == Reason::size ? log.is_twice_full() : log.has_too_many_volumes();
     Look look{reason, {log.first(), log.oldest_end()}, log.first(), is_forced};
-    look.survey.emplace(store_, gossip_, turn.out);
+    look.survey.emplace(store_, gossip_, &departed_, turn.out);
     return look;
 }
 
@@ -160,7 +163,7 @@ bool EventKeeper::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> r
 
 bool EventKeeper::thin(std::span<const crdt::NumberedEvent> events, const Turn& turn) {
     if (events.empty()) return true;
-    const GroupSurvey survey(store_, gossip_, turn.out, GroupSurvey::Mailboxes::skipped);
+    const GroupSurvey survey = groups(turn.out);
     std::vector<EventFacts> facts;
     for (const crdt::NumberedEvent& each : events) {
         facts.push_back(EventFacts::of(each.event));
@@ -201,8 +204,7 @@ void EventKeeper::conclude(const Turn& turn) {
         return;
     }
     if (!look.claimed.empty()) {  // a consumer may have handled some of them meanwhile
-        const GroupSurvey survey(store_, gossip_, turn.out, GroupSurvey::Mailboxes::skipped);
-        record_losses(look.claimed, survey, turn);
+        record_losses(look.claimed, groups(turn.out), turn);
     }
     store_.drop_oldest_events(look.last, look.mail, turn.out);
     rests_.clear();
@@ -211,7 +213,7 @@ void EventKeeper::conclude(const Turn& turn) {
 void EventKeeper::record_losses(std::span<const EventFacts> events, const GroupSurvey& survey,
                                 const Turn& turn) {
     EventLosses::Groups lost;
-    const bool publishes = store_.has_caught_up() && tells();
+    const bool publishes = store_.has_caught_up() && is_first_present(gossip_);
     for (const EventFacts& event : events) {
         for (const EventClaim& claim : survey.claims(event, turn.now.wall)) {
             if (!claim.is_dead_letter && level_.current() >= level_14) {
@@ -224,6 +226,14 @@ void EventKeeper::record_losses(std::span<const EventFacts> events, const GroupS
     losses_.record(lost, turn.out);
 }
 
+void EventKeeper::record_unfound(std::span<const crdt::EventGap> gaps, const Turn& turn) {
+    if (level_.current() < level_14) return;
+    const GroupSurvey survey = groups(turn.out);
+    EventLosses::Groups lost;
+    for (const crdt::EventGap& gap : gaps) survey.add_unfound(gap, turn.now.wall, lost);
+    losses_.record(lost, turn.out);
+}
+
 std::vector<WriteAsk> EventKeeper::take_gaps(BootTime now) {
     std::vector<WriteAsk> gaps;
     if (missed_.empty() || (told_ && now < *told_ + look_rest)) return gaps;
@@ -233,13 +243,6 @@ std::vector<WriteAsk> EventKeeper::take_gaps(BootTime now) {
         gaps.back().options.agent = mesh_agent;
     }
     return gaps;
-}
-
-bool EventKeeper::tells() const {
-    const auto members = gossip_.ids_after(std::nullopt, limits::members);
-    const auto first =
-        std::ranges::find_if(members, [&](const NodeId& id) { return gossip_.is_present(id); });
-    return first == members.end() || *first == gossip_.id();
 }
 
 std::optional<Error> EventKeeper::refusal(std::string_view type) const {
@@ -261,6 +264,12 @@ PoolUse EventKeeper::use() const {
     for (const auto& [type, bytes] : log.types().all()) {
         pool.add_user(type, bytes);
         pool.is_refusing = pool.is_refusing || refusal(type).has_value();
+    }
+    if (evicted_ > 0 && !pool.largest.empty()) {
+        const auto oldest = log.oldest_with({pool.largest.front().first}, log.end());
+        if (oldest && oldest->began_ms > 0)
+            pool.retention =
+                std::chrono::milliseconds(now_ms_ - std::min(now_ms_, oldest->began_ms));
     }
     pool.evicts = true;
     pool.evicted = evicted_;

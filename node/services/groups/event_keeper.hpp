@@ -50,6 +50,14 @@ public:
     void record_losses(std::span<const EventFacts> events, const GroupSurvey& survey,
                        const Turn& turn);
 
+    // The same for events that this node has given up fetching from its peers.
+    void record_unfound(std::span<const crdt::EventGap> gaps, const Turn& turn);
+
+    // Without the mailboxes.
+    [[nodiscard]] GroupSurvey groups(Effects& out) const {
+        return {store_, gossip_, &departed_, out, GroupSurvey::Mailboxes::skipped};
+    }
+
     // I4. Gap events, now and then: these take room, too.
     [[nodiscard]] std::vector<WriteAsk> take_gaps(BootTime now);
 
@@ -93,14 +101,13 @@ private:
     void conclude(const Turn& turn);
     void rest(Reason reason, BootTime until, std::uint64_t volumes);
     [[nodiscard]] bool is_resting(Reason reason, BootTime now) const;
-    // One node of the mesh tells a group.
-    [[nodiscard]] bool tells() const;
 
     crdt::Store& store_;
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
     const MeshLevel& level_;
     const DriverHealth& health_;
+    DepartedFloors& departed_;
     EventLosses& losses_;
     bool follows_policy_;  // the node has no size of its own
     std::optional<Look> look_;
@@ -110,6 +117,7 @@ private:
     std::map<std::string, LostEvents> missed_;  // not told yet
     std::optional<BootTime> told_;
     std::uint64_t evicted_ = 0;  // events that went for lack of room
+    std::uint64_t now_ms_ = 0;   // at the last tick
 };
 
 }  // namespace starling::node

@@ -45,8 +45,7 @@ void EventSweeper::on_tick(const Turn& turn) {
 
 void EventSweeper::begin(std::uint64_t first, std::uint64_t end, const Turn& turn) {
     if (first >= end) return;
-    pass_.emplace(
-        Pass{GroupSurvey(store_, gossip_, turn.out, GroupSurvey::Mailboxes::skipped), end});
+    pass_.emplace(Pass{keeper_.groups(turn.out), end});
     read_from(first, turn);
 }
 

@@ -29,7 +29,7 @@ public:
 
     // `keeper` outlives it.
     EventSweeper(const Cores& cores, EventKeeper& keeper)
-        : store_(cores.store), gossip_(cores.gossip), rules_(cores.rules), keeper_(keeper) {}
+        : store_(cores.store), rules_(cores.rules), keeper_(keeper) {}
 
     void on_tick(const Turn& turn);
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
@@ -47,7 +47,6 @@ private:
                             const Turn& turn);
 
     crdt::Store& store_;
-    const gossip::Gossip& gossip_;
     const StandingRules& rules_;
     EventKeeper& keeper_;
     std::uint64_t version_ = 0;                   // of the policy, which the times below follow

@@ -170,7 +170,7 @@ bool GroupChanges::on_fetched(std::uint64_t tag, std::span<const FetchedRecord> 
 std::optional<GroupWrite> GroupChanges::slot_write(Running& change, const GroupRecord& group,
                                                    Effects& out) const {
     const std::string key = slot_key(change.group, change.slots.front());
-    auto [stored, version] = agreed_record<SlotRecord>(context_.store, key, out);
+    auto [stored, version] = context_.departed.slot(key, out);
     if (version == undecodable_version) {
         change.error = record_undecodable(key);
         return std::nullopt;

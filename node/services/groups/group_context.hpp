@@ -11,6 +11,7 @@
 #include "node/kit/service_calls.hpp"
 #include "node/kit/write_hook.hpp"
 #include "node/policy/standing_rules.hpp"
+#include "node/services/groups/departed_floors.hpp"
 #include "node/services/groups/event_losses.hpp"
 #include "node/services/groups/group_logs.hpp"
 #include "quorum/quorum.hpp"
@@ -36,6 +37,7 @@ struct GroupContext {
     const MeshLevel& level;
     const EventLosses& losses;
     const LossInheritance& inheritance;
+    DepartedFloors& departed;
     NodeId self;
     Boot boot;
     std::uint64_t last_work = 0;

@@ -5,10 +5,13 @@
 #include "crdt/twin_events.hpp"
 #include "node/kit/clock_steps.hpp"
 #include "node/kit/public_values.hpp"
+#include "node/services/groups/checkpoints.hpp"
 #include "node/services/groups/mail.hpp"
 #include "node/services/state/state_values.hpp"
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <utility>
 
 namespace starling::node {
@@ -17,6 +20,40 @@ namespace {
 constexpr Duration on_time = std::chrono::seconds{1};  // after it was published
 
 }  // namespace
+
+Checkpoint GroupFeed::all_received() const {
+    std::map<std::uint64_t, Floor> floors;
+    const auto add = [&](const crdt::Dot& dot) {
+        const Floor floor = floor_at(dot);
+        Floor& kept = floors.try_emplace(floor.node, floor).first->second;
+        kept = std::max(kept, floor);
+    };
+    for (const auto& [origin, head] : context_.store.heads()) add({origin, head.counter});
+    for (const auto& [stream, last] : context_.store.event_streams().all()) add({stream, last});
+    Checkpoint checkpoint;
+    for (const auto& [node, floor] : floors) checkpoint.floors.push_back(floor);
+    return checkpoint;
+}
+
+Checkpoint GroupFeed::beginning(const GroupOptions& options, const Turn& turn) const {
+    if (options.since_ms) return {*options.since_ms};
+    Checkpoint received = all_received();
+    node::pass_departed(received, context_.departed, context_.departed.pages_received(), {});
+    if (!options.type.starts_with(reserved_prefix)) {  // mailboxes emit only reserved types
+        const std::string mailboxes = mail_group(mail_types);
+        std::set<std::uint64_t> streams;
+        const auto add = [&](const GroupPlace& place, const SlotRecord& record) {
+            if (!place.group.starts_with(mailboxes)) return;
+            streams.insert(floor_at(output_dot(place.group, *place.slot, 1, record.stream)).node);
+        };
+        each_slot_record(context_.store, turn.out, add);
+        std::erase_if(received.floors,
+                      [&](const Floor& each) { return streams.contains(each.node); });
+    }
+    // A longer list would not decode, so the clocks have to tell which events are new.
+    const bool fits = received.floors.size() <= limits::page_items;
+    return fits ? received : Checkpoint{wall_ms(turn.now.wall)};
+}
 
 void GroupFeed::begin_again() {
     const std::uint64_t since = record_ ? record_->begin.since_ms : 0;
@@ -84,7 +121,16 @@ void GroupFeed::follow_log() {
 // I1. The voter of a mesh of two goes on alone: nobody else has what it missed.
 bool GroupFeed::may_deliver(const GroupPartition& slot, const Turn& turn) const {
     const bool is_alone = turn.links.empty() && context_.gossip.belonging_count() <= 2;
-    return !slot.has_losses && (!level_at_ || (has_gaps_ && is_alone));
+    const bool lacks_pages = context_.departed.lacks_pages_of(slot.record.checkpoint) ||
+                             context_.departed.lacks_pages_of(record_->begin);  // I3
+    return !slot.has_losses && !lacks_pages && (!level_at_ || (has_gaps_ && is_alone));
+}
+
+void GroupFeed::pass_departed(GroupPartition& slot, Checkpoint& next) const {
+    const bool has_seen_all = may_pass(slot) && unread() == 0 && !source_.is_borrowing() &&
+                              context_.store.event_gaps().empty();
+    const DepartedFloors& departed = context_.departed;
+    if (has_seen_all) slot.queue.pass_departed(next, departed, departed.pages_received());
 }
 
 GroupSource::Owed GroupFeed::owed() const {

@@ -6,12 +6,14 @@
 //   I1  No event is delivered, and no floor moves, until the events that this node missed have come
 //       and were looked at.
 //   I2  The same holds for a slot while the source lacks events that no gap event has counted.
+//   I3  No event is delivered while this node lacks a page that the checkpoints refer to.
 //
 // Not thread safe.
 #pragma once
 
 #include "node/services/groups/group_partition.hpp"
 #include "node/services/groups/group_source.hpp"
+#include <starling/group.hpp>
 
 #include <cstdint>
 #include <optional>
@@ -25,6 +27,11 @@ public:
     GroupFeed(GroupContext& context, const std::string& name,
               const std::optional<GroupRecord>& record, GroupPartitions& slots)
         : context_(context), name_(name), record_(record), slots_(slots), source_(context, name) {}
+
+    // Covers every event that this node has received.
+    [[nodiscard]] Checkpoint all_received() const;
+    // The events that a new group leaves out.
+    [[nodiscard]] Checkpoint beginning(const GroupOptions& options, const Turn& turn) const;
 
     // The group was created, reset or removed.
     void begin_again();
@@ -61,6 +68,9 @@ public:
     [[nodiscard]] bool may_pass(const GroupPartition& slot) const {
         return !level_at_ && !slot.has_losses;
     }
+
+    // Lets the slot's next checkpoint drop the floors of departed nodes whose events it has.
+    void pass_departed(GroupPartition& slot, Checkpoint& next) const;
 
     [[nodiscard]] bool is_sorting() const { return level_at_.has_value(); }
 

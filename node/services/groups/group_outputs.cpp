@@ -55,7 +55,7 @@ GroupOutput output_of(const Value& data, const HandledEvents& handled, const Gro
 
 void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const Turn& turn) {
     if (record.next_output() == 1) return;
-    const crdt::Origin stream = output_dot(place.group, *place.slot, 1).origin;
+    const crdt::Origin stream = output_dot(place.group, *place.slot, 1, record.stream).origin;
     const std::uint64_t last = store_.event_streams().last_of(stream);
     if (record.next_output() <= last + 1) {
         STARLING_PROBE(output_came_again);
@@ -81,6 +81,12 @@ void GroupOutputs::take(const GroupPlace& place, const SlotRecord& record, const
     }
     release(stream, waiting, turn);
     if (store_.event_streams().last_of(stream) >= waiting.last) waiting_.erase(stream);
+}
+
+void GroupOutputs::forget(const GroupPlace& place, const SlotRecord& deleted, Effects& out) {
+    const crdt::Origin stream = output_dot(place.group, *place.slot, 1, deleted.stream).origin;
+    waiting_.erase(stream);
+    store_.forget_outputs(stream, out);
 }
 
 // Those that follow on the last one.

@@ -53,6 +53,9 @@ public:
     // The record of a slot, as it was agreed on.
     void take(const GroupPlace& place, const SlotRecord& record, const Turn& turn);
 
+    // The record of a mailbox's slot was deleted, which ends its stream.
+    void forget(const GroupPlace& place, const SlotRecord& deleted, Effects& out);
+
     void on_tick(const Turn& turn);
     [[nodiscard]] std::optional<BootTime> next_deadline() const;
 

@@ -8,6 +8,7 @@
 #include "crdt/event_streams.hpp"
 #include "crdt/operation.hpp"
 #include "node/kit/reserved.hpp"
+#include "node/services/groups/departed_floors.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -49,6 +50,14 @@ void Checkpoint::finish(const Floor& place, std::uint64_t subject) {
 }
 
 bool Checkpoint::is_below_floor(const Floor& place) const {
+    return is_below(floors, place) || is_departed(place);
+}
+
+bool Checkpoint::is_departed(const Floor& place) const {
+    return departed > 0 && departed_floors != nullptr && departed_floors->covers(place, departed);
+}
+
+bool is_below(const std::vector<Floor>& floors, const Floor& place) {
     const auto floor = std::ranges::lower_bound(floors, place);
     if (floor == floors.end() || floor->node != place.node) return false;
     const bool is_first = floor == floors.begin() || (floor - 1)->node != place.node;
@@ -66,12 +75,13 @@ void SubjectPlace::read(Reader& in) {
 }
 
 void Checkpoint::encode(Writer& out) const {
-    write_fields(out, since_ms, floors, done, again, held);
+    write_all_but(departed == 0 ? 1U : 0U, out, since_ms, floors, done, again, held, departed);
 }
 
 void Checkpoint::read(Reader& in) {
     read_fields(in, since_ms, floors, done, again);
     if (in.remaining() > 0) read_fields(in, held);
+    if (in.remaining() > 0) read_fields(in, departed);
 }
 
 void GroupMember::encode(Writer& out) const {
@@ -135,6 +145,8 @@ void SlotRecord::begin_again(std::uint64_t next) {
 }
 
 void SlotRecord::add_output(GroupOutput output, std::uint8_t level) {
+    const bool begins_mailbox = next_output() == 1 && output.type.starts_with(receipt_types);
+    if (begins_mailbox && level >= level_14) stream = output.time_ms;
     last_ms = std::max(last_ms, output.time_ms);
     const auto skew_ms = static_cast<std::uint64_t>(count_ms(HybridClock::ahead_max));
     const bool keeps_time = level >= level_14 && last_ms - output.time_ms > skew_ms;
@@ -143,9 +155,10 @@ void SlotRecord::add_output(GroupOutput output, std::uint8_t level) {
 }
 
 void SlotRecord::encode(Writer& out) const {
-    write_all_but(lost == 0 ? 2U : 0U, out, reset, owner, deaths, repeated, checkpoint, dead,
-                  last_ms, first_output, outputs, sets, dropped, gathered, tries, pages,
-                  pages_epoch, lost, reported);
+    const std::size_t without_stream = lost == 0 ? 3U : 1U;
+    write_all_but(stream == 0 ? without_stream : 0U, out, reset, owner, deaths, repeated,
+                  checkpoint, dead, last_ms, first_output, outputs, sets, dropped, gathered, tries,
+                  pages, pages_epoch, lost, reported, stream);
 }
 
 bool SlotRecord::decode(Reader& in, SlotRecord& record) {
@@ -155,6 +168,7 @@ bool SlotRecord::decode(Reader& in, SlotRecord& record) {
     if (in.remaining() > 0) read_fields(in, record.gathered);
     if (in.remaining() > 0) read_fields(in, record.tries, record.pages, record.pages_epoch);
     if (in.remaining() > 0) read_fields(in, record.lost, record.reported);
+    if (in.remaining() > 0) read_fields(in, record.stream);
     return in.ok();
 }
 
@@ -207,10 +221,12 @@ const GroupMember* owner_of(const GroupRecord& group, std::uint32_t slot) {
     return heaviest == group.members.end() ? nullptr : &*heaviest;
 }
 
-crdt::Dot output_dot(std::string_view group, std::uint32_t slot, std::uint64_t number) {
-    const Hash256 hash =
-        Hasher("starling/v1/group-output").add(group).add(std::uint64_t{slot}).finish();
-    return {{*NodeId::from_bytes(hash.view()), crdt::stream_boot}, number};
+crdt::Dot output_dot(std::string_view group, std::uint32_t slot, std::uint64_t number,
+                     std::uint64_t stream) {
+    Hasher hasher("starling/v1/group-output");
+    hasher.add(group).add(std::uint64_t{slot});
+    if (stream != 0) hasher.add(stream);
+    return {{*NodeId::from_bytes(hasher.finish().view()), crdt::stream_boot}, number};
 }
 
 }  // namespace starling::node

@@ -59,6 +59,11 @@ struct SubjectPlace {
     void read(Reader& in);
 };
 
+// Whether ascending floors cover an event. The first floor of a node covers its earlier boots too.
+[[nodiscard]] bool is_below(const std::vector<Floor>& floors, const Floor& place);
+
+class DepartedFloors;
+
 // Which events are done.
 struct Checkpoint {
     std::uint64_t since_ms = 0;  // those published earlier are
@@ -70,11 +75,15 @@ struct Checkpoint {
     // A floor does not cover the events of this subject and boot from this place on. One entry thus
     // lets the floor pass a blocked subject, however many events it has.
     std::vector<SubjectPlace> held{};
+    // Level 14. The floors of so many pages count as its own (departed_floors.hpp).
+    std::uint64_t departed = 0;
+    const DepartedFloors* departed_floors = nullptr;  // not stored; without it no page counts
 
     [[nodiscard]] bool has(const Floor& place, std::uint64_t published_ms,
                            std::uint64_t subject) const;
     [[nodiscard]] bool is_again(const Floor& place) const;
     [[nodiscard]] bool is_below_floor(const Floor& place) const;
+    [[nodiscard]] bool is_departed(const Floor& place) const;
     [[nodiscard]] bool is_held(const Floor& place, std::uint64_t subject) const;
 
     void finish(const Floor& place, std::uint64_t subject);
@@ -221,6 +230,9 @@ struct SlotRecord {
     std::uint64_t pages_epoch = 0;         // rises with every change of the set of pages
     std::uint64_t lost = 0;                // level 14: the events that its gap events have counted
     std::vector<ReportedLoss> reported{};  // of those, the ones that no floor has passed yet
+    // Level 14. A mailbox can be forgotten and begin again, so the time of its first output tells
+    // its stream of outputs from the earlier ones. 0 for other groups.
+    std::uint64_t stream = 0;
 
     [[nodiscard]] std::uint64_t next_output() const { return first_output + outputs.size(); }
 
@@ -285,7 +297,7 @@ template <class Record>
 [[nodiscard]] const GroupMember* owner_of(const GroupRecord& group, std::uint32_t slot);
 
 // The place of an output: the slot stands for a node.
-[[nodiscard]] crdt::Dot output_dot(std::string_view group, std::uint32_t slot,
-                                   std::uint64_t number);
+[[nodiscard]] crdt::Dot output_dot(std::string_view group, std::uint32_t slot, std::uint64_t number,
+                                   std::uint64_t stream = 0);
 
 }  // namespace starling::node

@@ -109,9 +109,10 @@ GroupService::GroupService(const Cores& cores)
       losses_(cores.records),
       lender_(cores, losses_),
       inheritance_(cores, losses_),
-      context_{cores.store,     cores.gossip, cores.quorum, cores.rules,       cores.calls,
-               cores.decisions, cores.causes, cores.blobs,  cores.hooks,       cores.health,
-               cores.level,     losses_,      inheritance_, cores.gossip.id(), cores.setup.boot},
+      context_{cores.store,  cores.gossip,    cores.quorum,      cores.rules,
+               cores.calls,  cores.decisions, cores.causes,      cores.blobs,
+               cores.hooks,  cores.health,    cores.level,       losses_,
+               inheritance_, cores.departed,  cores.gossip.id(), cores.setup.boot},
       liveness_(cores.gossip, cores.quorum, cores.setup.boot),
       outputs_(cores.store),
       sets_(cores.store, cores.quorum),
@@ -128,6 +129,9 @@ GroupService::GroupService(const Cores& cores)
     cores.hooks.add_losses = [this](GroupInfo& group) {
         const auto found = losses_.all().find(group.group);
         if (found != losses_.all().end()) group.lost += count_of(found->second.losses);
+    };
+    cores.hooks.give_up_events = [this](std::span<const crdt::EventGap> gaps, const Turn& turn) {
+        keeper_.record_unfound(gaps, turn);
     };
     cores.hooks.events.push_back({reserved_prefix, check_own_type});
     cores.hooks.copies.push_back({group_prefix, [this](AgreedCopy& copy, const Turn& turn) {
@@ -295,11 +299,10 @@ void GroupService::on(CallId call, const GroupSeenAsk& ask, const Turn& turn) {
 bool GroupService::look(Seeing& seeing, const Turn& turn) {
     const Floor& place = seeing.event.place;
     std::erase_if(seeing.groups, [&](const std::string& name) {
-        const auto group = agreed_record<GroupRecord>(store_, group_key(name), turn.out).first;
+        const auto group = context_.departed.group(group_key(name), turn.out).first;
         if (!group) return false;
         const std::uint64_t subject = group->subject_for(seeing.event.subject, place);
-        const auto slot =
-            agreed_record<SlotRecord>(store_, slot_key(name, slot_for(subject)), turn.out).first;
+        const auto slot = context_.departed.slot(slot_key(name, slot_for(subject)), turn.out).first;
         return slot && slot->checkpoint.has(place, UINT64_MAX, subject);
     });
     if (!seeing.groups.empty() && turn.now.boot_time < seeing.until) return true;
@@ -316,6 +319,9 @@ void GroupService::on_copy(const crdt::Change& copy, const Turn& turn) {
         // The store may have a later one by now, with other outputs.
         const auto record = record_in<SlotRecord>(detail::unpacked(*copy.after));
         if (record) outputs_.take(*place, *record, turn);
+    } else if (place->slot && copy.type == crdt::Type::agreed && copy.before) {
+        const auto record = record_in<SlotRecord>(detail::unpacked(*copy.before));
+        if (record) outputs_.forget(*place, *record, turn.out);
     }
     if (losses_.all().contains(place->group)) settle_losses(place->group, turn.out);
     if (GroupShare* share = shares_.wake(place->group)) share->on_copy(place->slot, turn);
@@ -329,8 +335,8 @@ void GroupService::settle_losses(const std::string& name, Effects& out) {
         if (group->reset != reset) return group->reset > reset;
         const auto [slot, is_new] = slots.try_emplace(loss.slot);
         if (is_new) {
-            slot->second = agreed_record<SlotRecord>(store_, slot_key(name, loss.slot), out)
-                               .first.value_or(SlotRecord());
+            slot->second =
+                context_.departed.slot(slot_key(name, loss.slot), out).first.value_or(SlotRecord());
         }
         return group->is_removed() || unsettled(loss, slot->second, reset) == 0;
     };
@@ -338,6 +344,8 @@ void GroupService::settle_losses(const std::string& name, Effects& out) {
 }
 
 void GroupService::on_tick(const Turn& turn) {
+    context_.departed.refresh(turn.out);
+    if (context_.level.current() >= level_14) context_.departed.list_removed_nodes(turn);
     outputs_.on_tick(turn);
     std::erase_if(seeing_, [&](Seeing& seeing) { return !look(seeing, turn); });
     const auto peers = [this] {

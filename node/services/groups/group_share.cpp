@@ -101,21 +101,6 @@ void GroupShare::add_peers(std::set<NodeId>& peers) const {
     }
 }
 
-// Covers every event that this node has received.
-Checkpoint GroupShare::all_known() const {
-    std::map<std::uint64_t, Floor> floors;
-    const auto add = [&](const crdt::Dot& dot) {
-        const Floor floor = floor_at(dot);
-        Floor& kept = floors.try_emplace(floor.node, floor).first->second;
-        kept = std::max(kept, floor);
-    };
-    for (const auto& [origin, head] : context_.store.heads()) add({origin, head.counter});
-    for (const auto& [stream, last] : context_.store.event_streams().all()) add({stream, last});
-    Checkpoint checkpoint;
-    for (const auto& [node, floor] : floors) checkpoint.floors.push_back(floor);
-    return checkpoint;
-}
-
 bool GroupShare::may_work(const GroupPartition& slot, const GroupConsumer& owner) const {
     return !owner.has_ended && slot.record.reset == record_->reset;
 }
@@ -123,7 +108,7 @@ bool GroupShare::may_work(const GroupPartition& slot, const GroupConsumer& owner
 // ------------------------------------------------------------------------------- what is agreed
 
 void GroupShare::read_group(const Turn& turn) {
-    auto [record, version] = agreed_record<GroupRecord>(context_.store, group_key(name_), turn.out);
+    auto [record, version] = context_.departed.group(group_key(name_), turn.out);
     const std::uint64_t reset = record ? record->reset : 0;
     if (record && record->is_removed()) record.reset();
     const bool is_new = record && !record_;
@@ -159,8 +144,7 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
     if (!number) return read_group(turn);
     if (!record_) return;  // it is read with the group
     GroupPartition& slot = slots_[*number];
-    auto [record, version] =
-        agreed_record<SlotRecord>(context_.store, slot_key(name_, *number), turn.out);
+    auto [record, version] = context_.departed.slot(slot_key(name_, *number), turn.out);
     const SlotRecord before = std::exchange(slot.record, std::move(record).value_or(SlotRecord()));
     slot.version = std::move(version);
     slot.is_tidy = false;
@@ -194,7 +178,8 @@ void GroupShare::on_copy(const std::optional<std::uint32_t>& number, const Turn&
 
 // -------------------------------------------------------------------------------------- members
 
-void GroupShare::tend_members(BootTime now) {
+void GroupShare::tend_members(const Turn& turn) {
+    const BootTime now = turn.now.boot_time;
     if (writing_ || now < rests_ || liveness_.is_cut_off()) return;
     const auto is_gone = [&](const GroupMember& member) {
         return member.node == context_.self ? consumer_of(member) == nullptr
@@ -221,11 +206,8 @@ void GroupShare::tend_members(BootTime now) {
         }
         const GroupOptions& options = consumer.options;
         if (next.is_removed()) {
-            next = {options.type,
-                    last_reset_ + 1,
-                    options.since_ms ? Checkpoint{*options.since_ms} : all_known(),
-                    {},
-                    options.ordered};
+            next = {
+                options.type, last_reset_ + 1, feed_.beginning(options, turn), {}, options.ordered};
         }
         const bool has_room = next.members.size() < limits::list_entries;
         if (has_room && !difference(next, options)) next.members.push_back(member);
@@ -234,10 +216,10 @@ void GroupShare::tend_members(BootTime now) {
     writing_ = true;
     context_.calls.ask(
         group_write_ask({group_key(name_), value_of_record(next), version_}, context_.gossip),
-        [this, expected = version_](const Result<Written>& written, const Turn& turn) {
+        [this, expected = version_](const Result<Written>& written, const Turn& later) {
             writing_ = false;
             if (written || is_superseded(written, expected, version_)) return;
-            rests_ = turn.now.boot_time + write_rest;
+            rests_ = later.now.boot_time + write_rest;
         });
 }
 
@@ -273,6 +255,9 @@ void GroupShare::on_tick(const Turn& turn) {
     deliveries_.on_tick(turn);
     if (!context_.store.has_caught_up()) return;  // what is agreed may not be here yet
     if (!std::exchange(is_read_, true)) read_group(turn);
+    if (std::exchange(pages_, context_.departed.pages()) != context_.departed.pages()) {
+        for (std::uint32_t number = 0; number < group_slots; ++number) on_copy(number, turn);
+    }
     end_consumers_if_undecodable(turn);
     if (record_ && feed_.follow_losses(own_slots(), turn)) deliveries_.end_reads();
     feed_.follow_log();
@@ -293,7 +278,7 @@ void GroupShare::on_tick(const Turn& turn) {
         };
         return consumer.has_ended && consumer.works == 0 && std::ranges::none_of(slots_, has);
     });
-    tend_members(turn.now.boot_time);
+    tend_members(turn);
 }
 
 GroupWrite GroupShare::write_of(std::uint32_t number, const SlotRecord& record) const {
@@ -393,6 +378,7 @@ std::optional<GroupWrite> GroupShare::tend_owned(std::uint32_t number, GroupCons
         deliveries_.on_commit(number);
         const std::uint8_t level = context_.level.current();
         SlotRecord next = slot.commit(feed_.may_pass(slot), level, turn.now.wall);
+        feed_.pass_departed(slot, next.checkpoint);
         if (reports)
             report_losses(next, {name_, number}, feed_.source().losses(), level, turn.now.wall);
         // The last commit also releases the slot. The next owner's write replicates its outputs.
@@ -432,7 +418,7 @@ std::optional<GroupWrite> GroupShare::tidy(std::uint32_t number) {
     if (slot.is_tidy || !may_shrink || !feed_.may_pass(slot) || feed_.unread() > 0) {
         return std::nullopt;
     }
-    const auto next = slot.tidied(slot.queue.is_complete() ? all_known() : Checkpoint());
+    const auto next = slot.tidied(slot.queue.is_complete() ? feed_.all_received() : Checkpoint());
     return next ? std::optional(write_of(number, *next)) : std::nullopt;
 }
 

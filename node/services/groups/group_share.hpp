@@ -78,14 +78,13 @@ private:
     [[nodiscard]] GroupConsumer* consumer_of(const GroupMember& member);
     [[nodiscard]] bool is_listed(const GroupMember& member) const;
     [[nodiscard]] std::uint32_t own_slots();
-    [[nodiscard]] Checkpoint all_known() const;
     [[nodiscard]] bool may_work(const GroupPartition& slot, const GroupConsumer& owner) const;
 
     void read_group(const Turn& turn);
     void begin_again(const Turn& turn);
     void end_consumers_if_undecodable(const Turn& turn);
     void tell_members(const Turn& turn);
-    void tend_members(BootTime now);
+    void tend_members(const Turn& turn);
 
     void tend_writing(std::uint32_t number, const Turn& turn);
     [[nodiscard]] std::optional<GroupWrite> tend_slot(std::uint32_t number, const Turn& turn);
@@ -104,6 +103,7 @@ private:
     GroupFeed feed_;
     GroupDeliveries deliveries_;
     std::uint64_t last_reset_ = 0;  // also of a removed group
+    std::uint64_t pages_ = 0;       // of departed floors, when the slots were last read
     std::string version_;
     bool is_read_ = false;
     bool writing_ = false;

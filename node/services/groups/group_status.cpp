@@ -59,7 +59,7 @@ void SurveyService::begin(const Turn& turn) {
         Asked asked = std::move(asked_.front());
         asked_.pop_front();
         const crdt::EventLog& log = store_.events();
-        GroupSurvey survey(store_, gossip_, turn.out, GroupSurvey::Mailboxes::skipped);
+        GroupSurvey survey(store_, gossip_, &departed_, turn.out, GroupSurvey::Mailboxes::skipped);
         if (!survey.undecodable().empty()) {
             turn.out.answer(asked.call, Failed{record_undecodable(survey.undecodable())});
             continue;

@@ -30,6 +30,7 @@ public:
 
     explicit SurveyService(const Cores& cores)
         : store_(cores.store),
+          departed_(cores.departed),
           gossip_(cores.gossip),
           rules_(cores.rules),
           blobs_(cores.blobs),
@@ -61,6 +62,7 @@ private:
     void look(std::uint64_t number, const crdt::StoredEvent& event, Moment now);
 
     crdt::Store& store_;
+    DepartedFloors& departed_;
     const gossip::Gossip& gossip_;
     const StandingRules& rules_;
     const Blobs& blobs_;

@@ -5,6 +5,7 @@
 #include "node/services/events/event_values.hpp"
 #include "node/services/groups/agreed_records.hpp"
 #include "node/services/groups/dead_letters.hpp"
+#include "node/services/groups/departed_floors.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -14,15 +15,10 @@ namespace {
 
 constexpr std::size_t records_at_once = 256;
 
-bool is_there(const GroupMember& member, const gossip::Gossip& gossip) {
-    const auto view = gossip.member(member.node);
-    return view && gossip.is_present(member.node) && view->boot() <= member.boot;
-}
-
 }  // namespace
 
 GroupList groups_without_lags(crdt::Store& store, const gossip::Gossip& gossip, Effects& out) {
-    return GroupSurvey(store, gossip, out, GroupSurvey::Mailboxes::skipped).list({});
+    return GroupSurvey(store, gossip, nullptr, out, GroupSurvey::Mailboxes::skipped).list({});
 }
 
 void GroupSurvey::read_records(crdt::Store& store, Mailboxes mailboxes, Effects& out) {
@@ -51,11 +47,13 @@ void GroupSurvey::read_records(crdt::Store& store, Mailboxes mailboxes, Effects&
     }
 }
 
-GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out,
-                         Mailboxes mailboxes) {
+GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, DepartedFloors* departed,
+                         Effects& out, Mailboxes mailboxes) {
+    if (departed != nullptr) departed->refresh(out);
     read_records(store, mailboxes, out);
     std::erase_if(groups_, [](const auto& each) { return each.second.record.is_removed(); });
     for (auto& [name, group] : groups_) {
+        group.record.begin.departed_floors = departed;
         GroupInfo& info = group.info;
         info.group = name;
         info.type = group.record.type;
@@ -68,6 +66,7 @@ GroupSurvey::GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effec
             info.repeated += slot.repeated;
             const DeadLetters letters(store, slot_key(name, number), out);
             letters.follow_reset(slot, group.record);
+            slot.checkpoint.departed_floors = departed;
             info.dropped += slot.dropped;
             if (slot.reset == group.record.reset) info.lost += slot.lost;
             for (DeadEvent& each : letters.all(slot)) {
@@ -151,6 +150,25 @@ std::vector<EventClaim> GroupSurvey::claims(const EventFacts& event, WallTime no
         all.push_back({&name, record.reset, number, is_dead, group.is_live(now)});
     }
     return all;
+}
+
+void GroupSurvey::add_unfound(const crdt::EventGap& gap, WallTime now,
+                              EventLosses::Groups& lost) const {
+    const Floor last = floor_at(gap.last);
+    const bool is_one_boot = gap.first.origin == gap.last.origin;
+    const std::uint64_t first = is_one_boot ? std::max<std::uint64_t>(gap.first.counter, 1) : 1;
+    if (last.counter < first) return;
+    for (const auto& [name, group] : groups_) {
+        if (is_mail(group.record.type) || group.record.begin.is_below_floor(last)) continue;
+        Loss loss{0, 0, first, last, {last.counter - first + 1, 0, wall_ms(now)}};
+        const auto left_in = [&](const SlotRecord& slot) {
+            return unsettled(loss, slot, group.record.reset);
+        };
+        const auto* furthest = std::ranges::max_element(group.slots, {}, left_in);
+        if (left_in(*furthest) == 0) continue;
+        loss.slot = static_cast<std::uint32_t>(furthest - group.slots.data());
+        EventLosses::collect(lost, name, group.record.reset, loss);
+    }
 }
 
 bool GroupSurvey::has_dead() const {

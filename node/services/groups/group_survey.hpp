@@ -33,8 +33,9 @@ class GroupSurvey {
 public:
     enum class Mailboxes : std::uint8_t { included, skipped };
 
-    GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, Effects& out,
-                Mailboxes mailboxes = Mailboxes::included);
+    // `departed` outlives it. It may be null for a caller that asks about no event.
+    GroupSurvey(crdt::Store& store, const gossip::Gossip& gossip, DepartedFloors* departed,
+                Effects& out, Mailboxes mailboxes = Mailboxes::included);
 
     [[nodiscard]] bool empty() const { return groups_.empty(); }
 
@@ -51,6 +52,10 @@ public:
 
     // The groups that have rejected it, or have neither handled it nor been told of its loss.
     [[nodiscard]] std::vector<EventClaim> claims(const EventFacts& event, WallTime now) const;
+
+    // For events that this node could not fetch, so that their types and slots are unknown. Each
+    // group that may lack some gets a loss in the slot that is furthest behind.
+    void add_unfound(const crdt::EventGap& gap, WallTime now, EventLosses::Groups& lost) const;
 
     [[nodiscard]] bool has_dead() const;
 

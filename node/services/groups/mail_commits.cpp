@@ -4,7 +4,7 @@
 #include "node/kit/mesh_level.hpp"
 #include "node/kit/public_values.hpp"
 #include "node/services/events/event_values.hpp"
-#include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/departed_floors.hpp"
 #include "node/services/groups/mail.hpp"
 #include "node/services/groups/slot_queue.hpp"
 
@@ -55,6 +55,8 @@ struct MailCommits::Fold {
     Checkpoint checkpoint;
     std::set<Floor> unseen;                       // of the single messages in the checkpoint
     std::pair<std::uint64_t, std::uint64_t> log;  // first() and mixed_end() at the start
+    const DepartedFloors* departed = nullptr;
+    std::uint64_t pages = 0;  // of departed floors, whose events were in the log at the start
     Bytes cursor{};
     SlotQueue queue{};
     std::uint64_t looked = 0;
@@ -70,7 +72,7 @@ struct MailCommits::Fold {
     [[nodiscard]] bool needs(const crdt::Dot& dot) {
         const Floor place = floor_at(dot);
         if (checkpoint.is_below_floor(place) || follows_unread(dot)) return false;
-        return !unseen.empty() || place < highest[place.node];
+        return !unseen.empty() || place < highest[place.node] || departed->covers(place, pages);
     }
 
     void look(const crdt::Dot& dot, bool is_done) {
@@ -90,7 +92,7 @@ void MailCommits::add(Commit commit) {
 
 bool MailCommits::is_committed(const crdt::StoredEvent& message, Effects& out) const {
     const auto group = agreed_record<GroupRecord>(store_, group_key(mail_group(message.type)), out);
-    const auto record = agreed_record<SlotRecord>(store_, partition_key(message), out).first;
+    const auto record = departed_.slot(partition_key(message), out).first;
     return group.first && record && record->reset == group.first->reset &&
            record->checkpoint.has(floor_at(message.dot), UINT64_MAX,
                                   subject_of(detail::unpacked(message.contents)));
@@ -138,7 +140,7 @@ void MailCommits::step(const std::string& key, const Turn& turn) {
         created.type = event.type;
         return write(key, replacement(mailbox_key, created, group_version), false, 0);
     }
-    const auto [stored, version] = agreed_record<SlotRecord>(store_, key, turn.out);
+    const auto [stored, version] = departed_.slot(key, turn.out);
     SlotRecord record = stored.value_or(SlotRecord());
     if (record.reset != group->reset) record.begin_again(group->reset);
     const std::vector<SubjectPlace>& done = record.checkpoint.done;
@@ -154,7 +156,9 @@ void MailCommits::step(const std::string& key, const Turn& turn) {
                          event.type,
                          record.checkpoint,
                          std::move(unseen),
-                         {log.first(), log.mixed_end()}};
+                         {log.first(), log.mixed_end()},
+                         &departed_,
+                         departed_.pages_received()};
         return fold(std::make_shared<Fold>(start), turn);
     }
     commit(key, std::move(record), version, turn);
@@ -272,6 +276,7 @@ void MailCommits::fold_rows(const std::shared_ptr<Fold>& state, const MailRows& 
                              state->log == std::pair(log.first(), log.mixed_end());
         Partition& partition = partitions_.at(state->key);
         partition.folded = {state->version, state->queue.after(state->checkpoint, saw_all, false)};
+        if (saw_all) state->queue.pass_departed(partition.folded->second, departed_, state->pages);
         partition.is_busy = false;
     };
     index_.load(unknown, turn, then);

@@ -47,6 +47,7 @@ public:
           gossip_(cores.gossip),
           level_(cores.level),
           calls_(cores.calls),
+          departed_(cores.departed),
           index_(index) {}
 
     void add(Commit commit);
@@ -85,6 +86,7 @@ private:
     const gossip::Gossip& gossip_;
     const MeshLevel& level_;
     ServiceCalls& calls_;
+    DepartedFloors& departed_;
     MailIndex& index_;
     std::map<std::string, Partition> partitions_;  // by the key of the record
 };

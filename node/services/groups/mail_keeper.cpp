@@ -3,7 +3,7 @@
 #include "node/kit/public_values.hpp"
 #include "node/kit/undecodable.hpp"
 #include "node/services/events/event_values.hpp"
-#include "node/services/groups/agreed_records.hpp"
+#include "node/services/groups/departed_floors.hpp"
 #include "node/services/groups/mail.hpp"
 
 #include <algorithm>
@@ -33,11 +33,10 @@ bool MailKeeper::is_above_share(std::string_view type) const {
 
 bool MailKeeper::is_read(const EventFacts& message, Effects& out) const {
     const std::string name = mail_group(message.type);
-    const auto group = agreed_record<GroupRecord>(store_, group_key(name), out).first;
+    const auto group = departed_.group(group_key(name), out).first;
     if (!group) return false;
     const std::string key = slot_key(name, slot_for(message.subject));
-    const SlotRecord slot =
-        agreed_record<SlotRecord>(store_, key, out).first.value_or(SlotRecord());
+    const SlotRecord slot = departed_.slot(key, out).first.value_or(SlotRecord());
     return is_acknowledged(*group, slot, {message.place, message.subject}, message.time_ms);
 }
 

@@ -28,7 +28,9 @@ namespace starling::node {
 class MailKeeper {
 public:
     explicit MailKeeper(const Cores& cores)
-        : store_(cores.store), follows_policy_(!cores.setup.own_events_bytes()) {}
+        : store_(cores.store),
+          departed_(cores.departed),
+          follows_policy_(!cores.setup.own_events_bytes()) {}
 
     void on_tick(const Turn& turn);
     // False when the tag is not of this.
@@ -63,6 +65,7 @@ private:
     void read_on(const Turn& turn);
 
     crdt::Store& store_;
+    DepartedFloors& departed_;
     bool follows_policy_;
     std::map<std::uint64_t, Unread> unread_;  // by the first number of the volume
     std::optional<Pass> pass_;

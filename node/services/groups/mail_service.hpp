@@ -22,6 +22,7 @@
 #include "node/services/groups/mail_commits.hpp"
 #include "node/services/groups/mail_index.hpp"
 #include "node/services/groups/mail_listings.hpp"
+#include "node/services/groups/mailbox_expiry.hpp"
 
 #include <map>
 #include <optional>
@@ -44,7 +45,8 @@ public:
           boot_(cores.setup.boot),
           index_(cores.store),
           listings_(cores, index_),
-          commits_(cores, index_) {}
+          commits_(cores, index_),
+          expiry_(cores, index_) {}
 
     MailService(const MailService&) = delete;
     MailService& operator=(const MailService&) = delete;
@@ -65,7 +67,10 @@ public:
         return index_.on_fetched(tag, records, turn);
     }
 
-    void on_tick(const Turn& turn) { commits_.on_tick(turn); }
+    void on_tick(const Turn& turn) {
+        commits_.on_tick(turn);
+        expiry_.on_tick(turn);
+    }
 
     [[nodiscard]] std::optional<BootTime> next_deadline() const { return commits_.next_deadline(); }
 
@@ -107,6 +112,7 @@ private:
     MailIndex index_;
     MailListings listings_;
     MailCommits commits_;
+    MailboxExpiry expiry_;
     std::uint64_t ids_ = 0;
     std::map<CallId, CallId> sends_;  // the write, by the client's call
     std::map<CallId, Reader> readers_;

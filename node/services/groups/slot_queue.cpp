@@ -371,4 +371,11 @@ Checkpoint SlotQueue::after(const Checkpoint& before, bool may_pass, bool may_ho
     return next;
 }
 
+void SlotQueue::pass_departed(Checkpoint& next, const DepartedFloors& departed,
+                              std::uint64_t pages) {
+    if (pages > next.departed && is_complete())
+        node::pass_departed(next, departed, pages, unfinished(next));
+    std::erase_if(seen_, [&](const auto& each) { return next.is_departed(each.second); });
+}
+
 }  // namespace starling::node

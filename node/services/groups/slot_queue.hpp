@@ -117,6 +117,9 @@ public:
     [[nodiscard]] Checkpoint after(const Checkpoint& before, bool may_pass,
                                    bool may_hold = true) const;
 
+    // See pass_departed() in checkpoints.hpp. REQUIRES: the whole log was offered.
+    void pass_departed(Checkpoint& next, const DepartedFloors& departed, std::uint64_t pages);
+
     [[nodiscard]] bool empty() const { return events_.empty(); }
 
     [[nodiscard]] std::size_t size() const { return events_.size(); }

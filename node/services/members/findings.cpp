@@ -275,6 +275,12 @@ std::string use_text(const PoolUse& pool) {
                 (hours > 48 ? std::to_string((hours + 23) / 24) + " days"
                             : std::to_string(hours) + " h");
     }
+    if (pool.retention) {
+        const auto minutes = std::chrono::floor<std::chrono::minutes>(*pool.retention).count();
+        text +=
+            "; the largest is retained for " + (minutes >= 120 ? std::to_string(minutes / 60) + " h"
+                                                               : std::to_string(minutes) + " min");
+    }
     return pool.evicted == 0 ? text : text + "; " + std::to_string(pool.evicted) + " evicted early";
 }
 

@@ -127,7 +127,7 @@ private:
     // The first key that shows no value of the version that its step expects.
     [[nodiscard]] std::optional<Error> changed_meanwhile(const std::vector<WriteStep>& steps,
                                                          const Turn& turn);
-    // What the steps make of their keys as these are now, if the rules allow it.
+    // Applies the steps to the current values of their keys, if the rules allow it.
     [[nodiscard]] Result<std::vector<crdt::Operation>> operations_of(const WriteAsk& ask,
                                                                      const Turn& turn);
     void write_shared(CallId call, const WriteAsk& ask, const Turn& turn);
