@@ -211,7 +211,7 @@ VoterVerdict Acceptor::on_prepare(const NodeId& from, const Prepare& message, Bo
                          message.ballot.round <= accepted(message.name).round;  // I3
     if (too_low || is_full_for(message.name)) {
         STARLING_PROBE(promise_refused);
-        refuse(from, message.name, message.ballot, out);
+        refuse(from, message.name, message.ballot, is_full_for(message.name), out);
         return VoterVerdict::refused;
     }
     raise_ceiling(message.ballot.round, out);
@@ -241,10 +241,10 @@ VoterVerdict Acceptor::on_accept(const NodeId& from, const Accept& message, Boot
     if (found != records_.end() && found->second.accepted == message.ballot) {
         return on_same_ballot(from, message, found->second, out);
     }
-    if (STARLING_MUTANT(5, message.ballot < promised(message.name), false) ||
-        is_full_for(message) || !results_.has_room_for(message.state.leaving) ||
-        breaks_rules(message)) {
-        refuse(from, message.name, message.ballot, out);
+    const bool is_full = is_full_for(message);
+    if (STARLING_MUTANT(5, message.ballot < promised(message.name), false) || is_full ||
+        !results_.has_room_for(message.state.leaving) || breaks_rules(message)) {
+        refuse(from, message.name, message.ballot, is_full, out);
         return VoterVerdict::refused;
     }
     store(message, now, out);
@@ -293,10 +293,8 @@ bool Acceptor::is_full_for(const std::string& name) const {
 bool Acceptor::is_full_for(const Accept& message) const {
     if (!room_.is_full_for(message.name) || over_after(message.state)) return false;
     const auto found = records_.find(message.name);
-    if (found == records_.end()) return true;
-    const auto* next = std::get_if<Bytes>(&message.state.snapshot.contents);
-    const auto* stands = std::get_if<Bytes>(&found->second.state.snapshot.contents);
-    return next != nullptr && (stands == nullptr || next->size() > stands->size());
+    return found == records_.end() ||
+           grows(found->second.state.snapshot.contents, message.state.snapshot.contents);
 }
 
 // I10
@@ -458,7 +456,6 @@ std::optional<BootTime> Acceptor::retained_until(const std::string& name) const 
 }
 
 Refusal Acceptor::refusal_of(const std::string& name) const {
-    if (is_full_for(name)) return Refusal::table_full;
     const Ballot promise = promised(name);
     if (promise == restart_floor_) {
         STARLING_PROBE(restart_floor_refuses);
@@ -470,10 +467,10 @@ Refusal Acceptor::refusal_of(const std::string& name) const {
     return promise == record.accepted || record.reserved ? Refusal::outbid : Refusal::busy;
 }
 
-void Acceptor::refuse(const NodeId& to, const std::string& name, const Ballot& ballot,
+void Acceptor::refuse(const NodeId& to, const std::string& name, const Ballot& ballot, bool is_full,
                       Effects& out) const {
     out.send(to, Conflict{name, ballot, self_.journal, promised(name).round, restart_floor_.round,
-                          refusal_of(name)});
+                          is_full ? Refusal::table_full : refusal_of(name)});
 }
 
 }  // namespace starling::quorum

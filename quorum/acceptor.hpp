@@ -190,7 +190,7 @@ private:
     void promise(const std::string& name, const Ballot& ballot);
     void fold_promises();
     void store(const Accept& message, BootTime now, Effects& out);
-    void refuse(const NodeId& to, const std::string& name, const Ballot& ballot,
+    void refuse(const NodeId& to, const std::string& name, const Ballot& ballot, bool is_full,
                 Effects& out) const;
     [[nodiscard]] Refusal refusal_of(const std::string& name) const;
     [[nodiscard]] bool is_full_for(const std::string& name) const;

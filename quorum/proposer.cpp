@@ -57,6 +57,7 @@ void Proposer::submit(Waiting waiting, Moment now, Effects& out) {
         if (!same || waiting.operation.id.stream.empty()) continue;
         other.operation.retried = waiting.operation.retried = true;
     }
+    if (queue_.empty()) lacks_room_ = false;
     if (phase_ == Phase::preparing) waiting.joined = ballot_.round;  // I2
     const auto is_before = [](const Waiting& a, const Waiting& b) {
         return waited_of(a.operation) > waited_of(b.operation);
@@ -186,7 +187,8 @@ void Proposer::propose(Base how, Moment now, Effects& out) {
     }
     State next = base_;
     if (how != Base::unsettled) set_aside(next, desk_->is_removed);
-    apply_batch(next, {ballot_.round, desk_->self, wall_ms(now.wall), now.boot_time - since_});
+    apply_batch(
+        next, {ballot_.round, desk_->self, wall_ms(now.wall), now.boot_time - since_, lacks_room_});
     if (batch_.empty()) return prepare(now, out);
     if (!needs_round(how)) {
         STARLING_PROBE(round_not_needed);
@@ -347,6 +349,7 @@ void Proposer::complete(Moment now, Effects& out) {
     }
     if (!batch_.empty()) turns_.on_round(batch_.back().snapshot, now.boot_time, desk_->finished);
     batch_.clear();
+    lacks_room_ = false;
     base_ = {};
     state_ = {};
 }
@@ -414,7 +417,9 @@ void Proposer::on_lost(Moment now, Effects& out) {
     until_ = now.boot_time + (STARLING_BUGGIFY(loser_retries_at_once) ? Duration{1} : rest);
 }
 
+// A minority may have accepted the larger value, so only another round makes its refusal certain.
 void Proposer::on_table_full(Moment now, Effects& out) {
+    if (phase_ == Phase::accepting && !std::exchange(lacks_room_, true)) return prepare(now, out);
     slot_.reset();
     phase_ = Phase::idle;
     while (!queue_.empty()) {

@@ -195,8 +195,9 @@ private:
     BootTime gathers_until_{};
     Turns turns_;
 
-    unsigned lost_ = 0;      // in a row
-    unsigned timeouts_ = 0;  // in a row
+    bool lacks_room_ = false;  // the voters have refused a larger value since the last result
+    unsigned lost_ = 0;        // in a row
+    unsigned timeouts_ = 0;    // in a row
     std::vector<Unresolved> unresolved_;
 };
 

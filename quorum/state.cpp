@@ -321,6 +321,8 @@ Result change(State& state, const Operation& operation, const Stamp& stamp) {
         std::visit(Changer(after, next, stamp.unchanged, state.forgotten.all), operation.change);
     if (done.refused != Reason::none) return refuse(state, operation, done.refused, stamp.round);
     if (done.same) return {Outcome::applied, Reason::none, state.snapshot.version, false};
+    if (stamp.is_full && grows(state.snapshot.contents, after.contents))
+        return refuse(state, operation, Reason::table_full, stamp.round);
     if (!is_repeatable(operation.change) &&  // I5
         !remember(state, {operation.id, operation.done_below, false, next, stamp.round})) {
         const Outcome outcome = operation.retried ? Outcome::unknown : Outcome::not_applied;
@@ -335,6 +337,12 @@ Result change(State& state, const Operation& operation, const Stamp& stamp) {
 }
 
 }  // namespace
+
+bool grows(const Contents& before, const Contents& after) {
+    const auto* stored = std::get_if<Bytes>(&before);
+    const auto* next = std::get_if<Bytes>(&after);
+    return next != nullptr && (stored == nullptr || next->size() > stored->size());
+}
 
 bool is_past(const OpId& id, const Entry& entry) {
     const bool done = entry.id.stream == id.stream && entry.done_below > id.seq;

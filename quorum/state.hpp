@@ -77,7 +77,11 @@ struct Stamp {
     NodeId node;
     std::uint64_t wall_ms = 0;
     Duration unchanged{};  // how long a voter has kept the contents as they are, at least
+    bool is_full = false;  // the voters have no room for a larger value
 };
+
+// Whether a full voter refuses this change of contents.
+[[nodiscard]] bool grows(const Contents& before, const Contents& after);
 
 // Results that left the window, as voters keep them.
 struct Aside {

@@ -53,6 +53,28 @@ TEST_CASE("full registers stop no lease, group or policy, and a larger size help
     CHECK(store(4));
 }
 
+TEST_CASE("full registers refuse a larger value by name, and take a smaller one", "[node][pools]") {
+    Mesh mesh(4);
+    mesh.apply({{"storage", Value::Map{{"registers", "64K"}}},
+                {"records", Value::Map{{"s/", Value::Map{{"strict", true}}}}}});
+    mesh.run(100ms);
+    const std::size_t writer = GENERATE(0U, 3U);
+    const auto set = [&](int number, std::size_t bytes) {
+        const WriteStep step =
+            WriteStep::set("s/" + std::to_string(number), std::string(bytes, 'x'));
+        return mesh.ask<Written>(writer, WriteAsk{{step}});
+    };
+    for (int number = 0; number < 5; ++number) REQUIRE(set(number, 15'000));
+    const auto grown = set(0, 16'000);
+    REQUIRE_FALSE(grown);
+    CHECK(grown.error().name == "register_table_full");
+    CHECK(grown.error().changed == Changed::no);
+    const RegisterCasAsk named{"new", Value(1), {.operation = "mine"}};
+    CHECK(mesh.ask<RegisterState>(writer, named).error().name == "register_table_full");
+    CHECK(set(0, 10));
+    CHECK(set(0, 16'000));
+}
+
 TEST_CASE("doctor says when a growing pool will be full", "[node][pools]") {
     Mesh mesh(1);
     mesh.apply({{"storage", Value::Map{{"tasks", 100}}}});

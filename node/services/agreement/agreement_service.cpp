@@ -106,7 +106,8 @@ constexpr auto refusals = std::to_array<Refusal>({
     {Reason::wrong_content, ErrorCode::invalid,
      "the name is in use by a different kind of object: a register, a lease or a decision",
      "use another name"},
-    {Reason::table_full, ErrorCode::overloaded, "the voters have no space for another name",
+    {Reason::table_full, ErrorCode::overloaded,
+     "the voters have no space for a new or larger value",
      "starling doctor shows what fills it; raise storage.registers in the policy"},
     {Reason::overloaded, ErrorCode::overloaded, "too many requests are waiting for the voters",
      "wait, then retry"},
@@ -217,8 +218,10 @@ Error error_of(Reason reason, Outcome outcome, const std::string& name,
     const Refusal& why = found == refusals.end() ? refusals.back() : *found;
     const std::string_view word =
         reason == Reason::deadline ? "timed_out" : quorum::name_of(reason);
+    const bool is_open = why.code == ErrorCode::unknown ||
+                         (reason == Reason::table_full && outcome == Outcome::unknown);
     return {why.code, std::string(word), name + ": " + why.cause, why.hint,
-            why.code == ErrorCode::unknown ? Changed::unknown : Changed::no};
+            is_open ? Changed::unknown : Changed::no};
 }
 
 void AgreementService::on(CallId call, const RegisterGetAsk& ask, const Turn& turn) {
@@ -386,7 +389,8 @@ bool AgreementService::cast_vote(const quorum::CallEnded& ended, Asked& asked, c
 void AgreementService::answer(const quorum::CallEnded& ended, const Asked& asked,
                               const Turn& turn) {
     const bool no_majority = ended.reason == Reason::no_quorum && ended.question == Question::read;
-    if (!shows_contents(ended) || no_majority) {
+    const bool is_full = ended.reason == Reason::table_full && ended.question == Question::cas;
+    if (!shows_contents(ended) || no_majority || is_full) {
         turn.out.answer(ended.call, Failed{error_of(ended.reason, ended.outcome, asked.name,
                                                     quorum_.registers())});
         return;

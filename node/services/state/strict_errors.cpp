@@ -98,7 +98,8 @@ Error StrictKeys::error_of(const Told& told, const Turn& turn) {
                     "superseded by another act",
                 "read the record, then begin again", Changed::no};
     }
-    if (told.ended.outcome == Outcome::unknown && reason != Reason::no_quorum) {
+    if (told.ended.outcome == Outcome::unknown && reason != Reason::no_quorum &&
+        reason != Reason::table_full) {
         return {ErrorCode::unknown, "unknown",
                 "it is not known whether '" + told.key + "' was changed",
                 "repeat the write under the same id, or read the key", Changed::unknown};
