@@ -392,6 +392,7 @@ private:
     void erase_archived_result(const TaskId& task, TaskArchive::Row& row, Effects& out);
     void erase_archived_log(const TaskId& task, TaskArchive::Row& row, Effects& out);
     void erase_archived(const TaskId& task, Effects& out);
+    void prune_dead_letters(Effects& out);
     [[nodiscard]] std::uint64_t finished_ms_of(const TaskId& task) const;
 
     // recovery.cpp

@@ -111,7 +111,8 @@ void Custodian::prune_results(BootTime now, Effects& out) {
         if (!is_in_memory && (row == nullptr || row->result_bytes == 0)) continue;
         if (results_bytes_ <= retention_.rules().result_bytes) return;
         if (row != nullptr && !may_read_archive()) return;
-        ++evictions_.results;
+        const auto& ticket = row == nullptr ? known->second.retained : row->retained;
+        if (!retention_.is_over(ticket, now)) ++evictions_.results;
         if (STARLING_MUTANT(124, false, true)) {
             erase(task, out);
         } else if (row != nullptr) {

@@ -1,6 +1,7 @@
 // Custodian: how long ended tasks stay, and where (retention.hpp, task_archive.hpp).
 #include "auction/bid_archive.hpp"
 #include "auction/custodian.hpp"
+#include "auction/subtasks.hpp"
 
 #include <algorithm>
 
@@ -21,6 +22,7 @@ void Custodian::retain(Custody& entry, Moment now, bool is_old) {
         const std::uint64_t age_ms = now_ms - std::min(now_ms, entry.finished_ms);
         ended -= std::chrono::milliseconds{std::min(age_ms, task_age_max_ms)};
         retention_.hold_from(now.boot_time);
+        if (retention_.keeps_all()) retention_.note_copy(ended);
     }
     entry.retained = retention_.add(entry.record.id, entry.record.spec.skill, ended);
     archive_.note_end(entry.record.id, entry.finished_ms);
@@ -56,6 +58,34 @@ void Custodian::prune_finished(BootTime now, Effects& out) {
     evictions_logged_ = evictions_;
     logs_evictions_at_ = now + evictions_logged_every;
     out.trace(Event::finished_evicted, evictions_.tasks, evictions_.results, evictions_.step_logs);
+}
+
+// A requeued parent would run an evicted subtask again, without its steps. So a dead parent goes
+// before its subtasks, and those of an unfinished parent stay until the pool is twice full.
+void Custodian::prune_dead_letters(Effects& out) {
+    const auto resuming_parent = [this](const TaskId& task) -> std::optional<TaskId> {
+        const Custody* entry = find(task);
+        const auto parent = entry == nullptr ? std::nullopt : parent_of(entry->record.spec);
+        return parent && may_resume(*parent) ? std::optional(parent->task) : std::nullopt;
+    };
+    const auto dead_root = [&](TaskId task) {
+        while (const auto parent = resuming_parent(task)) {
+            const Custody* entry = find(*parent);
+            if (entry == nullptr || !entry->accepted) break;
+            task = *parent;
+        }
+        return task;
+    };
+    while (dead_.size() > dead_max_) {
+        const auto oldest = dead_.next_evicted([&](const TaskId& task) {
+            return dead_.size() <= 2 * dead_max_ && resuming_parent(dead_root(task));
+        });
+        if (!oldest) return;
+        const TaskId task = dead_root(*oldest);
+        dead_.evict(task);
+        out.trace(Event::dead_letter_evicted, task.prefix(), dead_.size());
+        retire(task, out);
+    }
 }
 
 void Custodian::end_retention(const TaskId& task, BootTime now, Effects& out) {

@@ -210,6 +210,8 @@ void Custodian::prune_logs(BootTime now, Effects& out) {
         const bool is_in_memory = known != entries_.end() && known->second.counted_log_bytes > 0;
         if (!is_in_memory && (row == nullptr || row->log_bytes == 0)) continue;
         if (ended_log_bytes_ <= retention_.rules().step_bytes) return;
+        const auto& ticket = row == nullptr ? known->second.retained : row->retained;
+        const bool is_early = !retention_.is_over(ticket, now);
         if (row != nullptr) {
             if (!may_read_archive()) return;
             erase_archived_log(task, *row, out);
@@ -221,7 +223,7 @@ void Custodian::prune_logs(BootTime now, Effects& out) {
             drop_log(entry, out);
             keep_state(entry, now, out);
         }
-        ++evictions_.step_logs;
+        if (is_early) ++evictions_.step_logs;
     }
 }
 

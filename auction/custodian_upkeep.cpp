@@ -146,11 +146,7 @@ void Custodian::finish(Custody& entry, Moment now, Effects& out) {
 }
 
 void Custodian::prune(BootTime now, Effects& out) {
-    while (!retention_.keeps_all() && dead_.size() > dead_max_) {
-        const TaskId task = dead_.evict();
-        out.trace(Event::dead_letter_evicted, task.prefix(), dead_.size());
-        retire(task, out);
-    }
+    if (!retention_.keeps_all()) prune_dead_letters(out);
     if (!retention_.rules().are_known) return;
     prune_results(now, out);
     prune_logs(now, out);

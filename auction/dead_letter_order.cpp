@@ -35,16 +35,19 @@ void DeadLetterOrder::sort_by(const std::function<std::uint64_t(const TaskId&)>&
     });
 }
 
-TaskId DeadLetterOrder::evict() {
+std::optional<TaskId> DeadLetterOrder::next_evicted(
+    const std::function<bool(const TaskId&)>& is_spared) const {
     const std::size_t most =
         std::ranges::max_element(counts_, {}, &Counts::value_type::second)->second;
-    const auto oldest = std::ranges::find_if(
-        letters_, [&](const Letter& each) { return each.skill->second == most; });
-    const TaskId task = oldest->task;
-    uncount(*oldest);
-    letters_.erase(oldest);
+    const auto oldest = std::ranges::find_if(letters_, [&](const Letter& each) {
+        return each.skill->second == most && !is_spared(each.task);
+    });
+    return oldest == letters_.end() ? std::nullopt : std::optional(oldest->task);
+}
+
+void DeadLetterOrder::evict(const TaskId& task) {
+    remove(task);
     ++evicted_;
-    return task;
 }
 
 }  // namespace starling::auction

@@ -14,6 +14,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 namespace starling::auction {
@@ -27,8 +28,10 @@ public:
     void remove_if(const std::function<bool(const TaskId&)>& is_gone);
     void sort_by(const std::function<std::uint64_t(const TaskId&)>& ended_ms);
 
-    // I1. REQUIRES: size() > 0.
-    [[nodiscard]] TaskId evict();
+    // I1. Nothing: all letters of that skill are spared. REQUIRES: size() > 0.
+    [[nodiscard]] std::optional<TaskId> next_evicted(
+        const std::function<bool(const TaskId&)>& is_spared) const;
+    void evict(const TaskId& task);
 
     [[nodiscard]] std::size_t size() const { return letters_.size(); }
 

@@ -29,11 +29,26 @@ bool Retention::has_too_many() const {
     return !keeps_all_ && size_ > STARLING_MUTANT(50, rules_.tasks, 0U);
 }
 
+void Retention::note_copy(BootTime ended) {
+    newest_copy_ = std::max(newest_copy_.value_or(ended), ended);
+    if (due_) due_ = BootTime{};
+}
+
+Duration Retention::keep_of(const std::string& skill) const {
+    const auto own = rules_.by_skill.find(skill);
+    return own == rules_.by_skill.end() ? timing_.finished_for : own->second;
+}
+
+bool Retention::is_over(const std::optional<Ticket>& ticket, BootTime now) const {
+    return !ticket || ticket->ended + keep_of(ticket->skill->first) <= now;
+}
+
+// I2
 BootTime Retention::end_of_oldest(const Skills::value_type& skill) const {
-    const auto own = rules_.by_skill.find(skill.first);
-    const Duration keep = own == rules_.by_skill.end() ? timing_.finished_for : own->second;
-    return std::max(skill.second.begin()->first + keep,
-                    held_from_ + std::min(keep, timing_.finished_for));  // I2
+    const Duration keep = keep_of(skill.first);
+    const BootTime end = skill.second.begin()->first + keep;
+    if (end <= newest_copy_) return end;
+    return std::max(end, held_from_ + std::min(keep, timing_.finished_for));
 }
 
 std::optional<Retention::Due> Retention::first_due(BootTime now) {
@@ -45,6 +60,10 @@ std::optional<Retention::Due> Retention::first_due(BootTime now) {
         if (now >= *due_) return Due{first.second.begin()->second};
     }
     if (!has_too_many()) return std::nullopt;
+    for (const auto& [skill, tasks] : skills_) {
+        const auto& [ended, task] = *tasks.begin();
+        if (ended + keep_of(skill) <= now) return Due{task};  // I4
+    }
     const auto count_of = [](const auto& skill) { return skill.second.size(); };
     return Due{std::ranges::max_element(skills_, {}, count_of)->second.begin()->second, true};
 }

@@ -4,8 +4,10 @@
 //   I1  A task is kept for the time of its skill. If there are too many, the skill with the most
 //       loses its oldest one, so a batch cannot evict the keys of other skills.
 //   I2  After hold_from(), no time ends within the default retention, or within the skill's if that
-//       is shorter. So a wrong wall clock at a start deletes nothing at once.
+//       is shorter. So a wrong wall clock at a start deletes nothing at once. The exception is
+//       a task whose time had ended when a copied task finished, which needs no clock of this node.
 //   I3  Nothing is due while the rules are unknown.
+//   I4  A task that stays only because of I2 goes first when there are too many, and is no loss.
 //
 // Not thread safe.
 #pragma once
@@ -71,6 +73,11 @@ public:
     // I2
     void hold_from(BootTime now) { held_from_ = now; }
 
+    void note_copy(BootTime ended);
+
+    // I4. A task without a ticket is over too.
+    [[nodiscard]] bool is_over(const std::optional<Ticket>& ticket, BootTime now) const;
+
     [[nodiscard]] Ticket add(const TaskId& task, const std::string& skill, BootTime ended);
     void remove(const TaskId& task, const Ticket& ticket);
 
@@ -84,6 +91,7 @@ public:
 
 private:
     [[nodiscard]] bool has_too_many() const;
+    [[nodiscard]] Duration keep_of(const std::string& skill) const;
     [[nodiscard]] BootTime end_of_oldest(const Skills::value_type& skill) const;
 
     const Timing& timing_;
@@ -92,6 +100,7 @@ private:
     std::size_t size_ = 0;
     std::optional<BootTime> due_;  // no time ends before it
     BootTime held_from_{};
+    std::optional<BootTime> newest_copy_;
     bool keeps_all_ = false;
 };
 

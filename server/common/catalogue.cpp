@@ -372,7 +372,8 @@ constexpr auto entries = std::to_array<CatalogueEntry>({
      "list the shares with starling limit show"},
     {"E501", "task_not_found", Exit::failed,
      "None of the task replicas that responded has this task.",
-     "list tasks with starling task ls; finished tasks are retained for 24 h"},
+     "list tasks with starling task ls; a finished task goes after 24 h by default, or when its "
+     "pool is full"},
     {"E502", "worker_refused", Exit::usage, "The node rejected the worker.",
      "stay within the limits: 1 to 256 bytes per skill name, 64 skills per node, 1 to 256 slots "
      "and 16 labels per worker"},

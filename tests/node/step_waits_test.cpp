@@ -337,6 +337,31 @@ TEST_CASE("a requeue runs the failed subtasks again, and keeps the others", "[wa
     CHECK(mesh.end_of_wait().value == Value(2));
 }
 
+TEST_CASE("a full pool of dead letters evicts no subtask that its parent could resume", "[waits]") {
+    Waiter mesh(true);
+    mesh.apply({{"storage", Map{{"dead_letters", 3}}}});
+    Worker bob = mesh.serve(2, "bob", "help");
+    mesh.begin_wait(subtask());
+    const Run failed = mesh.next(bob);
+    mesh.fail_for_good(failed);
+    CHECK(mesh.end_of_wait().details["state"] == Value("dead"));
+    const auto fail_others = [&](const std::string& prefix, int count) {
+        for (int number = 0; number < count; ++number)
+            mesh.fail_for_good(mesh.begin(bob, job(prefix + std::to_string(number), "help")));
+        mesh.run(12s);  // the coordinator lists its latest ends until its next tick
+    };
+    const auto is_kept = [&](const Run& task) {
+        return mesh.reply(1, TaskShowAsk{task.award.task}).has_value();
+    };
+    fail_others("early", 4);
+    CHECK(is_kept(failed));
+    mesh.fail_for_good(mesh.task);
+    fail_others("late", 0);
+    CHECK((is_kept(failed) || !is_kept(mesh.task)));
+    fail_others("later", 3);
+    CHECK_FALSE((is_kept(failed) || is_kept(mesh.task)));
+}
+
 TEST_CASE("the end of a task cancels its subtasks at any depth", "[waits]") {
     Waiter mesh(GENERATE(false, true));
     Worker bob = mesh.serve(2, "bob", "help");

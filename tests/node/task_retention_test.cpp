@@ -122,6 +122,35 @@ TEST_CASE("full pools of results and steps spare keys and dead letters", "[node]
     CHECK(values_of(mesh.next(worker).steps) == R"({"paid":1})");
 }
 
+TEST_CASE("old tasks that a restart has held back make room without an alarm",
+          "[node][retention]") {
+    Archive mesh(1, {{"results", "256K"}, {"steps", "256K"}});
+    mesh.complete("old", 40);
+    for (int restart = 0; restart < 2; ++restart) {
+        mesh.skip(20h);
+        mesh.restart_all();
+    }
+    REQUIRE(mesh.knows("old0"));
+    mesh.complete("new", 70);
+    CHECK(mesh.knows("new0"));
+    CHECK_THAT(mesh.findings(), !Catch::Contains("_lost"));
+}
+
+TEST_CASE("a new voter drops the copies whose time is over, whatever its clock says",
+          "[node][retention]") {
+    Archive mesh(4);
+    mesh.complete("old", 5);
+    mesh.skip(23h);
+    mesh.restart_all();
+    mesh.skip(2h);
+    mesh.complete("new", 3);
+    mesh.clock_leads[3] = GENERATE(0h, 1000h);
+    mesh.kill(1);
+    mesh.run(limits::voter_replaced_after + 20s);
+    CHECK(mesh.rows(0, Table::tasks) == 2 * 8);
+    CHECK(mesh.rows(3, Table::tasks) == 2 * 3);
+}
+
 TEST_CASE("a new voter copies the tasks that have left the memory", "[node][retention]") {
     Archive mesh(4);
     mesh.complete("work", 30);

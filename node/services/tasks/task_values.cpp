@@ -195,10 +195,10 @@ Failed task_failure(ErrorCode code, std::string name, std::string message, std::
 }
 
 Failed no_such_task(const std::string& word, bool partial) {
-    return task_failure(
-        ErrorCode::not_found, "task_not_found", "no task has the id or key " + word,
-        partial ? "some task replicas did not respond: try again when they are back"
-                : "list tasks with starling task ls; finished tasks are retained for 24 h");
+    return task_failure(ErrorCode::not_found, "task_not_found", "no task has the id or key " + word,
+                        partial ? "some task replicas did not respond: try again when they are back"
+                                : "list tasks with starling task ls; a finished task goes after 24 "
+                                  "h by default, or when its pool is full");
 }
 
 Failed invalid_offer(auction::SpecFault fault) {
