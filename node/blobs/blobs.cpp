@@ -2,6 +2,7 @@
 
 #include "node/kit/pools.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -9,6 +10,7 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t frames_held_for_blobs_max = 16'384;  // senders repeat those that are dropped
+constexpr Duration blob_refusal_shown = std::chrono::minutes{1};
 constexpr Duration blob_poll_period = std::chrono::milliseconds{250};
 
 }  // namespace
@@ -21,12 +23,12 @@ Blobs::Blobs(const RecordSource& records, const gossip::Gossip& gossip, Boot boo
     apply(owners_.load(records), now);
 }
 
-std::optional<Error> Blobs::refusal(std::size_t bytes) const {
-    if (used() + bytes > room_) {
+std::optional<Error> Blobs::refusal(std::size_t bytes, Pool pool) const {
+    if (pool == Pool::values && used() + bytes > room_) {
         return Error{ErrorCode::overloaded, "large_values_full",
                      "this node stores " + size_text(used()) +
-                         " of large values and values on disk, and the limit is " +
-                         size_text(room_),
+                         " of large values and values on disk, so " + size_text(bytes) +
+                         " more would exceed the limit of " + size_text(room_),
                      "delete such keys or raise storage.values in the policy; the space of a "
                      "deleted value is free a minute later",
                      Changed::no};
@@ -37,8 +39,17 @@ std::optional<Error> Blobs::refusal(std::size_t bytes) const {
                  "send fewer large values at a time, and retry", Changed::no};
 }
 
-Result<BlobRef> Blobs::put(Bytes value, const Turn& turn) {
-    if (auto error = refusal(value.size())) return tl::unexpected(std::move(*error));
+bool Blobs::is_full() const {
+    const std::uint64_t wanted = ticked_ < refused_at_ + blob_refusal_shown ? refused_bytes_ : 0;
+    return used() + std::max<std::uint64_t>(wanted, limits::value_bytes) > room_;
+}
+
+Result<BlobRef> Blobs::put(Bytes value, const Turn& turn, Pool pool) {
+    if (pool == Pool::values && used() + value.size() > room_) {
+        refused_bytes_ = value.size();
+        refused_at_ = turn.now.boot_time;
+    }
+    if (auto error = refusal(value.size(), pool)) return tl::unexpected(std::move(*error));
     return store.put(std::move(value), turn.now.boot_time, turn.out);
 }
 

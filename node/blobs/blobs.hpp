@@ -43,11 +43,16 @@ public:
     // `gossip` outlives this object.
     Blobs(const RecordSource& records, const gossip::Gossip& gossip, Boot boot, BootTime now);
 
+    enum class Pool : std::uint8_t { values, events };
+
     // Stores an encoded value. Errors: large_values_full, overloaded.
-    [[nodiscard]] Result<BlobRef> put(Bytes value, const Turn& turn);
+    [[nodiscard]] Result<BlobRef> put(Bytes value, const Turn& turn, Pool pool = Pool::values);
 
     // The error with which put() would refuse so many bytes.
-    [[nodiscard]] std::optional<Error> refusal(std::size_t bytes) const;
+    [[nodiscard]] std::optional<Error> refusal(std::size_t bytes, Pool pool = Pool::values) const;
+
+    // Whether a small value, or one that was refused within the last minute, would not fit now.
+    [[nodiscard]] bool is_full() const;
 
     void set_room(std::uint64_t bytes) { room_ = bytes; }
 
@@ -77,6 +82,8 @@ private:
     std::map<FrameName, HeldFrame> frames_;
     std::uint64_t room_ = limits::blobs_stored_bytes;
     BootTime ticked_{};
+    std::uint64_t refused_bytes_ = 0;  // of the last value that did not fit
+    BootTime refused_at_{};
 };
 
 }  // namespace starling::node

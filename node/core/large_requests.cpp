@@ -57,7 +57,8 @@ Result<Value> LargeRequest::store(Governed what, const std::string& name, Bytes 
         const auto fault = parts_.rules.fault_in(what, name, detail::unpacked(bytes));
         if (fault) return tl::unexpected(*fault);
     }
-    const auto ref = parts_.blobs.put(std::move(bytes), turn_);
+    const auto pool = what == Governed::events ? Blobs::Pool::events : Blobs::Pool::values;
+    const auto ref = parts_.blobs.put(std::move(bytes), turn_, pool);
     if (!ref) return tl::unexpected(ref.error());
     blobs_.push_back(*ref);
     return ref->value();

@@ -1,5 +1,6 @@
 // Values that a node keeps only on its disk: those of keys under a rule, and of idle registers.
 #include "node/calls/agreement.hpp"
+#include "node/calls/diagnosis.hpp"
 #include "node/calls/recovery.hpp"
 #include "node/calls/transfer.hpp"
 #include "quorum/idle_values.hpp"
@@ -122,6 +123,18 @@ TEST_CASE("a full pool of values refuses more, until keys are deleted", "[disk_v
     must(mesh.write(0, WriteStep::del("doc/a")));
     mesh.run(limits::blob_grace + 11s);
     must(store('z'));
+}
+
+TEST_CASE("a pool of values that refuses a key shows in doctor, and stops no event",
+          "[disk_values]") {
+    DiskMesh mesh(1);
+    mesh.apply(Map{{"storage", Map{{"values", "1M"}}}});
+    must(mesh.write(0, WriteStep::set("first", large('a', 700'000))));
+    CHECK(refusal(mesh.write(0, WriteStep::set("second", large('b', 700'000)))).name ==
+          "large_values_full");
+    const Diagnosis diagnosis = must(mesh.ask<Diagnosis>(0, DiagnoseAsk{}));
+    CHECK(std::ranges::count(diagnosis.findings, "values_full", &Finding::name) == 1);
+    must(mesh.write(0, WriteStep::publish({.type = "scan", .data = large('c', 700'000)})));
 }
 
 TEST_CASE("storage on disk is refused beside rules that read values", "[disk_values]") {

@@ -123,7 +123,7 @@ PoolUse StorageService::steps() const {
 PoolUse StorageService::values() const {
     PoolUse pool{"values", blobs_.used(), rules_.policy().storage().values,
                  "delete large keys or keys on disk, or raise storage.values in the policy"};
-    pool.is_refusing = pool.used + limits::value_bytes > pool.size;
+    pool.is_refusing = blobs_.is_full();
     return pool;
 }
 
