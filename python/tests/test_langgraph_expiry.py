@@ -153,7 +153,15 @@ def test_token_that_cannot_write_reads_a_thread_without_renewing_it(tmp_path, at
 
 
 @pytest.mark.parametrize(
-    "ttl", [60, {"default_ttl": 0}, {"default_ttl": "1h"}, {"sweep_interval_minutes": -1}, {"x": 1}]
+    "ttl",
+    [
+        60,
+        {"default_ttl": 0},
+        {"default_ttl": "1h"},
+        {"sweep_interval_minutes": -1},
+        {"refresh_on_read": "false"},
+        {"x": 1},
+    ],
 )
 def test_invalid_ttl_is_refused(mesh, ttl):
     with pytest.raises(starling.Invalid):

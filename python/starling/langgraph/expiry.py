@@ -23,7 +23,7 @@ from typing import Any
 
 from langgraph.store.base import TTLConfig
 
-from ..errors import Error
+from ..errors import Error, Invalid
 from ..local_node import log
 from ..mesh import Mesh
 from .link import discard
@@ -55,6 +55,8 @@ def checked_ttl(ttl: TTLConfig) -> float | None:
     """Returns the time to live in seconds."""
     check_options("ttl", ttl, TTL_OPTIONS)
     check_minutes("sweep_interval_minutes", ttl.get("sweep_interval_minutes"), "the default")
+    if not isinstance(refreshes := ttl.get("refresh_on_read", True), bool):
+        raise Invalid(f"invalid refresh_on_read={refreshes!r:.60}", "pass True or False")
     check_minutes("default_ttl", minutes := ttl.get("default_ttl"))
     return None if minutes is None else float(minutes) * 60
 
