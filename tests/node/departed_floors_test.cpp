@@ -143,7 +143,7 @@ TEST_CASE("a mailbox that is acknowledged by id drops the floors of removed node
     CHECK(fleet.read_mail("bob").size() == (unread < 0 ? 0U : 1U));
 }
 
-TEST_CASE("an empty mailbox is forgotten after 30 days, and can be used again",
+TEST_CASE("an empty mailbox is forgotten after 30 to 37 days, and can be used again",
           "[node][departed]") {
     Fleet fleet;
     const auto pass_days = [&](int days) {
@@ -156,7 +156,7 @@ TEST_CASE("an empty mailbox is forgotten after 30 days, and can be used again",
         fleet.publish(0, "a", 1);  // a newer segment lets the messages' segment expire
         pass_days(29);
         CHECK(fleet.keys_under("starling/group/mail:bob").size() == 2);
-        pass_days(3);
+        pass_days(10);
         CHECK(fleet.keys_under("starling/group/mail:").empty());
         std::size_t streams = 0;
         fleet.shelf(2).scan(Table::event_streams, [&](ByteView, ByteView) { ++streams; });
@@ -171,7 +171,7 @@ TEST_CASE("a mailbox with an unread message or a reader is not forgotten", "[nod
     const bool has_reader = GENERATE(false, true);
     if (has_reader) REQUIRE(fleet.answer<MailDelivery>(fleet.call(1, MailReceiveAsk{"bob"})));
     if (!has_reader) fleet.send(0, "waits", 100 * 24h);
-    for (int day = 0; day < 35; ++day) fleet.skip(24h);
+    for (int day = 0; day < 40; ++day) fleet.skip(24h);
     CHECK_FALSE(fleet.keys_under("starling/group/mail:bob").empty());
     if (!has_reader) CHECK(fleet.read_mail("bob") == std::vector<std::string>{"waits"});
 }

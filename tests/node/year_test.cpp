@@ -233,7 +233,7 @@ TEST_CASE("nothing is lost while every node is replaced", "[node][year]") {
 }
 
 TEST_CASE("every pool levels off during a year with 1,500 replaced nodes", "[.whole_year]") {
-    constexpr std::int64_t bytes_per_removed_node = 1200;  // as in docs/operations/sizing.md
+    constexpr std::int64_t bytes_per_removed_node = 1000;  // as in docs/operations/sizing.md
     constexpr int settled = 350;                           // 40 weeks before the end
     Company company;
     company.work_until(settled);

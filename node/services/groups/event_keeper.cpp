@@ -265,6 +265,8 @@ PoolUse EventKeeper::use() const {
         pool.add_user(type, bytes);
         pool.is_refusing = pool.is_refusing || refusal(type).has_value();
     }
+    if (pool.is_refusing)
+        pool.advice = "shorten the keep of the refusing type, or enlarge the pool";
     if (evicted_ > 0 && !pool.largest.empty()) {
         const auto oldest = log.oldest_with({pool.largest.front().first}, log.end());
         if (oldest && oldest->began_ms > 0)

@@ -16,6 +16,10 @@ constexpr Duration mailboxes_looked_at_every = std::chrono::hours{1};
 constexpr std::size_t mailbox_keys_at_once = 256;
 constexpr std::size_t mailboxes_forgotten_at_once = 32;  // their streams fit into a page
 
+// A page costs as much as ten streams on it, so a few mailboxes wait for more.
+constexpr std::size_t mailboxes_forgotten_min = 16;
+constexpr std::uint64_t few_mailboxes_wait_ms = 7ULL * 24 * 3600 * 1000;
+
 // Replies have the default `keep`, so those of a forgotten mailbox have expired.
 bool is_long_ago(std::uint64_t then_ms, std::uint64_t now_ms) {
     return then_ms + static_cast<std::uint64_t>(count_ms(Letter().keep)) < now_ms;
@@ -26,7 +30,7 @@ bool is_long_ago(std::uint64_t then_ms, std::uint64_t now_ms) {
 void MailboxExpiry::on_tick(const Turn& turn) {
     const BootTime now = turn.now.boot_time;
     if (!next_round_) next_round_ = now + mailboxes_looked_at_every;
-    if (!found_.empty() || deleting_ > 0) return;
+    if (is_examining_ || deleting_ > 0) return;
     if (after_.empty()) {
         if (now < *next_round_) return;
         next_round_ = now + mailboxes_looked_at_every;
@@ -34,7 +38,13 @@ void MailboxExpiry::on_tick(const Turn& turn) {
             return;
     }
     find_unused(turn);
-    if (found_.empty()) return;
+    if (found_.size() < mailboxes_forgotten_at_once && !after_.empty()) return;
+    const auto is_overdue = [&](const Unused& each) {
+        return is_long_ago(each.changed_ms + few_mailboxes_wait_ms, wall_ms(turn.now.wall));
+    };
+    if (found_.size() < mailboxes_forgotten_min && std::ranges::none_of(found_, is_overdue))
+        return found_.clear();
+    is_examining_ = true;
     const auto then = [this](const Result<std::uint64_t>& now_ms, const Turn& later) {
         std::erase_if(found_, [&](const Unused& each) {
             return !now_ms || !is_long_ago(each.changed_ms, *now_ms);
@@ -96,6 +106,7 @@ void MailboxExpiry::keep_empty(std::size_t from, const Turn& turn) {
 
 void MailboxExpiry::forget(const Turn& turn) {
     const auto then = [this](bool is_listed, const Turn& /*later*/) {
+        is_examining_ = false;
         for (const Unused& mailbox : std::exchange(found_, {})) {
             if (!is_listed) return;
             for (const auto& [key, version] : mailbox.records) {

@@ -1,4 +1,4 @@
-// Forgets the mailboxes that are empty and have not been used for 30 days. It needs level 14.
+// Forgets the mailboxes that are empty and have not been used for 30 to 37 days. It needs level 14.
 //
 //   every hour, on one node: old records ──the voters' time agrees──> no message in the log
 //                ──the streams of outputs are listed (departed_floors.hpp)──> the records are deleted
@@ -58,8 +58,9 @@ private:
     DepartedFloors& departed_;
     MailIndex& index_;
     std::optional<BootTime> next_round_;
-    std::string after_;          // the last key that this round has looked at; empty: none is on
-    std::vector<Unused> found_;  // these are being examined or listed
+    std::string after_;  // the last key that this round has looked at; empty: none is on
+    std::vector<Unused> found_;
+    bool is_examining_ = false;  // or listing them
     std::size_t deleting_ = 0;   // records
 };
 
