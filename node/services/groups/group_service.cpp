@@ -426,7 +426,7 @@ void GroupService::measure(Metrics& metrics) const {
 
 std::optional<BootTime> GroupService::next_deadline() const {
     std::optional<BootTime> next = earlier(outputs_.next_deadline(), changes_.next_deadline());
-    next = earlier(next, liveness_.next_deadline());
+    next = earlier(earlier(next, liveness_.next_deadline()), mail_keeper_.next_deadline());
     for (const Seeing& seeing : seeing_) next = earlier(next, seeing.until);
     return earlier(earlier(next, inheritance_.next_deadline()), shares_.next_deadline());
 }

@@ -65,6 +65,12 @@ void MailKeeper::on_tick(const Turn& turn) {
     }
 }
 
+std::optional<BootTime> MailKeeper::next_deadline() const {
+    const bool rests = !pass_ && from_ > 0 && store_.has_caught_up();
+    if (!rests || store_.events().mail().sum() <= room()) return std::nullopt;
+    return next_round_;
+}
+
 void MailKeeper::read_on(const Turn& turn) {
     pass_->next = std::max(pass_->next, store_.events().first());
     if (pass_->next >= pass_->volume.end) {

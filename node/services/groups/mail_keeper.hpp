@@ -33,6 +33,8 @@ public:
           follows_policy_(!cores.setup.own_events_bytes()) {}
 
     void on_tick(const Turn& turn);
+    // While it refuses messages, it looks for read ones even if nothing else wakes the node.
+    [[nodiscard]] std::optional<BootTime> next_deadline() const;
     // False when the tag is not of this.
     bool on_fetched(std::uint64_t tag, std::span<const FetchedRecord> records, const Turn& turn);
 

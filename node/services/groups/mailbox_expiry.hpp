@@ -1,7 +1,7 @@
 // Forgets the mailboxes that are empty and have not been used for 30 to 37 days. It needs level 14.
 //
 //   every hour, on one node: old records ──the voters' time agrees──> no message in the log
-//                ──the streams of outputs are listed (departed_floors.hpp)──> the records are deleted
+//              ──the streams of outputs are listed (departed_floors.hpp)──> the records are deleted
 //
 // Invariants:
 //   I1  A record is deleted only at the version that was found old, so a reader that returns
