@@ -55,9 +55,17 @@ void ChoiceAccount::on_assigned(const Witness& by, const Choices& choices,
 }
 
 void ChoiceAccount::on_sending(const StepAccount::Log& log, const Choices& choices) {
+    // A cancellation can overtake a failure, and a later run then gives its own the same number.
+    // compare() has checked the start of that run.
+    Told& told = logs_[log];
     for (const TaskChoice& choice : choices) {
+        const auto escaped = told.escaped.find(key_of(choice));
+        if (escaped != told.escaped.end() &&
+            told.starts.upper_bound(escaped->second) != told.starts.end()) {
+            told.escaped.erase(escaped);
+        }
         if (choice.how != ChoiceKind::failed || is_built_on(choices, choice)) continue;
-        logs_[log].unused.insert(key_of(choice));
+        told.unused.insert(key_of(choice));
     }
 }
 
