@@ -161,13 +161,12 @@ void GroupSurvey::add_unfound(const crdt::EventGap& gap, WallTime now,
     for (const auto& [name, group] : groups_) {
         if (is_mail(group.record.type) || group.record.begin.is_below_floor(last)) continue;
         Loss loss{0, 0, first, last, {last.counter - first + 1, 0, wall_ms(now)}};
-        const auto left_in = [&](const SlotRecord& slot) {
-            return unsettled(loss, slot, group.record.reset);
-        };
+        const std::uint64_t reset = group.record.reset;
+        const auto left_in = [&](const SlotRecord& slot) { return unsettled(loss, slot, reset); };
         const auto* furthest = std::ranges::max_element(group.slots, {}, left_in);
         if (left_in(*furthest) == 0) continue;
         loss.slot = static_cast<std::uint32_t>(furthest - group.slots.data());
-        EventLosses::collect(lost, name, group.record.reset, loss);
+        EventLosses::collect(lost, name, reset, loss);
     }
 }
 
